@@ -259,16 +259,25 @@ static off_t position_of(int fd) {
   return fstat(fd, &found) == 0 ? found.st_size : 0;
 }
 
+static int is_manifest(int fd) {
+  char link[64], path[PATH_MAX] = {0};
+  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+  return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/MANIFEST-") != NULL;
+}
+
 static ssize_t write_watched(int fd, unsigned long inode, const struct iovec *parts, int count,
                              off_t position) {
   size_t size = 0;
   for (int i = 0; i < count; i++) size += parts[i].iov_len;
-  if (fault.full) {
+  /* A fault of kind "edit" is one of the writes to RocksDB's MANIFEST, whatever other threads do. */
+  int of_edits = strcmp(fault.kind, "edit") == 0;
+  int is_edit = of_edits && is_manifest(fd);
+  if (fault.full && of_edits == is_edit) {
     fault.full = fault.always;
     errno = fault.code;
     return -1;
   }
-  if (fails("write")) {
+  if (fails(is_edit ? "edit" : "write")) {
     /* A disk that fills up first takes a part. */
     if (fault.code != ENOSPC || size < 2) return -1;
     fault.full = 1;

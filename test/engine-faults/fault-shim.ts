@@ -8,7 +8,17 @@ import koffi from 'koffi';
 
 /** Where a call is made to fail. */
 export interface EngineFault {
-  readonly kind: 'open' | 'write' | 'sync' | 'truncate' | 'rename' | 'unlink' | 'mkdir' | 'link';
+  /** `edit`: a write to RocksDB's MANIFEST. */
+  readonly kind:
+    | 'open'
+    | 'write'
+    | 'edit'
+    | 'sync'
+    | 'truncate'
+    | 'rename'
+    | 'unlink'
+    | 'mkdir'
+    | 'link';
   /** The `nth` of its kind; 1 is the first. */
   readonly nth: number;
   /** ENOSPC of a write: a part is written, the write after it fails. */

@@ -7,7 +7,7 @@ import { toldIn, type TraceRecord } from './operation-trace.ts';
 import { appliedIn, expectOneOf, inPlace, openedAt, seed, spread } from './survivors.ts';
 import { TracedDisk } from './traced-disk.ts';
 import { long, testTimeoutMs, TracedProcesses, type TracedRun } from './traced-process.ts';
-import { lifeModels, lifeMutations } from './workloads.ts';
+import { growthMutations, lifeModels, lifeMutations } from './workloads.ts';
 
 vi.setConfig({ testTimeout: testTimeoutMs });
 
@@ -19,11 +19,15 @@ beforeAll(() => {
 
 afterAll(() => processes.removeAll());
 
-/** Of which the trace knows that they went to a log of the database. */
-function isLogWrite(records: readonly TraceRecord[], record: TraceRecord | undefined): boolean {
+/** Of which the trace knows that they went to a log of the database, or a file of another name. */
+function isLogWrite(
+  records: readonly TraceRecord[],
+  record: TraceRecord | undefined,
+  name = /\.log$/,
+): boolean {
   if (record?.kind !== 'write') return false;
   const file = records.findLast((made) => made.kind === 'create' && made.inode === record.inode);
-  return file?.kind === 'create' && file.path.endsWith('.log');
+  return file?.kind === 'create' && name.test(file.path);
 }
 
 /** Where the life has failed, if it was by a write to the database's log; null otherwise. */
@@ -79,6 +83,32 @@ describe.skipIf(missing('cc'))('RocksDB on a disk that was full for one write', 
       }
     }
     ok(happened > 0, 'no write to the log has failed');
+  });
+
+  test('killed after such a write to its MANIFEST: readers and writers find all that was acknowledged [LOG-8] [FAM-11]', async () => {
+    const life = { scheme: 'rocksdb', workload: 'growth', seed } as const;
+    const models = lifeModels(growthMutations(seed));
+    const editsOf = ({ records }: TracedRun) =>
+      records.flatMap((record, i) => (isLogWrite(records, record, /MANIFEST-\d+$/) ? [i] : []));
+    const undisturbed = await processes.runOne(life);
+    const created = undisturbed.records.findIndex(({ kind }) => kind === 'told');
+    // The first one that names a table, while the database is open.
+    const nth = editsOf(undisturbed).filter((at) => at < created).length + 1;
+    const fault = { kind: 'edit', nth, code: 'ENOSPC', always: false } as const;
+    const run = await processes.runOne({ ...life, fault });
+    const partAndWhole = editsOf(run).slice(nth - 1, nth + 1);
+    ok(partAndWhole.length === 2, 'the edit was not written again');
+    for (const at of partAndWhole) {
+      const applied = appliedIn(toldIn(run.records.slice(0, at)));
+      await processes.withPlace('rocksdb', async ({ root, uri }) => {
+        seenAfter(run, at + 1).moveTo(root);
+        for (const mode of ['read-only', 'read-write', 'read-only'] as const) {
+          await inPlace(`killed at ${at}, opened ${mode}`, async () => {
+            expectOneOf(await openedAt(uri, mode), models.slice(applied, applied + 2));
+          });
+        }
+      });
+    }
   });
 });
 

@@ -2,6 +2,7 @@
 import { deepStrictEqual } from 'node:assert/strict';
 
 import { QuorumshiftError, type ErrorCode } from '../../core/errors.ts';
+import type { OpenMode } from '../../storage/contracts.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { dumpState, type StateDump } from '../../storage/testing/state-dump.ts';
@@ -13,9 +14,12 @@ const families = defaultFamilies();
 const context = { files: nodeFileLayer };
 
 /** What opening finds: the whole state as read back, or the code of the refusal. */
-export async function openedAt(uri: string): Promise<StateDump | ErrorCode> {
+export async function openedAt(
+  uri: string,
+  mode: OpenMode = 'read-write',
+): Promise<StateDump | ErrorCode> {
   try {
-    const instance = await families.open(families.expand(uri), 'read-write', context);
+    const instance = await families.open(families.expand(uri), mode, context);
     try {
       return await dumpState(instance);
     } finally {

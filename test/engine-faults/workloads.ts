@@ -66,6 +66,16 @@ export function lifeMutations(seed: number, largeBytes = 0): ModelMutation[] {
   return mutations;
 }
 
+/** Appends of so much that RocksDB lets the last one wait until its first table is written. */
+export function growthMutations(seed: number): ModelMutation[] {
+  let model = emptyModel;
+  return Array.from({ length: 6 }, () => {
+    const mutation = largeAppend(model, { seed, bytes: 5 * 1024 * 1024 });
+    model = applyToModel(model, mutation);
+    return mutation;
+  });
+}
+
 const largePayloadBytes = 256 * 1024;
 /** Of an entry that is stored in pieces (large-entries.ts). */
 const inPiecesBytes = 9 * 1024 * 1024;

@@ -37,6 +37,7 @@ import type {
 } from '../../engines/chunk-store.ts';
 import { recordNames } from '../../engines/engine-records.ts';
 import { BulkValues, contentOf, plainValue, type ChunkValue } from './chunk-value.ts';
+import { withoutFailedEdit } from './failed-edit.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
 import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
 
@@ -89,19 +90,21 @@ const recordRange = { gte: Buffer.from([recordTag]), lte: Buffer.from([recordTag
 export async function openRocksDbStore(options: StoreOpenOptions): Promise<ChunkStore> {
   shareNativeHeaps();
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
-  const db = new RocksDbConstructor(options.path);
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
   if (present) await restoreManifest(options.path);
   // Of an import nothing counts that is not durable by its checkpoint: it may have holes.
   if (!create && !options.bulk) await requireIntactLogs(options.path);
   const manifest = present ? await namedManifest(options.path) : null;
+  const readOnly = options.mode === 'read-only';
+  const { directory, release } = await withoutFailedEdit(options.path, { readOnly });
+  const db = new RocksDbConstructor(directory);
   const opened = new Promise<void>((resolve, reject) => {
     db.open(
       {
         createIfMissing: create,
         errorIfExists: create,
-        readOnly: options.mode === 'read-only',
+        readOnly,
         // Of what an import compresses, a second compression would find nothing.
         compression: !options.bulk,
         blockSize: blockBytes,
@@ -116,9 +119,10 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   } catch (error) {
     // Where the disk does not take this either, the next opening tries.
     if (manifest !== null) await restoreManifest(options.path, manifest).catch(() => {});
+    await release();
     throw error;
   }
-  return new RocksDbStore(db, options.path);
+  return new RocksDbStore(db, { path: options.path, release });
 }
 
 function storeError(error: Error, action: string, path: string): Error {
@@ -147,6 +151,7 @@ class RocksDbStore implements ChunkStore {
   readonly keepsPacked = true;
   readonly #db: RocksDb;
   readonly #path: string;
+  readonly #release: () => Promise<void>;
   /** The last write of an import: the next is committed after it, so that keys ascend. */
   #bulk: Promise<void> = Promise.resolve();
   /** The {@link versionProperty} at which the names in its directory were durable. */
@@ -155,7 +160,8 @@ class RocksDbStore implements ChunkStore {
   #closed: Promise<void> | null = null;
   #foundFull = false;
 
-  constructor(db: RocksDb, path: string) {
+  constructor(db: RocksDb, { path, release }: { path: string; release: () => Promise<void> }) {
+    this.#release = release;
     this.#db = db;
     this.#path = path;
   }
@@ -290,6 +296,7 @@ class RocksDbStore implements ChunkStore {
       await Promise.race([closed, late]);
     } finally {
       limit.abort();
+      await this.#release();
     }
   }
 

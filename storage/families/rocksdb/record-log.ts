@@ -60,6 +60,8 @@ export interface WalkedLog {
   readonly hasRecords: boolean;
   /** Where its end is torn; null: it is whole. */
   readonly tornAt: number | null;
+  /** Where its last write begins, if that has failed and was made again; else null. */
+  readonly failedAt: number | null;
 }
 
 /** The first bytes of a record, at most this many. */
@@ -134,7 +136,8 @@ class LogWalk {
   }
 
   result(): WalkedLog {
-    return { hasRecords: this.#hasRecords, tornAt: this.#tornAt ?? this.#open?.at ?? null };
+    const tornAt = this.#tornAt ?? this.#open?.at ?? null;
+    return { hasRecords: this.#hasRecords, tornAt, failedAt: this.repeated?.tornAt ?? null };
   }
 
   block(block: Buffer, position: number): void {

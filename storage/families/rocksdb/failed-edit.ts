@@ -1,0 +1,63 @@
+/**
+ * A MANIFEST that ends with an edit of which a full disk took a part. RocksDB writes the edit again
+ * behind that part when it closes the file, and later cannot read it. It has not acted on the edit
+ * (`ProcessManifestWrites` in db/version_set.cc), so every file that the edits before it name is
+ * still there: without that end the database is whole.
+ */
+import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { nodeFileLayer as files } from '../../node-file-layer.ts';
+import { namedManifest } from './lost-manifest.ts';
+import { walkLog } from './record-log.ts';
+
+export interface DatabaseFiles {
+  /** What RocksDB is to open. */
+  readonly directory: string;
+  /** After it was closed. */
+  readonly release: () => Promise<void>;
+}
+
+/**
+ * The database without such an edit. A writer cuts it off, durably. A reader changes nothing: it
+ * gets links to the files in a temporary directory, beside a shorter copy of the MANIFEST.
+ * @throws `data.corrupt` for a MANIFEST that is damaged
+ */
+export async function withoutFailedEdit(
+  directory: string,
+  { readOnly }: { readonly readOnly: boolean },
+): Promise<DatabaseFiles> {
+  const inPlace = { directory, release: async () => {} };
+  const manifest = await namedManifest(directory);
+  if (manifest === null || !(await files.list(directory)).includes(manifest)) return inPlace;
+  const { failedAt } = await walkLog(join(directory, manifest));
+  if (failedAt === null) return inPlace;
+  if (readOnly) return linkedFiles(directory, { manifest, bytes: failedAt });
+  const file = await files.open(join(directory, manifest), 'read-write');
+  try {
+    await file.truncate(failedAt);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  return inPlace;
+}
+
+async function linkedFiles(
+  original: string,
+  { manifest, bytes }: { readonly manifest: string; readonly bytes: number },
+): Promise<DatabaseFiles> {
+  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-rocksdb-'));
+  const release = () => rm(directory, { recursive: true, force: true });
+  try {
+    for (const name of await files.list(original)) {
+      await (name === manifest ? copyFile : symlink)(join(original, name), join(directory, name));
+    }
+    await truncate(join(directory, manifest), bytes);
+  } catch (error) {
+    await release();
+    throw error;
+  }
+  return { directory, release };
+}
