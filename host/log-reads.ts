@@ -43,7 +43,8 @@ export async function readBatch(
     room -= part.length;
     if (room <= 0 || part.length < canonicalBytes(batch).length) break;
   }
-  return { first, canonical: Buffer.concat(parts) };
+  const only = parts.length === 1 ? parts[0] : undefined;
+  return { first, canonical: only ?? Buffer.concat(parts) };
 }
 
 /** Its first entries, up to so many bytes. */

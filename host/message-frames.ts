@@ -1,7 +1,10 @@
 /** Takes messages out of a stream of bytes, each with its length before it (u32, big-endian). */
+import { buffersSpent } from '../storage/spent-buffers.ts';
 import { invalidRequest } from './messages.ts';
 
 const lengthBytes = 4;
+/** Far above a group of ordinary appends, which must not wait for a collection. */
+const longBytes = 8 * 1024 * 1024;
 const nothing = Buffer.alloc(0);
 
 export class MessageFrames {
@@ -19,6 +22,8 @@ export class MessageFrames {
     const begun = this.#begun;
     const taken = begun === null ? 0 : chunk.copy(begun.message, begun.filled);
     if (begun !== null) begun.filled += taken;
+    // The chunks of a long message would lie beside it until they are collected.
+    if (begun !== null && begun.message.length > longBytes) buffersSpent(taken);
     const left = chunk.subarray(taken);
     this.#rest = this.#rest.length === 0 ? left : Buffer.concat([this.#rest, left]);
   }

@@ -24,7 +24,7 @@ import { HostActivity } from './host-activity.ts';
 import { HostedReplicas, type HostedReplica } from './hosted-replicas.ts';
 import { maxWriteBytes, storageHostCalls } from './host-calls.ts';
 import type { HostMetrics } from './host-metrics.ts';
-import { StorageHostService } from './proto/gen/storage_host.ts';
+import { servedService } from './read-answers.ts';
 import { StorageHostAdminService } from './proto/gen/storage_host_admin.ts';
 import { ProcessReplicas } from './process-replicas.ts';
 import { readRegistrations, type Registration } from './registration.ts';
@@ -112,7 +112,7 @@ export class StorageHost {
     const processes = new ProcessReplicas(hosted, { families, log });
     const places = { files, families, roots };
     const calls = storageHostCalls({ hosted, processes, activity, idleMs, places, stateDir });
-    clientCalls.addService(StorageHostService, calls);
+    clientCalls.addService(servedService, calls);
     const admin = newServer();
     const { appendGuard } = config;
     admin.addService(
