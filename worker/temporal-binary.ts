@@ -1,5 +1,5 @@
 /**
- * Gets the Temporal command line program, one pinned version, when the machine has none. Both ways
+ * Gets the Temporal command line program, in a pinned version, when the machine has none. All ways
  * answer null when the program is at `target`, else what went wrong, in words. It appears there by
  * a rename, whole, so that two installations at once do no harm.
  */
@@ -14,6 +14,12 @@ import type { Log } from '../core/log.ts';
 
 /** The newest one that `go install` can build; newer ones have replace directives. */
 const temporalCliVersion = 'v1.5.1';
+
+/** The build of conda-forge, one file that needs no library. */
+const condaPackage = 'temporalio-cli=1.7.0';
+
+/** For the channel's index and 50 MB. */
+const condaMs = 180_000;
 
 /** A source that has sent nothing for so long is passed over. */
 const firstByteMs = 15_000;
@@ -47,6 +53,23 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
     await fetchTo(archiveUrl, archive, options.log);
     await promisify(execFile)('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
     return join(directory, fileToExtract);
+  });
+}
+
+/** Takes conda-forge's build, if there is micromamba: seconds where Go takes minutes. */
+export async function condaInstallTemporal(options: InstallOptions): Promise<string | null> {
+  const { env, log } = options;
+  log(`fetching the Temporal server from conda-forge: micromamba create ${condaPackage}`);
+  return installBy(options, async (directory) => {
+    const prefix = join(directory, 'environment');
+    const from = ['--override-channels', '--channel', 'conda-forge'];
+    // With a root of its own it keeps no second copy.
+    const to = ['--root-prefix', join(directory, 'root'), '--prefix', prefix, '--always-copy'];
+    await promisify(execFile)('micromamba', ['create', '--yes', ...from, ...to, condaPackage], {
+      timeout: condaMs,
+      env,
+    });
+    return join(prefix, 'bin', 'temporal');
   });
 }
 
@@ -88,7 +111,7 @@ async function installBy(
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if ('code' in error && error.code === 'ENOENT') return `not possible: ${error.message}`;
-  if ('killed' in error && error.killed === true) return `no answer within ${firstByteMs / 1000} s`;
+  if ('killed' in error && error.killed === true) return 'no answer in time';
   const cause = error.cause instanceof Error ? ` (${error.cause.message})` : '';
   return `${error.message.trim().split('\n').slice(-1)[0]}${cause}`;
 }

@@ -6,7 +6,8 @@
  * 3. `temporal` on PATH;
  * 4. `bin/temporal` in the product's cache folder;
  * 5. Temporal's own download site, into that folder;
- * 6. `go install` of the same version, into that folder.
+ * 6. conda-forge, by `micromamba`, into that folder;
+ * 7. `go install`, into that folder.
  *
  * The launchers in scripts/ and `quorumshift dev` share this one implementation.
  */
@@ -20,7 +21,7 @@ import { loadClientConfigProfile } from '@temporalio/envconfig';
 import type { Log } from '../core/log.ts';
 import { fail, messageOf } from '../core/errors.ts';
 import { installationTurn } from './installation-turn.ts';
-import { downloadTemporal, goInstallTemporal } from './temporal-binary.ts';
+import { condaInstallTemporal, downloadTemporal, goInstallTemporal } from './temporal-binary.ts';
 import { productCache } from './product-cache.ts';
 
 /** A server that somebody else runs. */
@@ -106,7 +107,7 @@ async function installTemporal({
   try {
     const left = executable(target) ? await probe(target, 'installed by another') : '';
     if (typeof left !== 'string') return left;
-    for (const installer of [downloadTemporal, goInstallTemporal]) {
+    for (const installer of [downloadTemporal, condaInstallTemporal, goInstallTemporal]) {
       const problem = await installer({ target, env, log });
       const found = problem ?? (await probe(target, `installed to ${target}`));
       if (typeof found !== 'string') return found;

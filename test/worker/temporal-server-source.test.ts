@@ -147,6 +147,20 @@ describe('nothing on this machine', () => {
     expect(lines.join()).toContain('fetch failed');
   });
 
+  test('with micromamba, the build of conda-forge is taken before Go builds one', async () => {
+    const built = await temporal('channel', goBuilt);
+    const script = [
+      `case "$*" in *"--override-channels --channel conda-forge"*) ;; *) exit 1 ;; esac`,
+      `while [ "$1" != --prefix ]; do shift; done`,
+      `/bin/mkdir -p "$2/bin" && /bin/cp ${built} "$2/bin"`,
+    ].join('\n');
+    await program({ directory: 'path', name: 'micromamba', script });
+    const found = await resolve(environment(), { install: true });
+    expect(found).toMatchObject({ binary: join(scratch, 'cache', 'bin', 'temporal') });
+    expect(await readdir(join(scratch, 'cache', 'bin'))).toEqual(['temporal']);
+    expect(lines.join()).not.toContain('go install');
+  });
+
   test('two at once install once: the other waits for it, and says so', async () => {
     const calls = join(scratch, 'calls');
     const script = [
