@@ -6,7 +6,7 @@ import { existsSync, statSync } from 'node:fs';
 const compiled = new URL('../dist/', import.meta.url);
 const main = new URL('cli/main.js', compiled);
 const bundle = new URL('offline/main.js', compiled);
-const offline = ['inspect', 'verify', 'export', 'import'];
+const offline = ['inspect', 'verify', 'copy', 'export', 'import'];
 
 const changedMs = (url) => statSync(url, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 

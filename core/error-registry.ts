@@ -87,6 +87,11 @@ export const errorRegistry = {
     message: 'Cannot {action} "{instance}": it must not be open elsewhere: held by {holder}',
     remedy: 'Stop that process, or wait until it has ended.',
   },
+  'instance.foreign-owner': {
+    ...refused,
+    message: 'Cannot copy "{instance}": the copy must belong to the same user: {reason}',
+    remedy: 'Run the command as that user, or as root.',
+  },
   'instance.staging': {
     ...refused,
     message:
@@ -236,7 +241,8 @@ export const errorRegistry = {
   'image.resume-mismatch': {
     ...refused,
     message: 'Cannot resume {action}: it must continue the same source: {actual}',
-    remedy: 'Discard the staging place and start again.',
+    remedy:
+      'Discard the staging place and start again. After "import" or "copy": the same command with --discard.',
   },
   'image.source-changed': {
     ...refused,
@@ -250,6 +256,14 @@ export const errorRegistry = {
     exitCode: exitCodes.notEquivalent,
     message: 'The states differ: {summary}',
     remedy: 'See the report: it names the earliest difference and what can be done.',
+  },
+  'copy.different': {
+    retryable: false,
+    httpStatus: 409,
+    exitCode: exitCodes.notEquivalent,
+    message: 'Cannot complete the copy to "{instance}": it must equal its source: {summary}',
+    remedy:
+      'Start no node on it. Make sure that nothing writes to the source, remove the copy by the same command with --discard, and copy again.',
   },
   'state.unsound': {
     ...corrupt,
@@ -653,7 +667,7 @@ export const errorRegistry = {
     exitCode: exitCodes.unreachable,
     message: 'Cannot get a Temporal server: one of the known ways must work: {tried}',
     remedy:
-      'Set TEMPORAL_ADDRESS to a running server; or install the Temporal CLI (on PATH, or named by QUORUMSHIFT_TEMPORAL_BIN); or install Go and let it be built.',
+      'Set TEMPORAL_ADDRESS to a running server; or install the Temporal CLI (on PATH, or named by QUORUMSHIFT_TEMPORAL_BIN); or install micromamba or Go, by which it is fetched or built.',
   },
   'temporal.start-failed': {
     retryable: false,

@@ -2,14 +2,9 @@
 
 import { fail } from '../../core/errors.ts';
 import { instanceText } from '../../core/instance-text.ts';
-import {
-  discardImport,
-  importOffline,
-  type OfflineTarget,
-} from '../../storage/binding/offline-import.ts';
+import { importOffline } from '../../storage/binding/offline-import.ts';
 import { instanceAccess, isPublic } from '../../storage/binding/instance-access.ts';
-import { requireUnnamed } from '../../storage/binding/named-instances.ts';
-import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import type { Instance, InstanceUris, StagingInstance } from '../../storage/contracts.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { fileSink, streamSink } from '../../storage/image/image-sink.ts';
 import {
@@ -30,6 +25,7 @@ import {
   type InstanceOptions,
   type SideOptions,
 } from '../instance-options.ts';
+import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
 import { bytesText, print, type OutputFormat } from '../output.ts';
 import { withProgress } from '../progress.ts';
 
@@ -92,27 +88,23 @@ export async function importCommand(
 ): Promise<void> {
   const families = defaultFamilies();
   const uris = instanceUris(families, short, options);
-  const target = { families, files, uris };
-  requirePlace(target);
-  await requireUnnamed({ ...target, stateDir: options.stateDir });
-  if (options.discard === true) {
-    const found = await discardImport(target);
-    print(options.output, { t: 'discarded', instance: uris.log, found }, () =>
-      found ? `discarded the import into ${instanceText(uris)}` : 'nothing to discard',
-    );
-    return;
-  }
+  const target = await offlineTarget(uris, options);
+  if (options.discard === true) return discardUnfinished(target, options.output);
   const { image } = options;
   if (image === undefined) throw fail('usage.invalid', { reason: 'give --image, or --discard' });
   const begun = await beginImage(imageBytes(image));
   let imported: Awaited<ReturnType<typeof importImage>> | undefined;
   try {
-    const done = await importOffline(target, async (staging) => {
+    const fill = async (staging: StagingInstance) => {
       imported = await withProgress('import', (progress) =>
         importImage(begun, staging, { ...progress, requireSound: options.force !== true }),
       );
+    };
+    await importOffline(target, fill, {
+      check: async (published, end) => {
+        if (end === 'completed') await requireSameState(published, begun);
+      },
     });
-    if (done === 'completed') await requireSameState(uris, begun);
   } finally {
     await begun.close();
   }
@@ -131,20 +123,6 @@ export async function importCommand(
     () =>
       `imported into ${instanceText(uris)}\n${digest === null ? 'an earlier import, completed and equal to this image' : `digest ${digest}`}`,
   );
-}
-
-/** What "--force" has passed over. */
-function printProblems(problems: readonly string[]): void {
-  for (const problem of problems) process.stderr.write(`no node could start on it: ${problem}\n`);
-}
-
-/** @throws `usage.invalid` for an instance that would be gone with this command */
-function requirePlace({ families, uris }: OfflineTarget): void {
-  const family = families.familyOf(uris);
-  if (family.places(uris).length > 0) return;
-  throw fail('usage.invalid', {
-    reason: `an import into "${uris.log}" keeps nothing: ${family.name} ends with its process`,
-  });
 }
 
 /** What an earlier, interrupted import had published must be of this very image. */

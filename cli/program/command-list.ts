@@ -63,6 +63,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     [
       ['inspect', 'print what an instance holds', () => import('./inspect.ts')],
       ['verify', 'compare two instances, or an instance and an image', transfers],
+      ['copy', 'copy an instance to any family, and compare both', transfers],
       ['export', 'write an instance to an image file', transfers],
       ['import', 'make an instance from an image file', transfers],
       ['discard', 'remove fences that nothing needs any more', () => import('./discard.ts')],

@@ -1,4 +1,4 @@
-/** `quorumshift export`, `import` and `verify`: offline, on this machine, without Temporal. */
+/** `quorumshift copy`, `export`, `import` and `verify`: on this machine, without Temporal. */
 import type { Command } from 'commander';
 
 import { addInstanceOptions, addSideOptions } from '../instance-options.ts';
@@ -6,6 +6,7 @@ import { outputOption, stateDirOption } from '../output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/transfer.ts'));
+const runCopy = onDemand(() => import('../commands/copy.ts'));
 
 const verifyExamples = `
 Examples:
@@ -16,6 +17,19 @@ Examples:
 const forceText = 'also a state that no node could start on; says what is wrong with it';
 
 export function addCommands(program: Command): void {
+  const copying = program
+    .command('copy')
+    .description('copy an instance to any family and compare both; resumes an interrupted copy')
+    .argument('[source]', 'short URI, such as local:///data/a')
+    .argument('[target]', 'short URI of an empty place, such as rocksdb:///data/b')
+    .option('--discard', 'remove what an interrupted copy left')
+    .option('--force', forceText)
+    .addOption(stateDirOption())
+    .addOption(outputOption())
+    .addHelpText('after', '\nExample:\n  quorumshift copy local:///data/a rocksdb:///data/b');
+  addSideOptions(addSideOptions(copying, 'source'), 'target').action(
+    runCopy(({ copyCommand }) => copyCommand),
+  );
   const exporting = program
     .command('export')
     .description('write the canonical image of an instance')

@@ -5,16 +5,24 @@
  *
  * Call it again to resume an interrupted import, or {@link discardImport} to remove it.
  */
+import { dirname } from 'node:path';
+
 import { fail, hasCode } from '../../core/errors.ts';
 import type { InstanceUris, StagingInstance } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
-import type { FileLayer } from '../file-layer.ts';
+import type { FileLayer, PathAccess } from '../file-layer.ts';
 import { requireWhole } from '../image/copy-state.ts';
 import { lookAt, removeDraft, removeFence } from './fence-file.ts';
 import { requireSeparate } from './fence-obstacles.ts';
 import { readFence, refuseFenced } from '../fence-text.ts';
 import { lockInstance } from '../instance-lock.ts';
-import { giveInstance, instanceAccess, makePrivatePlaces } from './instance-access.ts';
+import {
+  giveInstance,
+  instanceAccess,
+  makeFor,
+  makePlaces,
+  makePrivatePlaces,
+} from './instance-access.ts';
 import { parkedUris } from './parking.ts';
 import {
   moveToTrash,
@@ -38,6 +46,19 @@ export interface OfflineTarget {
   readonly uris: InstanceUris;
 }
 
+/** `completed`: an earlier import had published it already. */
+export type ImportEnd = 'imported' | 'completed';
+
+export interface OfflineOptions {
+  /** Whose the instance is to be; absent: private to the owner of the directory around it. */
+  readonly access?: PathAccess | null;
+  /**
+   * Reads what was published, by its parked names. If it throws, the place stays fenced. Only where
+   * an earlier import had begun to admit it, it is admitted first.
+   */
+  readonly check?: (published: InstanceUris, end: ImportEnd) => Promise<void>;
+}
+
 /**
  * Fills the target by `fill` and makes it an instance. Answers `completed` when an earlier import
  * had published it already: `fill` was not called, and what is there is that import's.
@@ -47,12 +68,14 @@ export interface OfflineTarget {
 export async function importOffline(
   target: OfflineTarget,
   fill: (staging: StagingInstance) => Promise<void>,
-): Promise<'imported' | 'completed'> {
+  options: OfflineOptions = {},
+): Promise<ImportEnd> {
   const { files } = target;
   const places = importPlaces(target);
   const before = await admission(target);
   if (before !== 'none') {
     await holding(target, 'complete the import into', () => admit(target, places));
+    await options.check?.(target.uris, 'completed');
     return 'completed';
   }
   const paths = places.map(({ path }) => path);
@@ -60,18 +83,23 @@ export async function importOffline(
   await requireSeparate(files, paths);
   await requireEmpty(target);
   await target.families.familyOf(target.uris).clear?.(target.uris, { files });
-  for (const place of places) await reservePath(files, place, importOwner);
-  return holding(target, 'import into', () => stageAndAdmit(target, fill));
+  for (const place of places) {
+    if (options.access) await makeFor(files, dirname(place.path), options.access);
+    await reservePath(files, place, importOwner);
+  }
+  return holding(target, 'import into', () => stageAndAdmit(target, fill, options));
 }
 
 async function stageAndAdmit(
   target: OfflineTarget,
   fill: (staging: StagingInstance) => Promise<void>,
-): Promise<'imported' | 'completed'> {
+  { access = null, check }: OfflineOptions,
+): Promise<ImportEnd> {
   const { families, uris } = target;
   const staged = parkedUris(families, uris, importTag);
   const published = await isPublished(target, staged);
   if (!published) {
+    await makePlaces(target, staged, access);
     await makePrivatePlaces(target, staged);
     await withStaging(target, staged, fill);
     // Opened again: what is published is what the last checkpoint says, read back from disk.
@@ -80,10 +108,11 @@ async function stageAndAdmit(
       await staging.publish();
     });
   }
-  const access = await instanceAccess(target, staged);
-  await giveInstance(target, staged, access);
+  const end = published ? 'completed' : 'imported';
+  await check?.(staged, end);
+  await giveInstance(target, staged, access ?? (await instanceAccess(target, staged)));
   await admit(target, importPlaces(target));
-  return published ? 'completed' : 'imported';
+  return end;
 }
 
 /**

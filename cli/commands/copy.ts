@@ -1,0 +1,42 @@
+/** `quorumshift copy`: offline, on this machine, without Temporal. */
+import { instanceText } from '../../core/instance-text.ts';
+import { copyOffline } from '../../storage/binding/offline-copy.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { areWhole, instanceUris, sideOptions, type SideOptions } from '../instance-options.ts';
+import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
+import { print, type OutputFormat } from '../output.ts';
+import { withProgress } from '../progress.ts';
+
+interface CopyOptions extends SideOptions {
+  readonly discard?: boolean;
+  readonly force?: boolean;
+  readonly stateDir: string;
+  readonly output: OutputFormat;
+}
+
+export async function copyCommand(
+  first: string | undefined,
+  second: string | undefined,
+  options: CopyOptions,
+): Promise<void> {
+  const urisOf = (side: 'source' | 'target', short: string | undefined) =>
+    instanceUris(defaultFamilies(), short, { ...sideOptions(options, side), side });
+  // A source that its separate URIs name whole takes no argument.
+  const isTargetFirst = second === undefined && areWhole(sideOptions(options, 'source'));
+  const source = urisOf('source', isTargetFirst ? undefined : first);
+  const target = await offlineTarget(urisOf('target', isTargetFirst ? first : second), options);
+  if (options.discard === true) return discardUnfinished(target, options.output);
+  const force = options.force === true;
+  const { digest, problems } = await copyOffline({ source, target, force, during: withProgress });
+  printProblems(problems);
+  const entries = Number(digest.range.lastIndex - digest.range.firstIndex + 1n);
+  const files = digest.detail.files.length;
+  const value = { t: 'copied', instance: target.uris.log, digest: digest.root, entries, files };
+  print(options.output, { ...value, ...(problems.length > 0 && { problems }) }, () =>
+    [
+      `copied ${entries} entries, ${files} snapshot files to ${instanceText(target.uris)}`,
+      `both were read back and are equal: digest ${digest.root}`,
+      'once the node has run on one of the two, never start it on the other',
+    ].join('\n'),
+  );
+}

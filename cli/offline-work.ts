@@ -1,0 +1,45 @@
+/** What the commands share that work on files without a migration. */
+import { fail } from '../core/errors.ts';
+import { instanceText } from '../core/instance-text.ts';
+import { requireUnnamed } from '../storage/binding/named-instances.ts';
+import { discardImport, type OfflineTarget } from '../storage/binding/offline-import.ts';
+import type { InstanceUris } from '../storage/contracts.ts';
+import { defaultFamilies } from '../storage/families/registry.ts';
+import { nodeFileLayer } from '../storage/node-file-layer.ts';
+import { print, type OutputFormat } from './output.ts';
+
+/**
+ * @throws `usage.invalid` for an instance that would be gone with this command,
+ *   `instance.named-by-record`
+ */
+export async function offlineTarget(
+  uris: InstanceUris,
+  { stateDir }: { readonly stateDir: string },
+): Promise<OfflineTarget> {
+  const target = { families: defaultFamilies(), files: nodeFileLayer, uris };
+  const family = target.families.familyOf(uris);
+  if (family.places(uris).length === 0) {
+    throw fail('usage.invalid', {
+      reason: `the target "${uris.log}" keeps nothing: ${family.name} ends with its process`,
+    });
+  }
+  await requireUnnamed({ ...target, stateDir });
+  return target;
+}
+
+/** "--discard". */
+export async function discardUnfinished(
+  target: OfflineTarget,
+  output: OutputFormat,
+): Promise<void> {
+  const { uris } = target;
+  const found = await discardImport(target);
+  print(output, { t: 'discarded', instance: uris.log, found }, () =>
+    found ? `discarded the import into ${instanceText(uris)}` : 'nothing to discard',
+  );
+}
+
+/** What "--force" has passed over. */
+export function printProblems(problems: readonly string[]): void {
+  for (const problem of problems) process.stderr.write(`no node could start on it: ${problem}\n`);
+}

@@ -1,0 +1,108 @@
+/**
+ * A migration's copy and validation without a migration: no image lies between the two families,
+ * and the target opens only after both were read back and found equal. The source stays as it is.
+ */
+import { assert, fail } from '../../core/errors.ts';
+import { instanceText } from '../../core/instance-text.ts';
+import type { Instance, InstanceUris } from '../contracts.ts';
+import { compareInstances } from '../equivalence/compare.ts';
+import { copyState } from '../image/copy-state.ts';
+import type { StateDigest } from '../image/state-section.ts';
+import type { TransferOptions } from '../image/state-stream.ts';
+import { ownerProblem } from '../node-file-access.ts';
+import { openNamed } from '../open-named.ts';
+import { requireStartable, StateJudge } from '../state-judge.ts';
+import { requireSeparate } from './fence-obstacles.ts';
+import { instanceAccess } from './instance-access.ts';
+import { importOffline, type OfflineTarget } from './offline-import.ts';
+import { describeHolders, findHolders } from './open-files.ts';
+import { ownPaths } from './parking.ts';
+
+export interface OfflineCopy {
+  readonly source: InstanceUris;
+  readonly target: OfflineTarget;
+  /** Also a state that no node could start on; the result says what is wrong with it. */
+  readonly force: boolean;
+  /** Runs each of the two passes, and may watch or limit it. */
+  readonly during: <Result>(
+    pass: 'copy' | 'verify',
+    work: (options: TransferOptions) => Promise<Result>,
+  ) => Promise<Result>;
+}
+
+export interface Copied {
+  /** Of both. */
+  readonly digest: StateDigest;
+  readonly problems: readonly string[];
+}
+
+/**
+ * Continues an interrupted copy; `discardImport` removes one.
+ * @throws `instance.locked` while a process has the source open, `instance.foreign-owner`,
+ *   `state.unsound`, `copy.different`, and what {@link importOffline} throws
+ */
+export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
+  const { source, target, during } = copy;
+  const { families, files } = target;
+  return reading(target, source, async (instance) => {
+    for (const path of ownPaths(families, source)) {
+      await requireSeparate(files, [path, ...ownPaths(families, target.uris)]);
+    }
+    await requireUnused(copy);
+    if (!copy.force) await requireStartable(instance, 'copy');
+    const access = await instanceAccess(target, source);
+    const reason = access && ownerProblem(access);
+    if (reason !== null) {
+      throw fail('instance.foreign-owner', { instance: instanceText(source), reason });
+    }
+    let copied: Copied | undefined;
+    await importOffline(
+      target,
+      (staging) => during('copy', (options) => copyState(instance, staging, options)),
+      { access, check: async (made) => void (copied = await compare(copy, made)) },
+    );
+    assert(copied !== undefined, 'what is admitted was compared');
+    return copied;
+  });
+}
+
+/** The source is opened anew: braft takes no locks, and may have run on it meanwhile. */
+function compare(copy: OfflineCopy, made: InstanceUris): Promise<Copied> {
+  const { source, target, during } = copy;
+  return reading(target, source, async (a) => {
+    const judge = StateJudge.of(a);
+    const comparison = await reading(target, made, (b) =>
+      during('verify', (options) => compareInstances(a, b, { ...options, judge })),
+    );
+    if (!comparison.equal) {
+      const { summary } = comparison.report;
+      throw fail('copy.different', { instance: instanceText(target.uris), summary });
+    }
+    if (!copy.force) judge.require('copy', source.log);
+    await requireUnused(copy);
+    return { digest: comparison.a, problems: judge.problems };
+  });
+}
+
+/** A copy of a node that runs lacks its later writes and votes. */
+async function requireUnused({ source, target }: OfflineCopy): Promise<void> {
+  const found = await findHolders(ownPaths(target.families, source), { mayNotLook: 'pass-over' });
+  // A shell that stands in the directory writes nothing.
+  const holders = found.filter(({ what }) => what !== 'cwd');
+  if (holders.length === 0) return;
+  const holder = describeHolders(holders);
+  throw fail('instance.locked', { action: 'copy', instance: instanceText(source), holder });
+}
+
+async function reading<Result>(
+  { families, files }: OfflineTarget,
+  uris: InstanceUris,
+  read: (instance: Instance) => Promise<Result>,
+): Promise<Result> {
+  const instance = await openNamed(families, uris, { files, readsAll: true });
+  try {
+    return await read(instance);
+  } finally {
+    await instance.close();
+  }
+}

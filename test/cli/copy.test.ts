@@ -1,0 +1,128 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmod, mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+
+import { writeBraftDirectory } from '../../bench/braft-directory.ts';
+import { copyOffline } from '../../storage/binding/offline-copy.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
+import { fixtureUris, unpackFixture } from '../local/braft-fixtures.ts';
+import { jsonLines, program, runCli } from './run-cli.ts';
+
+let directory: string;
+let source: string;
+
+const at = (scheme: string, name: string) => `${scheme}://${join(directory, name)}`;
+const environment = () => ({ QUORUMSHIFT_STATE_DIR: join(directory, 'state') });
+const cli = (...args: string[]) => runCli(args, { env: environment() });
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'quorumshift-copy-'));
+  unpackFixture('full-1', join(directory, 'a'));
+  source = at('local', 'a');
+});
+
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+test('what braft wrote goes through every family and back, with one digest [BOOT-3] [EQ-1]', async () => {
+  const way = [source, at('rocksdb', 'b'), at('sqlite', 'c'), at('local', 'd')];
+  const exported = await cli('export', source, '--image', join(directory, 'image'), '-o', 'jsonl');
+  const { digest, entries } = jsonLines(exported.stdout)[0] ?? {};
+  for (let i = 0; i + 1 < way.length; i += 1) {
+    const copied = await cli('copy', ...way.slice(i, i + 2), '-o', 'jsonl');
+    expect(copied).toMatchObject({ code: 0, stderr: '' });
+    expect(jsonLines(copied.stdout)).toMatchObject([{ t: 'copied', digest, entries }]);
+  }
+  expect((await cli('verify', source, at('local', 'd'))).code).toBe(0);
+  expect(await readdir(directory)).toEqual(['a', 'b', 'c', 'd', 'image']);
+});
+
+test('a source of separate URIs with a shared store takes no argument', async () => {
+  unpackFixture('merged-1', join(directory, 'merged'));
+  const { groupId: group, ...uris } = fixtureUris('merged-1', join(directory, 'merged'));
+  const named = Object.entries({ ...uris, group }).map(([name, uri]) => `--source-${name}=${uri}`);
+  expect(await cli('copy', ...named, at('sqlite', 'b'))).toMatchObject({ code: 0, stderr: '' });
+});
+
+test('the target can be read by those who can read the source', async () => {
+  await chmod(directory, 0o755);
+  await chmod(join(directory, 'a', 'log'), 0o750);
+  expect((await cli('copy', source, at('sqlite', 'b'))).code).toBe(0);
+  expect((await stat(join(directory, 'b/db/state.sqlite'))).mode & 0o777).toBe(0o640);
+});
+
+test.each([
+  ['the source itself', 'local', 'a', 'uri.invalid'],
+  ['inside its log', 'sqlite', 'a/log/b', 'uri.invalid'],
+  ['another node', 'local', 'other', 'instance.not-empty'],
+])(
+  'a target that is %s is refused, and nothing is made [BOOT-1]',
+  async (_, scheme, name, code) => {
+    unpackFixture('basic-1', join(directory, 'other'));
+    const before = await readdir(directory, { recursive: true });
+    expect((await cli('copy', source, at(scheme, name))).stderr).toContain(`error [${code}]`);
+    expect(await readdir(directory, { recursive: true })).toEqual(before);
+  },
+);
+
+test('a source that a process has open is refused, and the process is named', async () => {
+  const [segment = ''] = await readdir(join(directory, 'a/log'));
+  const file = await open(join(directory, 'a/log', segment), 'r+');
+  const refused = await cli('copy', source, at('rocksdb', 'b'));
+  await file.close();
+  expect(refused.stderr).toMatch(new RegExp(`instance.locked.*pid ${process.pid} `));
+  expect(await readdir(directory)).toEqual(['a']);
+});
+
+test('a source that has lost term and vote is copied only by force [FAM-10]', async () => {
+  await rm(join(directory, 'a/raft_meta/raft_meta'));
+  expect((await cli('copy', source, at('sqlite', 'b'))).stderr).toContain('[state.unsound]');
+  expect(await readdir(directory)).toEqual(['a']);
+  const forced = await cli('copy', source, at('sqlite', 'b'), '--force');
+  expect(forced).toMatchObject({ code: 0, stderr: expect.stringContaining('no node could start') });
+});
+
+test('a source that changes during the copy: nothing lets the target open, until it is made anew [EQ-3]', async () => {
+  const families = defaultFamilies();
+  const target = at('rocksdb', 'b');
+  const copying = copyOffline({
+    source: families.expand(source),
+    target: { families, files, uris: families.expand(target) },
+    force: false,
+    during: async (pass, work) => {
+      const result = await work({});
+      if (pass !== 'copy') return result;
+      await rm(join(directory, 'a'), { recursive: true });
+      unpackFixture('node-killed', join(directory, 'a'));
+      return result;
+    },
+  });
+  await expect(copying).rejects.toMatchObject({ code: 'copy.different' });
+  expect((await cli('copy', source, target)).code).toBe(4);
+  const image = join(directory, 'image');
+  await cli('export', source, '--image', image);
+  expect((await cli('import', '--image', image, target)).stderr).toContain('resume-mismatch');
+  expect((await cli('inspect', target)).stderr).toContain('error [instance.');
+  expect((await cli('copy', source, target, '--discard')).code).toBe(0);
+  expect((await cli('copy', source, target)).code).toBe(0);
+});
+
+test('a copy that is killed does not open, and the same command completes it [BOOT-4]', async () => {
+  const log = { bytes: 64 * 1024 * 1024, entryBytes: 1024, kind: 'random', seed: 7 } as const;
+  writeBraftDirectory({ directory: join(directory, 'large'), ...log });
+  const both = [at('local', 'large'), at('rocksdb', 'b')];
+  const env = { ...process.env, ...environment() };
+  const child = spawn(process.execPath, [program, 'copy', ...both], { env });
+  const ended = once(child, 'exit');
+  const names = async () => (await readdir(directory, { recursive: true })).join();
+  await expect.poll(names, { interval: 2, timeout: 60_000 }).toContain('checkpoint.json');
+  child.kill('SIGKILL');
+  expect(await ended).toEqual([null, 'SIGKILL']);
+  expect((await cli('inspect', at('rocksdb', 'b'))).stderr).toContain('error [instance.');
+  expect((await cli('copy', ...both)).code).toBe(0);
+  expect((await cli('verify', ...both)).code).toBe(0);
+});
