@@ -82,6 +82,8 @@ export class HostActivity {
   /** The same file layer, whose syncs are counted. */
   counting(files: FileLayer): FileLayer {
     const counted = (handle: FileHandle, how: OpenHow | undefined): FileHandle => ({
+      // Without it, copies and proofs would check entries on the thread that answers appends.
+      ...(handle.descriptor !== undefined && { descriptor: handle.descriptor }),
       read: (...given) => handle.read(...given),
       write: (...given) => {
         if (how?.synced === true) this.fileSyncs += 1;
