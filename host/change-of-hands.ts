@@ -3,13 +3,12 @@
  * "The host only while it moves"). The holder file decides who has it. What comes before it changes
  * nothing for the present holder, and the next holder completes what comes after it.
  */
-import { join } from 'node:path';
-
 import { fail } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { BindingRecord, InstanceRef } from '../schemas/binding-record.ts';
 import { removeFence } from '../storage/binding/fence-file.ts';
 import { heldTag, readHolder, writeHolder } from '../storage/binding/holder-file.ts';
+import { instanceWriter } from '../storage/binding/instance-writer.ts';
 import { ownPaths, urisNow } from '../storage/binding/parking.ts';
 import { fencePath, parkedName, prepareFence, unfencePath } from '../storage/binding/path-fence.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
@@ -44,18 +43,10 @@ export async function requireWithHost({ store, families, by }: Hands): Promise<v
 export async function requireUnwritten({ store, families }: Hands): Promise<void> {
   const { files, directory, replica } = store;
   const holder = await readHolder(files, directory.holder);
-  for (const place of holder?.by === 'process' ? ownPaths(families, holder.uris) : []) {
-    if ((await files.stat(place))?.kind !== 'directory') continue;
-    for (const name of await files.list(place)) {
-      const path = join(place, name);
-      const isFile = (await files.stat(path))?.kind === 'file';
-      const writer = isFile ? ((await files.writerOf?.(path)) ?? null) : null;
-      if (writer === null) continue;
-      const instance = replicaText(replica);
-      const held = `${writer}, which writes ${path}`;
-      throw fail('instance.locked', { action: 'take', instance, holder: held });
-    }
-  }
+  if (holder?.by !== 'process') return;
+  const writer = await instanceWriter({ families, files }, holder.uris);
+  if (writer === null) return;
+  throw fail('instance.locked', { action: 'take', instance: replicaText(replica), holder: writer });
 }
 
 /**

@@ -14,8 +14,8 @@ import { openNamed } from '../open-named.ts';
 import { requireStartable, StateJudge } from '../state-judge.ts';
 import { requireSeparate } from './fence-obstacles.ts';
 import { instanceAccess } from './instance-access.ts';
+import { instanceWriter } from './instance-writer.ts';
 import { importOffline, type OfflineTarget } from './offline-import.ts';
-import { describeHolders, findHolders } from './open-files.ts';
 import { ownPaths } from './parking.ts';
 
 export interface OfflineCopy {
@@ -38,7 +38,7 @@ export interface Copied {
 
 /**
  * Continues an interrupted copy; `discardImport` removes one.
- * @throws `instance.locked` while a process has the source open, `instance.foreign-owner`,
+ * @throws `instance.locked` while a process writes the source, `instance.foreign-owner`,
  *   `state.unsound`, `copy.different`, and what {@link importOffline} throws
  */
 export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
@@ -86,11 +86,8 @@ function compare(copy: OfflineCopy, made: InstanceUris): Promise<Copied> {
 
 /** A copy of a node that runs lacks its later writes and votes. */
 async function requireUnused({ source, target }: OfflineCopy): Promise<void> {
-  const found = await findHolders(ownPaths(target.families, source), { mayNotLook: 'pass-over' });
-  // A shell that stands in the directory writes nothing.
-  const holders = found.filter(({ what }) => what !== 'cwd');
-  if (holders.length === 0) return;
-  const holder = describeHolders(holders);
+  const holder = await instanceWriter(target, source);
+  if (holder === null) return;
   throw fail('instance.locked', { action: 'copy', instance: instanceText(source), holder });
 }
 

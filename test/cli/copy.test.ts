@@ -69,7 +69,7 @@ test.each([
   },
 );
 
-test('a source that a process has open is refused, and the process is named', async () => {
+test('a source that a process writes is refused, and the process is named', async () => {
   const [segment = ''] = await readdir(join(directory, 'a/log'));
   const file = await open(join(directory, 'a/log', segment), 'r+');
   const refused = await cli('copy', source, at('rocksdb', 'b'));
