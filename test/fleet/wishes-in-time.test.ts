@@ -10,6 +10,7 @@ import {
   groupLeaseWorkflowId,
   replicaWorkflowId,
 } from '../../core/ids.ts';
+import { freshMs } from '../../workflows/cluster/group-risk.ts';
 import { eventually } from '../e2e/migration-environment.ts';
 import { isLong } from '../setup/long.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -169,6 +170,9 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
         const seen = await workflow(id).query<{ waiting: { kind: string } | null }>('status');
         return seen.waiting?.kind === 'approval';
       });
+      await until('d', 'its last check of the group counts no more', (seen) =>
+        seen.members.every(({ standing }) => Date.now() > (standing?.atMs ?? 0) + freshMs),
+      );
       await client.resume('d');
       // It opens once somebody reads it: the group is looked at.
       const answer = await open(fifo, 'w');

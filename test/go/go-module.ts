@@ -8,6 +8,9 @@ export interface GoResult {
   readonly output: string;
 }
 
+/** What only the first run on a machine says. */
+const downloads = /^go: downloading .*\n/gm;
+
 export function go(module: string, args: readonly string[]): Promise<GoResult> {
   const child = spawn('go', args, { cwd: resolve(module), stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
@@ -16,6 +19,6 @@ export function go(module: string, args: readonly string[]): Promise<GoResult> {
   }
   return new Promise((done, failed) => {
     child.once('error', failed);
-    child.once('close', (code) => done({ code, output }));
+    child.once('close', (code) => done({ code, output: output.replaceAll(downloads, '') }));
   });
 }

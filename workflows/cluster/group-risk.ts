@@ -9,7 +9,7 @@ import { candidateOf, isMoved, type Member } from './members.ts';
 import type { ClusterState, Reason } from './state.ts';
 
 /** A check of the group counts for so long. */
-const freshMs = 2_000;
+export const freshMs = 2_000;
 
 /** What is waited for is checked again after this, doubled each time nothing has changed. */
 const firstCheckMs = 2_000;
