@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { productCache } from '../../worker/product-cache.ts';
+import { registryEnvironment } from './process-environment.ts';
 
 const commit = 'd4c7126';
 
@@ -21,7 +22,7 @@ export async function earlierRelease(): Promise<string> {
   if (!isBuilt) {
     await mkdir(directory, { recursive: true });
     await run('sh', ['-c', `git archive ${commit} | tar x -C "$0"`, directory]);
-    const inIt = { cwd: directory, maxBuffer: Infinity };
+    const inIt = { cwd: directory, maxBuffer: Infinity, env: registryEnvironment() };
     await run('npm', ['ci', '--no-audit', '--no-fund'], inIt);
     await run('npm', ['run', 'build'], inIt);
   }

@@ -11,6 +11,7 @@ import type { TestProject } from 'vitest/node';
 import type { TemporalServer } from '../../worker/temporal-server.ts';
 import { ReadyProcesses } from '../e2e/ready-processes.ts';
 import { makeHungTests, type HungTests } from './hung-tests.ts';
+import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
 import { leftOut, testFiles } from './quick-choice.ts';
 import { startTestServer } from './test-server.ts';
@@ -42,6 +43,7 @@ export async function setup(project: TestProject): Promise<void> {
   process.env['TEMPORAL_VERSION_CHECK_DISABLED'] = '1';
   const install = process.env['QUORUMSHIFT_INSTALL_TOOLCHAINS'] === '1';
   await provideToolchains(project.vitest.state.getPaths(), { install });
+  lightenProcesses();
   const beginBy = process.env['QUORUMSHIFT_BEGIN_BY'];
   const late = beginBy === undefined ? [] : leftOut(testFiles());
   const files = late.map(({ path }) => resolve(path));
