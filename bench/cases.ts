@@ -21,7 +21,7 @@ export interface Workplace {
 }
 
 /** How often the work must do each part, whatever it does besides. */
-export type Passes = Readonly<Record<keyof UnitCosts, number>>;
+export type Passes = Readonly<Record<Exclude<keyof UnitCosts, 'diskSeconds'>, number>>;
 
 export interface BenchmarkCase {
   readonly name: string;
@@ -29,10 +29,8 @@ export interface BenchmarkCase {
   /** bash; must leave durable what it made. */
   readonly ours: (at: Workplace) => string;
   readonly reference: (at: Workplace) => string;
-  /** The ratio of wall times that the product aims at; null where none is set. */
+  /** The ratio of wall times that the product aims at. */
   readonly aim: Readonly<Record<PayloadKind, number>>;
-  /** The ratio that is good enough for now; absent: twice the aim. */
-  readonly atMost?: number;
   readonly passes: Passes;
   readonly needsGo?: boolean;
   /** Where the time goes that keeps it from its aim; a sentence or two. */
@@ -64,10 +62,10 @@ const exportPasses: Passes = { start: 1, read: 1, checksum: 1, digest: 1, pack: 
 const importPasses: Passes = { start: 1, read: 0, checksum: 1, digest: 1, pack: 0, unpack: 1 };
 /** Each log's files are read; equal bytes are checked and hashed once. */
 const verifyPasses: Passes = { start: 1, read: 2, checksum: 1, digest: 1, pack: 0, unpack: 0 };
-/** Of these, export, import and verification. */
-const movePasses: Passes = { start: 3, read: 3, checksum: 3, digest: 3, pack: 1, unpack: 1 };
+/** The source is read for the copy, and both for the comparison. */
+const movePasses: Passes = { start: 1, read: 3, checksum: 2, digest: 1, pack: 0, unpack: 0 };
 
-type Judgement = Pick<BenchmarkCase, 'aim' | 'atMost' | 'limitedBy'>;
+type Judgement = Pick<BenchmarkCase, 'aim' | 'limitedBy'>;
 
 function importInto(family: string, judgement: Judgement): BenchmarkCase {
   return {
@@ -80,35 +78,24 @@ function importInto(family: string, judgement: Judgement): BenchmarkCase {
   };
 }
 
-/**
- * Through an image in a pipe: nothing is on disk but the target. Then both are read and compared.
- */
+/** By `copy`, which does a migration's work: it copies, then reads both back and compares them. */
 function moveInto(family: string, judgement: Judgement): BenchmarkCase {
   return {
     name: `move local to ${family}, validated`,
     referenceName: '`tar \\| lz4`, sync, `lz4 -d \\| tar -x`, sync',
-    ours: ({ source, output }) =>
-      `${quorumshift(`export "local://${source}" --image -`)} | ` +
-      `${quorumshift(`import --image - "${family}://${output}"`)} && ` +
-      quorumshift(`verify "local://${source}" "${family}://${output}"`),
+    ours: ({ source, output }) => quorumshift(`copy "local://${source}" "${family}://${output}"`),
     reference: roundTrip,
-    passes: movePasses,
+    passes: family === 'rocksdb' ? { ...movePasses, read: 2, pack: 1, unpack: 1 } : movePasses,
     ...judgement,
   };
 }
 
-/** Through a pipe; nothing is read back. */
-const copied = ({ source, output }: Workplace) =>
-  `${quorumshift(`export "local://${source}" --image -`)} | ` +
-  quorumshift(`import --image - "local://${output}"`);
-
-const againstMigrate = {
-  referenceName: "raft-wal's `migrate`",
-  reference: ({ wal, output, migrate }: Workplace) => `"${migrate}" copy "${wal}" "${output}"`,
-  needsGo: true,
-  aim: { text: 0.4, random: 0.4 },
-  limitedBy: 'Three programs start, and LZ4 is for the pipe. The reference syncs every megabyte.',
-};
+const localMove = moveInto('local', {
+  aim: { text: 0.6, random: 0.5 },
+  limitedBy:
+    'The disk takes the bytes, and then gives them back for the comparison. The reference reads ' +
+    'nothing from the disk.',
+});
 
 export const benchmarkCases: readonly BenchmarkCase[] = [
   {
@@ -119,25 +106,21 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: exportPasses,
     aim: { text: 0.5, random: 0.25 },
     limitedBy:
-      'LZ4 takes as much processor time as all the rest, where it gains something. Then come the ' +
-      'digest, and the start of the program.',
+      'LZ4 takes nearly half of the processor time, where it gains something. Where it does not, ' +
+      'the disk limits.',
   },
   importInto('local', {
-    aim: { text: 0.4, random: 0.25 },
-    limitedBy:
-      'Decompression, the digest and the checksums take most of the processor time. One thread ' +
-      'copies the entries into records and leads the others.',
+    aim: { text: 0.4, random: 0.3 },
+    limitedBy: 'The disk, and a sync for each segment. Decompression and the digest run beside it.',
   }),
   importInto('sqlite', {
-    aim: { text: 0.6, random: 0.8 },
+    aim: { text: 0.55, random: 0.6 },
     limitedBy:
       'One thread runs SQLite, which builds every page. Others decompress, check and compute ' +
       'digests.',
   }),
   importInto('rocksdb', {
-    aim: { text: 0.55, random: 0.55 },
-    // RocksDB alone, filled with 1 GiB in the same batches, took 1.9 s; the reference takes 2.1.
-    atMost: 1.5,
+    aim: { text: 0.5, random: 0.5 },
     limitedBy:
       'RocksDB writes everything twice, to its log and to a table, and computes the checksums ' +
       "of both without the processor's instruction. Its Node package can neither leave out the " +
@@ -165,34 +148,34 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: { ...verifyPasses, read: 1, checksum: 2, unpack: 1 },
     aim: { text: 1.5, random: 1.5 },
     limitedBy:
-      "As local with local. Also, RocksDB's package copies every value three times into new " +
+      "As local with local. Also, RocksDB's package copies every value five times into new " +
       'buffers, and the thread that checks also decompresses.',
   },
-  moveInto('local', {
-    aim: { text: 0.6, random: 0.6 },
-    limitedBy:
-      'The time is the sum of export, import and verification. The disk takes the bytes once; ' +
-      'the reference writes them twice.',
-  }),
+  localMove,
   moveInto('rocksdb', {
-    aim: { text: 0.6, random: 0.6 },
-    limitedBy: 'As import into rocksdb.',
+    aim: { text: 0.7, random: 0.7 },
+    limitedBy: 'As import into rocksdb and verify with it, and LZ4 where it gains something.',
   }),
   moveInto('sqlite', {
-    aim: { text: 0.9, random: 0.9 },
+    aim: { text: 0.8, random: 0.75 },
     limitedBy: 'As import into sqlite, and the reading back.',
   }),
   {
-    name: "copy, against raft-wal's own",
-    ours: copied,
-    passes: { start: 2, read: 1, checksum: 2, digest: 2, pack: 1, unpack: 1 },
-    ...againstMigrate,
+    ...localMove,
+    name: 'move local to local through a pipe, validated',
+    ours: ({ source, output }) =>
+      `${quorumshift(`export "local://${source}" --image -`)} | ` +
+      `${quorumshift(`import --image - "local://${output}"`)} && ` +
+      quorumshift(`verify "local://${source}" "local://${output}"`),
+    passes: { start: 3, read: 3, checksum: 3, digest: 3, pack: 1, unpack: 1 },
+    limitedBy: '`export`, `import` and `verify` each compute the digest, and LZ4 is for the pipe.',
   },
   {
+    ...localMove,
     name: "validated move, against raft-wal's copy",
-    ours: (at) =>
-      `${copied(at)} && ${quorumshift(`verify "local://${at.source}" "local://${at.output}"`)}`,
-    passes: movePasses,
-    ...againstMigrate,
+    referenceName: "raft-wal's `migrate`",
+    reference: ({ wal, output, migrate }) => `"${migrate}" copy "${wal}" "${output}"`,
+    needsGo: true,
+    aim: { text: 0.4, random: 0.4 },
   },
 ];

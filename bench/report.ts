@@ -16,10 +16,8 @@ import {
 } from './results.ts';
 
 /** The product's bounds on every case. */
-const maxPeakMegabytes = 160;
+const maxPeakMegabytes = 140;
 const maxEventLoopMs = 20;
-/** How many times its aim a case may take for now, where it has no bound of its own. */
-const timesAim = 2;
 
 /** A case with what it measured. */
 export interface ReportedCase {
@@ -41,11 +39,7 @@ function aimOf({ benchmark, result }: ReportedCase): number {
 }
 
 function judgementOf(reported: ReportedCase): string {
-  const ratio = medianRatio(reported.result);
-  const { atMost } = reported.benchmark;
-  if (ratio <= aimOf(reported)) return 'met';
-  const within = ratio <= (atMost ?? aimOf(reported) * timesAim) ? 'within' : 'above';
-  return `${within} ${atMost ?? `${timesAim} ×`}`;
+  return medianRatio(reported.result) <= aimOf(reported) ? 'met' : 'missed';
 }
 
 function aimCells(reported: ReportedCase): string[] {
@@ -110,6 +104,15 @@ function limits(cases: readonly ReportedCase[]): string {
   return [...names].map(({ name, limitedBy }) => `- **${name}**: ${limitedBy}`).join('\n');
 }
 
+function diskAlone(units: StoredResults['units'] = {}): string[] {
+  const seconds = Object.values(units).map(({ diskSeconds }) => diskSeconds);
+  if (seconds.length === 0) return [];
+  return [
+    `The disk alone takes ${median(seconds).toFixed(2)} s for 1 GiB (\`dd oflag=direct\`). ` +
+      'No work that writes as much can be faster.',
+  ];
+}
+
 /** In the order of the table. */
 const unitNames = {
   start: 'starting',
@@ -169,12 +172,11 @@ export function benchmarkDocument(
     'Quorumshift is compared with the plain tool for the same job. The ratio is its wall time ' +
       "divided by the tool's; below 1 Quorumshift is faster. The CPU ratio is the same of processor " +
       'time, which depends less on the machine.\n\n' +
-      '- For now, twice the aim is accepted, and a ratio of 1.5 for the import into RocksDB, ' +
-      'which limits it.\n' +
-      `- Memory should stay below ${maxPeakMegabytes} MB and the event loop's delay below ` +
+      `Memory should stay below ${maxPeakMegabytes} MB and the event loop's delay below ` +
       `${maxEventLoopMs} ms, whatever the size. Figures above that are bold.`,
     aims,
     '## Why some miss their aim',
+    ...diskAlone(units),
     limits(cases),
     ...processorTime(cases, { workload, units }),
     '## Measured',

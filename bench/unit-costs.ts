@@ -6,7 +6,7 @@ import { bulkCrc32c } from '../storage/crc32c.ts';
 import { doneWith, pack, unpack } from '../storage/lz4.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { quorumshift } from './cases.ts';
-import { measure } from './measure.ts';
+import { measure, median } from './measure.ts';
 import type { PayloadKind } from './payload-source.ts';
 import { Blake3Hasher } from '../storage/native-packages.ts';
 
@@ -24,6 +24,8 @@ export interface UnitCosts {
   readonly digest: number;
   readonly pack: number;
   readonly unpack: number;
+  /** Wall time, to write it durably. */
+  readonly diskSeconds: number;
 }
 
 /** @param source a generated braft directory; `scratch`: a directory for files of its own */
@@ -45,6 +47,7 @@ export async function measureUnits(options: {
   for (const piece of pieces) packed.push(Buffer.from((await pack(piece)) ?? []));
   return {
     start: await startSeconds(options),
+    diskSeconds: await diskSeconds(options.scratch),
     read: await gibibyte(async () => {
       for (const name of segments.slice(0, 16)) readPieces(join(log, name), pieces[0]);
     }),
@@ -90,6 +93,17 @@ async function leastSeconds(work: () => Promise<void>): Promise<number> {
     least = Math.min(least, (user + system) / 1e6);
   }
   return least;
+}
+
+async function diskSeconds(scratch: string): Promise<number> {
+  const file = join(scratch, 'zeros');
+  const script = `dd if=/dev/zero of="${file}" bs=2M count=512 oflag=direct conv=fsync`;
+  const seconds: number[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    seconds.push((await measure({ script, scratch })).wallSeconds);
+    rmSync(file);
+  }
+  return median(seconds);
 }
 
 /** Of an export with next to nothing to do. */

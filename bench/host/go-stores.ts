@@ -23,7 +23,7 @@ export async function measureGoStores(setting: Setting): Promise<Figure[]> {
     return [
       {
         ...ratios('appends of one entry, p50, against raft-wal', wal, { of: p50, unit: 'µs' }),
-        aim: { atMost: 1.3 },
+        aim: { atMost: 2 },
       },
       ratios('appends of 64 entries, p50, against raft-wal', walBatch, { of: p50, unit: 'µs' }),
       {

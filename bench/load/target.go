@@ -38,7 +38,13 @@ func open() (*target, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &target{LogStore: store, append: store.Append, snapshots: store.Snapshots()}, nil
+		opened := &target{LogStore: store, append: store.Append, snapshots: store.Snapshots()}
+		// An earlier load may have emptied the log.
+		found, err := opened.snapshots.List()
+		if len(found) > 0 {
+			opened.dropped = found[0].Index
+		}
+		return opened, err
 	case "wal":
 		store, err := wal.Open(*directory)
 		return waiting(store), err

@@ -9,7 +9,7 @@ import { measure } from '../../bench/measure.ts';
 
 /**
  * In 10^6 bytes; the log alone is larger, so whoever gathered it would be seen. The product's own
- * bound is 160: the bench measures it, since what a busy machine does moves it.
+ * bound is 140: the bench measures it, since what a busy machine does moves it.
  */
 const maxPeakMegabytes = 220;
 const logBytes = 256 * 1024 * 1024;
