@@ -9,6 +9,8 @@
  */
 import type { Socket } from 'node:net';
 
+import { BinaryWriter } from '@bufbuild/protobuf/wire';
+
 import { codeKey, grpcError, retryableKey } from './grpc-errors.ts';
 import { framed, MessageFrames } from './message-frames.ts';
 import { invalidRequest } from './messages.ts';
@@ -82,6 +84,8 @@ export class WriteConnection {
 }
 
 function answersOn(socket: Socket): WriteAnswers {
+  // It keeps its memory from one answer to the next.
+  const writer = new BinaryWriter();
   const send = (answer: WriteAnswer) => {
     if (!socket.writable) return;
     // Those of one group leave in one call.
@@ -89,7 +93,7 @@ function answersOn(socket: Socket): WriteAnswers {
       socket.cork();
       process.nextTick(() => socket.uncork());
     }
-    socket.write(framed(WriteAnswer.encode(answer).finish()));
+    socket.write(framed(WriteAnswer.encode(answer, writer).finish()));
   };
   return {
     acknowledge: (sequence) => send({ sequence, failure: undefined }),

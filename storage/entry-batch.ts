@@ -14,6 +14,7 @@
  * place; digest leaves and image chunks hold exactly these bytes (docs/image-format.md).
  */
 import { fail } from '../core/errors.ts';
+import type { Draft } from './draft.ts';
 import type { LeafHashes } from './leaf-hashes.ts';
 import { nativePart, offsetRoom } from './native-part.ts';
 
@@ -123,22 +124,18 @@ export function entryAt(batch: EntryBatch, i: number): LogEntry {
 /** Entries `[start, end)` of the batch by position, sharing its bytes. */
 export function sliceBatch(batch: EntryBatch, start: number, end: number): EntryBatch {
   if (start === 0 && end === batch.count) return batch;
-  const slice = {
+  const slice: Draft<EntryBatch> = {
     firstIndex: batch.firstIndex + BigInt(start),
     count: end - start,
     bytes: batch.bytes,
     offsets: batch.offsets.subarray(start, end + 1),
   };
-  const payloadCrc32c = batch.payloadCrc32c?.subarray(start, end);
-  const statedCrc32c = batch.statedCrc32c?.subarray(start, end);
-  return {
-    ...slice,
-    ...(batch.oneTerm === true && { oneTerm: true }),
-    ...(batch.plainNoOps === true && { plainNoOps: true }),
-    ...(batch.leafHashes && { leafHashes: batch.leafHashes }),
-    ...(payloadCrc32c && { payloadCrc32c }),
-    ...(statedCrc32c && { statedCrc32c }),
-  };
+  if (batch.oneTerm === true) slice.oneTerm = true;
+  if (batch.plainNoOps === true) slice.plainNoOps = true;
+  if (batch.leafHashes) slice.leafHashes = batch.leafHashes;
+  if (batch.payloadCrc32c) slice.payloadCrc32c = batch.payloadCrc32c.subarray(start, end);
+  if (batch.statedCrc32c) slice.statedCrc32c = batch.statedCrc32c.subarray(start, end);
+  return slice;
 }
 
 /** Writes a canonical header at `offset`. */

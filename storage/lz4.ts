@@ -30,7 +30,7 @@ export function isCompressible(content: Buffer): boolean {
  * piece costs page faults, and the collector's time.
  */
 const spare: Buffer[] = [];
-const maxSpare = 4;
+const maxSpare = 8;
 
 function takeTarget(bytes: number): Buffer {
   const found = spare.pop();

@@ -24,6 +24,7 @@ import {
   typeAt,
   type EntryBatch,
 } from './entry-batch.ts';
+import type { Draft } from './draft.ts';
 import { nextMeta, rawVoteKeys, sameVote } from './meta-rules.ts';
 
 /** What to do, in this order (LOG-1) or in one transaction. Absent parts change nothing. */
@@ -75,21 +76,22 @@ export async function planMutation(
     append = await dropReplayed(context, range, mutation.entries);
     await checkTerms(context, { range, snapshot }, append);
   }
-  for (const batch of append) range = { ...range, last: lastIndexOf(batch) };
   const meta = mutation.meta && nextMeta(instance, state.meta, mutation.meta);
   if (meta !== undefined) checkVote(context, meta);
   if (meta !== undefined) checkTerm(context, meta);
   const early = meta && append.length > 0 ? earlyMeta(state.meta, meta) : undefined;
-  const { first, last, ...change } = range;
-  return {
-    ...(mutation.snapshot && { snapshot: mutation.snapshot }),
-    ...change,
-    append,
-    ...(early && { earlyMeta: early }),
-    ...(meta && { meta }),
-    ...(mutation.meta && { metaUpdate: mutation.meta }),
-    next: { firstIndex: first, lastIndex: last, meta: meta ?? state.meta, snapshot },
-  };
+  const appended = append.at(-1);
+  const lastIndex = appended === undefined ? range.last : lastIndexOf(appended);
+  const next = { firstIndex: range.first, lastIndex, meta: meta ?? state.meta, snapshot };
+  const plan: Draft<MutationPlan> = { append, next };
+  if (mutation.snapshot) plan.snapshot = mutation.snapshot;
+  if (range.resetTo !== undefined) plan.resetTo = range.resetTo;
+  if (range.firstKept !== undefined) plan.firstKept = range.firstKept;
+  if (range.lastKept !== undefined) plan.lastKept = range.lastKept;
+  if (early) plan.earlyMeta = early;
+  if (meta) plan.meta = meta;
+  if (mutation.meta) plan.metaUpdate = mutation.meta;
+  return plan;
 }
 
 function planSnapshot(

@@ -5,7 +5,7 @@
 import { createRequire } from 'node:module';
 
 import type * as blakeHash from '@napi-rs/blake-hash';
-import type * as crc32 from '@node-rs/crc32';
+import type * as checksums from '@node-rs/crc32';
 import type * as lz4 from 'lz4-napi';
 
 const load = createRequire(import.meta.url);
@@ -14,7 +14,7 @@ const blake = load('@napi-rs/blake-hash') as typeof blakeHash;
 
 export const { Blake3Hasher } = blake;
 export type Blake3Hasher = blakeHash.Blake3Hasher;
-export const { crc32c } = load('@node-rs/crc32') as typeof crc32;
+export const { crc32, crc32c } = load('@node-rs/crc32') as typeof checksums;
 
 /** Loaded where it is used: the native part does most of its work. */
 export const lz4Package = () => load('lz4-napi') as typeof lz4;

@@ -7,7 +7,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Between two collections: small beside the memory bound of 160 MB, large beside one batch. */
+/** Between two collections: small beside the memory bound of 140 MB, large beside one batch. */
 const collectEveryBytes = 4 * 1024 * 1024;
 
 type Collect = (options: { readonly type: 'minor' }) => void;

@@ -2,6 +2,7 @@
 import { hasCode } from '../../core/errors.ts';
 import {
   canonicalBytes,
+  endWithin,
   offsetAt,
   parseCanonicalRun,
   sliceBatch,
@@ -14,7 +15,7 @@ import { cutLargeEntry } from './large-entries.ts';
  * Bytes of a chunk. Larger ones gain little in bulk work; cutting a suffix rewrites at most one.
  * What comes packed from an image keeps that one's size, 512 KiB.
  */
-export const chunkBytes = 128 * 1024;
+export const chunkBytes = 256 * 1024;
 
 /** Leaves of the state digest: a chunk that ends where a leaf ends is digested without a copy. */
 const alignment = 64n;
@@ -41,9 +42,7 @@ export function chunkOf(batch: EntryBatch): NewChunk {
 }
 
 function chunkEnd(batch: EntryBatch, start: number): number {
-  const limit = offsetAt(batch, start) + chunkBytes;
-  let end = start + 1;
-  while (end < batch.count && offsetAt(batch, end + 1) <= limit) end += 1;
+  const end = Math.max(start + 1, endWithin(batch, start, chunkBytes));
   if (end === batch.count) return end;
   const beyond = Number((batch.firstIndex + BigInt(end)) % alignment);
   return end - beyond > start ? end - beyond : end;

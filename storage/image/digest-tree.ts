@@ -80,6 +80,8 @@ export class LogDigest {
   #leaves: Buffer[] = [];
   /** Entries of a leaf that is not complete. */
   readonly #leaf = new LeafHasher(digestContexts.leaf);
+  /** The hashes that came with every part of that leaf: only then its own among them counts. */
+  #sharedByParts: LeafHashes | undefined;
 
   constructor(firstIndex: bigint, { resume, known, leafMade }: LogDigestOptions = {}) {
     this.firstIndex = firstIndex;
@@ -131,15 +133,18 @@ export class LogDigest {
       i += taken;
       this.#next += BigInt(taken);
       if (this.#next - first === leafIndexes) this.#addLeaf(hashOnce(bytes, first, shared));
-      else this.#addToLeaf(bytes, this.#next === leafEnd);
+      else this.#addToLeaf(bytes, shared);
     }
     this.#takeKnown();
   }
 
-  #addToLeaf(bytes: Buffer, complete: boolean): void {
+  #addToLeaf(bytes: Buffer, shared: LeafHashes | undefined): void {
+    this.#sharedByParts = this.#leaf.empty || this.#sharedByParts === shared ? shared : undefined;
     this.#leaf.update(bytes);
-    if (!complete) return;
-    this.#addLeaf(this.#leaf.digest());
+    if (this.#next % leafIndexes !== 0n) return;
+    const first = this.#next - leafIndexes;
+    const known = first >= this.firstIndex ? this.#sharedByParts?.get(first) : undefined;
+    this.#addLeaf(known ?? this.#leaf.digest());
     this.#leaf.reset();
   }
 

@@ -1,6 +1,6 @@
 /**
  * Reads the frames of an image one after the other. The checksums of a frame's header and of its
- * stored bytes are checked before its content is used. The next frame is read meanwhile.
+ * stored bytes are checked before its content is used. The next is read and decoded meanwhile.
  */
 
 import { bulkCrc32c } from '../crc32c.ts';
@@ -66,7 +66,6 @@ export async function* readFrames(
   cursor: ByteCursor,
   options: ReadImageOptions & { readonly memory: FrameMemory },
 ): AsyncGenerator<Frame> {
-  const { memory } = options;
   const integrity = Blake3Hasher.newDeriveKey(integrityContext);
   const preamble = Buffer.alloc(preambleBytes);
   await cursor.fill(preamble);
@@ -74,16 +73,16 @@ export async function* readFrames(
   integrity.update(preamble);
   const head = Buffer.alloc(frameHeaderBytes);
   await cursor.fill(head);
-  let pending = beginFrame(cursor, memory, { head, sequence: 0n });
+  let pending = beginFrame(cursor, options, { head, sequence: 0n });
   try {
     for (;;) {
-      const read = await pending;
+      const { read, decoded } = await pending;
       const { header, bytes } = read;
       const last = header.section === Section.END;
       const next = { head: bytes.subarray(header.storedBytes), sequence: header.sequence + 1n };
       // While this one is checked and used.
-      if (!last) pending = beginFrame(cursor, memory, next);
-      const frame = (await nativeFrame(read, options)) ?? checkedFrame(read, options);
+      if (!last) pending = beginFrame(cursor, options, next);
+      const frame = (await decoded) ?? checkedFrame(read, options);
       if (last) {
         requireIntegrity(frame, integrity.digestBuffer());
         if (!(await cursor.atEnd())) throw corrupt(cursor.offset, 'bytes follow its end');
@@ -111,10 +110,14 @@ interface RawFrame {
 /** Its failure is thrown where it is awaited, and is not unhandled until then. */
 function beginFrame(
   cursor: ByteCursor,
-  memory: FrameMemory,
+  options: ReadImageOptions & { readonly memory: FrameMemory },
   due: { readonly head: Buffer; readonly sequence: bigint },
-): Promise<RawFrame> {
-  const frame = readFrame(cursor, memory, due);
+): Promise<{ readonly read: RawFrame; readonly decoded: Promise<Frame | null> }> {
+  const frame = readFrame(cursor, options.memory, due).then((read) => {
+    const decoded = nativeFrame(read, options);
+    decoded.catch(() => {});
+    return { read, decoded };
+  });
   frame.catch(() => {});
   return frame;
 }

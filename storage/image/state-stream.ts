@@ -9,7 +9,7 @@ import { fail } from '../../core/errors.ts';
 import type { DurableState, Instance, SnapshotFile, SnapshotReader } from '../contracts.ts';
 import { batchBytes, type EntryBatch } from '../entry-batch.ts';
 import type { StateJudge } from '../state-judge.ts';
-import { prefetch } from './prefetch.ts';
+import { prefetch } from '../prefetch.ts';
 import { Pacer, type GiveWay, type RateLimit } from './rate-limit.ts';
 import { StateDigester } from './state-digester.ts';
 import type { StateSection } from './state-section.ts';

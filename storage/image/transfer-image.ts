@@ -11,7 +11,7 @@ import type { ImageBytes } from './image-source.ts';
 import { writeImage, type WrittenImage } from './image-writer.ts';
 import { importState } from './import-state.ts';
 import { JudgedImage } from './judged-image.ts';
-import { prefetch } from './prefetch.ts';
+import { prefetch } from '../prefetch.ts';
 import { StateDigester } from './state-digester.ts';
 import type { StateCounts, StateDigest, StateSection } from './state-section.ts';
 import {

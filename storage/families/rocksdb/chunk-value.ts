@@ -12,7 +12,7 @@
 
 import { bulkCrc32c } from '../../crc32c.ts';
 import type { NewChunk } from '../../engines/chunk-store.ts';
-import { isCompressible, pack, unpack } from '../../lz4.ts';
+import { doneWith, isCompressible, pack, unpack } from '../../lz4.ts';
 import { buffersSpent } from '../../spent-buffers.ts';
 
 const ValueKind = { PLAIN: 2, LZ4: 3, PLAIN_UNSEALED: 0, LZ4_UNSEALED: 1 } as const;
@@ -117,6 +117,7 @@ async function packedValue(plain: ChunkValue): Promise<ChunkValue> {
   if (value.length > maxPackedBytes || value[0] !== ValueKind.PLAIN) return plain;
   const content = await pack(value.subarray(headBytes));
   if (content === null) return plain;
-  const memory = Buffer.allocUnsafeSlow(headBytes + content.length);
-  return { ...plain, value: writeValue(memory, ValueKind.LZ4, content) };
+  const smaller = writeValue(value, ValueKind.LZ4, content);
+  doneWith(content);
+  return { ...plain, value: smaller };
 }

@@ -23,9 +23,10 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 
 import type RocksDb from '@salto-io/rocksdb';
-import type { BatchOperation, IteratorOptions, RocksDbIterator } from '@salto-io/rocksdb';
+import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
 import { fail, messageOf } from '../../../core/errors.ts';
+import { prefetch } from '../../prefetch.ts';
 import { nodeFileLayer } from '../../node-file-layer.ts';
 import { shareNativeHeaps } from '../../native-heap.ts';
 import { buffersSpent } from '../../spent-buffers.ts';
@@ -259,10 +260,12 @@ class RocksDbStore implements ChunkStore {
   }): AsyncGenerator<StoredChunk[]> {
     const { first, to, maxBytes } = range;
     const options = { ...chunkRange(first, to), highWaterMark: maxBytes, fillCache: false };
-    for await (const [key, bytes] of this.#scan(options)) {
-      buffersSpent(bytes.length);
-      const piece = key.length === chunkKeyBytes ? 0 : key.readUInt32BE(chunkKeyBytes);
-      yield [{ firstIndex: key.readBigUInt64BE(1), piece, bytes: this.#contentOf(bytes) }];
+    for await (const page of prefetch(this.#pages(options))) {
+      for (const [key, bytes] of page) {
+        buffersSpent(bytes.length);
+        const piece = key.length === chunkKeyBytes ? 0 : key.readUInt32BE(chunkKeyBytes);
+        yield [{ firstIndex: key.readBigUInt64BE(1), piece, bytes: this.#contentOf(bytes) }];
+      }
     }
   }
 
@@ -309,8 +312,12 @@ class RocksDbStore implements ChunkStore {
     return found;
   }
 
+  async *#scan(options: IteratorOptions): AsyncGenerator<Row> {
+    for await (const page of this.#pages(options)) yield* page;
+  }
+
   /** Ends the native iterator whatever happens: the database cannot close before. */
-  async *#scan(options: IteratorOptions): AsyncGenerator<[Buffer, Buffer]> {
+  async *#pages(options: IteratorOptions): AsyncGenerator<Row[]> {
     const iterator = this.#db.iterator(options);
     try {
       for (;;) {
@@ -323,11 +330,11 @@ class RocksDbStore implements ChunkStore {
     }
   }
 
-  #next(iterator: RocksDbIterator): Promise<[Buffer, Buffer] | null> {
+  #next(iterator: RocksDbIterator): Promise<Row[] | null> {
     return new Promise((resolve, reject) => {
-      iterator.next((error, key, value) => {
+      iterator.nextPage((error, page) => {
         if (error) reject(storeError(error, 'read', this.#path));
-        else resolve(key === undefined || value === undefined ? null : [key, value]);
+        else resolve(page ?? null);
       });
     });
   }

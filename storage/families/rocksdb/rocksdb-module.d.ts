@@ -26,8 +26,11 @@ declare module '@salto-io/rocksdb' {
     readonly highWaterMark?: number;
   }
 
+  export type Row = [key: Buffer, value: Buffer];
+
   export class RocksDbIterator {
-    next(callback: (error: Error | null | undefined, key?: Buffer, value?: Buffer) => void): void;
+    /** One row at first, then up to `highWaterMark` at a time; nothing after the last page. */
+    nextPage(callback: Callback<Row[] | undefined>): void;
     end(callback: Callback): void;
   }
 

@@ -11,10 +11,10 @@
  */
 import { statSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
-import { crc32 } from 'node:zlib';
 
 import Database from 'libsql';
 
+import { crc32 } from '../../native-packages.ts';
 import { buffersSpent } from '../../spent-buffers.ts';
 import { assert, InvariantError, messageOf } from '../../../core/errors.ts';
 import type { Calls, DatabaseOptions, PackedChunks, Reply, Request } from './engine-messages.ts';
@@ -217,7 +217,7 @@ function requireBytes(value: unknown, what: string): void {
 function packRows(rows: readonly ChunkRow[], piece = 0): PackedChunks {
   for (const [first, , entries] of rows) requireBytes(entries, `chunk at entry ${first}`);
   const total = rows.reduce((sum, [, , entries]) => sum + entries.length, 0);
-  const packed = Buffer.from(new ArrayBuffer(total));
+  const packed = Buffer.allocUnsafeSlow(total);
   buffersSpent(2 * total);
   const firsts = new BigInt64Array(rows.length);
   const sizes = new Uint32Array(rows.length);
