@@ -35,6 +35,15 @@ function freshPlace(family: Family): { path: string; uris: InstanceUris } {
 }
 
 describe.each([rocksdbFamily, sqliteFamily])('family $name', (family) => {
+  test('a read that is under way when the instance is closed comes to its end', async () => {
+    const instance = await family.open(freshPlace(family).uris, 'create', context);
+    await applyToInstance(instance, { entries: { after: 0n, list: entriesOf(1n, 200n) } });
+    const batches = instance.read(1n, 200n, { maxBytes: 100 })[Symbol.asyncIterator]();
+    strictEqual((await batches.next()).done, false);
+    await instance.close();
+    strictEqual((await batches.return?.())?.done, true);
+  });
+
   test('its writer killed at seeded moments: all that was acknowledged is there, and at most the next mutation, whole [LOG-1] [BOOT-4]', async () => {
     for (let round = 0; round < 5; round += 1) {
       const seed = Math.floor(Math.random() * 2 ** 31);

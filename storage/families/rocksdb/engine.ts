@@ -160,6 +160,8 @@ class RocksDbStore implements ChunkStore {
   readonly #values = new BulkValues();
   #closed: Promise<void> | null = null;
   #foundFull = false;
+  /** A close ends all of them, and the package never answers a second end. */
+  #hasEndedIterators = false;
 
   constructor(db: RocksDb, { path, release }: { path: string; release: () => Promise<void> }) {
     this.#release = release;
@@ -286,6 +288,7 @@ class RocksDbStore implements ChunkStore {
 
   async #closeNow(): Promise<void> {
     if (this.#foundFull) await setTimeout(recoveryMs);
+    this.#hasEndedIterators = true;
     const closed = new Promise<void>((resolve, reject) => {
       this.#db.close((error) =>
         error ? reject(storeError(error, 'close', this.#path)) : resolve(),
@@ -326,7 +329,8 @@ class RocksDbStore implements ChunkStore {
         yield found;
       }
     } finally {
-      await new Promise<void>((resolve) => iterator.end(() => resolve()));
+      if (!this.#hasEndedIterators)
+        await new Promise<void>((resolve) => iterator.end(() => resolve()));
     }
   }
 
