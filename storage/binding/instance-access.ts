@@ -8,28 +8,39 @@ import type { InstanceUris } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import type { FileLayer, PathAccess } from '../file-layer.ts';
 import { makeDirectories } from '../files.ts';
-import { ownPaths } from './parking.ts';
+import { ownDirectories, ownPaths } from './parking.ts';
 
 interface Where {
   readonly families: FamilyRegistry;
   readonly files: FileLayer;
 }
 
-/** Null where files have no owners, and while nothing is there. */
-export async function instanceAccess(
-  { families, files }: Where,
-  uris: InstanceUris,
-): Promise<PathAccess | null> {
-  for (const path of ownPaths(families, uris)) {
-    if ((await files.stat(path))?.kind === 'directory')
-      return (await files.accessOf?.(path)) ?? null;
+const ownerBits = 0o700;
+const groupBits = 0o070;
+const otherBits = 0o007;
+
+/**
+ * The owner of its first place, who may write also where the instance is a read-only backup. Others
+ * may what they may in every place. Null where files have no owners, and while nothing is there.
+ */
+export async function instanceAccess(where: Where, uris: InstanceUris): Promise<PathAccess | null> {
+  const { accessOf } = where.files;
+  if (accessOf === undefined) return null;
+  const directories = await ownDirectories(where, uris);
+  const [first, ...others] = await Promise.all(directories.map((path) => accessOf(path)));
+  if (first === undefined) return null;
+  let mode = first.mode | ownerBits;
+  for (const place of others) {
+    // In another group's place the group's members are others.
+    const group = place.gid === first.gid ? place.mode & groupBits : (place.mode & otherBits) << 3;
+    mode &= ~(groupBits | otherBits) | group | (place.mode & otherBits);
   }
-  return null;
+  return { ...first, mode };
 }
 
 /**
- * Makes the instance's own directories, empty, for `access`: what is staged there is private from
- * its first byte on.
+ * Makes the instance's directories, empty, for `access`: what is staged there is private from its
+ * first byte on. A shared one that is there stays as it is.
  */
 export async function makePlaces(
   { families, files }: Where,
@@ -37,7 +48,7 @@ export async function makePlaces(
   access: PathAccess | null,
 ): Promise<void> {
   if (access === null) return;
-  for (const path of ownPaths(families, uris)) await makeFor(files, path, access);
+  for (const { path } of families.familyOf(uris).places(uris)) await makeFor(files, path, access);
 }
 
 /** As {@link makePlaces}, for what came from no instance: for the owner of their parent alone. */

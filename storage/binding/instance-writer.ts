@@ -4,17 +4,14 @@ import { join } from 'node:path';
 import type { InstanceUris } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import type { FileLayer } from '../file-layer.ts';
-import { ownPaths } from './parking.ts';
+import { ownDirectories } from './parking.ts';
 
 /** The process and its file, in words; null where there is none, or the kernel does not tell. */
 export async function instanceWriter(
   { families, files }: { readonly families: FamilyRegistry; readonly files: FileLayer },
   uris: InstanceUris,
 ): Promise<string | null> {
-  for (const named of ownPaths(families, uris)) {
-    const isLink = (await files.stat(named))?.kind === 'other';
-    const place = isLink ? await files.realPath(named) : named;
-    if ((await files.stat(place))?.kind !== 'directory') continue;
+  for (const place of await ownDirectories({ families, files }, uris)) {
     for (const name of await files.list(place)) {
       const path = join(place, name);
       const isFile = (await files.stat(path))?.kind === 'file';

@@ -56,3 +56,17 @@ export function ownPaths(families: FamilyRegistry, uris: InstanceUris): string[]
   const places = families.familyOf(uris).places(uris);
   return places.filter((place) => !place.shared).map((place) => place.path);
 }
+
+/** Those of {@link ownPaths} at which a directory is; for a link, the one that it leads to. */
+export async function ownDirectories(
+  { files, families }: { readonly files: FileLayer; readonly families: FamilyRegistry },
+  uris: InstanceUris,
+): Promise<string[]> {
+  const directories: string[] = [];
+  for (const named of ownPaths(families, uris)) {
+    const isLink = (await files.stat(named))?.kind === 'other';
+    const path = isLink ? await files.realPath(named) : named;
+    if ((await files.stat(path))?.kind === 'directory') directories.push(path);
+  }
+  return directories;
+}
