@@ -156,7 +156,8 @@ function plainJson(text: string): unknown {
 
 function parseYaml(text: string): Parsed {
   const lines = new LineCounter();
-  const document = parseDocument(text, {
+  // A carriage return alone ends a line too (YAML 1.2, 5.4), but not for the package.
+  const document = parseDocument(text.replaceAll(/\r(?!\n)/g, '\n'), {
     lineCounter: lines,
     prettyErrors: false,
     stringKeys: true,

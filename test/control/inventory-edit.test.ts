@@ -101,6 +101,8 @@ describe('an inventory with new places differs in them alone', () => {
     expect(moved(before, places)).toBe(after);
     const windows = (text: string) => `\u{feff}${text.replaceAll('\n', '\r\n')}`;
     expect(moved(windows(before), places)).toBe(windows(after));
+    const returns = (text: string) => text.replaceAll('\n', '\r');
+    expect(moved(returns(before), places)).toBe(returns(after));
   });
 
   test('JSON stays JSON, also where no short form says the place', () => {
