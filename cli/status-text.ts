@@ -249,9 +249,7 @@ export function recordLines(record: BindingRecord, served: ReplicaStatus | null)
     return lines;
   }
   const { phase, direction, rollback, input, proof } = migration;
-  lines.push(
-    `owner    migration ${migration.id}, lease ${record.lease}, step ${record.token.step}`,
-  );
+  lines.push(`owner    migration ${migration.id}, token ${record.lease}.${record.token.step}`);
   lines.push(`phase    ${phaseText(phase)}`);
   lines.push(`from     ${instanceText(input.source)}`, `to       ${instanceText(input.target)}`);
   if (direction === 'back') lines.push('         going back into a fresh instance at the source');
