@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import type { PayloadKind } from './payload-source.ts';
-import type { UnitCosts } from './unit-costs.ts';
 
 /** Paths of one run, all under one directory. */
 export interface Workplace {
@@ -21,7 +20,9 @@ export interface Workplace {
 }
 
 /** How often the work must do each part, whatever it does besides. */
-export type Passes = Readonly<Record<Exclude<keyof UnitCosts, 'diskSeconds'>, number>>;
+export type Passes = Readonly<
+  Record<'start' | 'read' | 'checksum' | 'digest' | 'pack' | 'unpack', number>
+>;
 
 export interface BenchmarkCase {
   readonly name: string;
