@@ -30,12 +30,12 @@ export async function offlineTarget(
 /** "--discard". */
 export async function discardUnfinished(
   target: OfflineTarget,
-  output: OutputFormat,
+  { output, what }: { readonly output: OutputFormat; readonly what: 'import' | 'copy' },
 ): Promise<void> {
   const { uris } = target;
   const found = await discardImport(target);
   print(output, { t: 'discarded', instance: uris.log, found }, () =>
-    found ? `discarded the import into ${instanceText(uris)}` : 'nothing to discard',
+    found ? `discarded the ${what} into ${instanceText(uris)}` : 'nothing to discard',
   );
 }
 

@@ -89,8 +89,8 @@ export const errorRegistry = {
   },
   'instance.foreign-owner': {
     ...refused,
-    message: 'Cannot copy "{instance}": the copy must belong to the same user: {reason}',
-    remedy: 'Run the command as that user, or as root.',
+    message: 'Cannot copy "{instance}": the copy must belong to the same user and group: {reason}',
+    remedy: 'Run the command as that user with that group, or as root.',
   },
   'instance.staging': {
     ...refused,
@@ -269,7 +269,7 @@ export const errorRegistry = {
     ...corrupt,
     message: 'Cannot {action} "{instance}": no node could start on its state: {problems}',
     remedy:
-      'Restore the replica from a copy. Or remove the member from its group, empty its storage, and add it again: the leader sends it everything. To read the state as it is, use "--force" with export, import or verify.',
+      'Restore the replica from a copy. Or remove the member from its group, empty its storage, and add it again: the leader sends it everything. To read the state as it is, use "--force" with copy, export, import or verify.',
   },
   'io.failed': {
     retryable: true,

@@ -25,7 +25,7 @@ export async function copyCommand(
   const isTargetFirst = second === undefined && areWhole(sideOptions(options, 'source'));
   const source = urisOf('source', isTargetFirst ? undefined : first);
   const target = await offlineTarget(urisOf('target', isTargetFirst ? first : second), options);
-  if (options.discard === true) return discardUnfinished(target, options.output);
+  if (options.discard === true) return discardUnfinished(target, { ...options, what: 'copy' });
   const force = options.force === true;
   const { digest, problems } = await copyOffline({ source, target, force, during: withProgress });
   printProblems(problems);

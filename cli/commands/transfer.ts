@@ -89,7 +89,7 @@ export async function importCommand(
   const families = defaultFamilies();
   const uris = instanceUris(families, short, options);
   const target = await offlineTarget(uris, options);
-  if (options.discard === true) return discardUnfinished(target, options.output);
+  if (options.discard === true) return discardUnfinished(target, { ...options, what: 'import' });
   const { image } = options;
   if (image === undefined) throw fail('usage.invalid', { reason: 'give --image, or --discard' });
   const begun = await beginImage(imageBytes(image));

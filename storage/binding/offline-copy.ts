@@ -43,11 +43,8 @@ export interface Copied {
  */
 export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
   const { source, target, during } = copy;
-  const { families, files } = target;
   return reading(target, source, async (instance) => {
-    for (const path of ownPaths(families, source)) {
-      await requireSeparate(files, [path, ...ownPaths(families, target.uris)]);
-    }
+    await requireFitting(instance, target);
     await requireUnused(copy);
     if (!copy.force) await requireStartable(instance, 'copy');
     const access = await instanceAccess(target, source);
@@ -64,6 +61,24 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     assert(copied !== undefined, 'what is admitted was compared');
     return copied;
   });
+}
+
+/** @throws `uri.invalid`, before anything is made */
+async function requireFitting(source: Instance, target: OfflineTarget): Promise<void> {
+  const { families, files, uris } = target;
+  const placesOf = (of: InstanceUris) => families.familyOf(of).places(of);
+  // No fence covers a vote there, and without a record nothing says whose it is to discard.
+  if (placesOf(uris).some(({ shared }) => shared)) {
+    const reason = 'a copy cannot write to a store that groups share: use a migration ("start")';
+    throw fail('uri.invalid', { uri: uris.meta, reason });
+  }
+  if (uris.snapshot === '' && source.state().snapshot !== null) {
+    const reason = 'the source has a snapshot, so the target needs a place for snapshots';
+    throw fail('uri.invalid', { uri: uris.log, reason });
+  }
+  for (const { path } of placesOf(source.uris)) {
+    await requireSeparate(files, [path, ...ownPaths(families, uris)]);
+  }
 }
 
 /** The source is opened anew: braft takes no locks, and may have run on it meanwhile. */

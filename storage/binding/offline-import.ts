@@ -13,7 +13,7 @@ import type { FamilyRegistry } from '../family-registry.ts';
 import type { FileLayer, PathAccess } from '../file-layer.ts';
 import { requireWhole } from '../image/copy-state.ts';
 import { lookAt, removeDraft, removeFence } from './fence-file.ts';
-import { requireSeparate } from './fence-obstacles.ts';
+import { requireNoLink, requireSeparate } from './fence-obstacles.ts';
 import { readFence, refuseFenced } from '../fence-text.ts';
 import { lockInstance } from '../instance-lock.ts';
 import {
@@ -52,10 +52,7 @@ export type ImportEnd = 'imported' | 'completed';
 export interface OfflineOptions {
   /** Whose the instance is to be; absent: private to the owner of the directory around it. */
   readonly access?: PathAccess | null;
-  /**
-   * Reads what was published, by its parked names. If it throws, the place stays fenced. Only where
-   * an earlier import had begun to admit it, it is admitted first.
-   */
+  /** Reads what was published, where it lies now. If it throws, no fence is taken away. */
   readonly check?: (published: InstanceUris, end: ImportEnd) => Promise<void>;
 }
 
@@ -72,16 +69,19 @@ export async function importOffline(
 ): Promise<ImportEnd> {
   const { files } = target;
   const places = importPlaces(target);
-  const before = await admission(target);
-  if (before !== 'none') {
-    await holding(target, 'complete the import into', () => admit(target, places));
-    await options.check?.(target.uris, 'completed');
+  const begun = await beingAdmitted(target);
+  if (begun !== null) {
+    await holding(target, 'complete the import into', async () => {
+      await options.check?.(begun, 'completed');
+      await admit(target, places);
+    });
     return 'completed';
   }
   const paths = places.map(({ path }) => path);
   await requireNoMigration(target, paths);
   await requireSeparate(files, paths);
   await requireEmpty(target);
+  for (const path of paths) await requireNoLink(files, path);
   await target.families.familyOf(target.uris).clear?.(target.uris, { files });
   for (const place of places) {
     if (options.access) await makeFor(files, dirname(place.path), options.access);
@@ -148,7 +148,7 @@ export async function discardImport(target: OfflineTarget): Promise<boolean> {
 
 async function discardHeld(target: OfflineTarget): Promise<boolean> {
   const { files, uris } = target;
-  if ((await admission(target)) !== 'none') {
+  if ((await beingAdmitted(target)) !== null) {
     throw fail('instance.not-empty', {
       action: 'discard the import into',
       instance: uris.log,
@@ -188,23 +188,27 @@ function importPlaces({ families, uris }: OfflineTarget): FencedPath[] {
 }
 
 /**
- * Whether the places of a published import have begun to be admitted. After an exchange the fence
- * lies at the parked name, behind a directory; a place still to come has its directory parked
- * behind its fence. While places are being reserved neither is so: nothing is parked yet.
+ * Where a published import lies whose places have begun to be admitted; else null. After an
+ * exchange the fence lies at the parked name, behind a directory; a place still to come has its
+ * directory parked behind its fence. While places are being reserved neither is so.
  */
-async function admission(target: OfflineTarget): Promise<'none' | 'begun'> {
-  const { files } = target;
+async function beingAdmitted(target: OfflineTarget): Promise<InstanceUris | null> {
+  const { families, files, uris } = target;
   let admitted = 0;
   let exchanged = 0;
-  let waiting = 0;
+  const waiting = new Map<string, string>();
   for (const { path, parked } of importPlaces(target)) {
     const isDirectory = (await lookAt(files, path)).kind === 'directory';
     const behind = await lookAt(files, parked);
     if (isDirectory) admitted += 1;
     if (isDirectory && (await isImportFence(files, parked))) exchanged += 1;
-    if ((await isImportFence(files, path)) && behind.kind === 'directory') waiting += 1;
+    if ((await isImportFence(files, path)) && behind.kind === 'directory')
+      waiting.set(path, parked);
   }
-  return exchanged > 0 || (admitted > 0 && waiting > 0) ? 'begun' : 'none';
+  const now = families.familyOf(uris).relocate(uris, (path) => waiting.get(path) ?? path);
+  if (exchanged > 0) return now;
+  // A directory may be there that no admission has brought.
+  return admitted > 0 && waiting.size > 0 && (await isPublished(target, now)) ? now : null;
 }
 
 async function isImportFence(files: FileLayer, path: string): Promise<boolean> {

@@ -93,6 +93,16 @@ describe('an offline import cut off by a crash at every operation', () => {
 });
 
 describe('an offline import under way', () => {
+  test('is not taken for whole where somebody has made one of its directories [BOOT-4]', async () => {
+    const files = new CrashFileLayer(seed);
+    const failing = () => Promise.reject(new Error('cut off'));
+    const withoutSnapshots = { families, files, uris: { ...uris, snapshot: '' } };
+    await expect(importOffline(withoutSnapshots, failing)).rejects.toThrow('cut off');
+    await files.makeDirectory('/data/b/snapshot');
+    await expect(importOffline({ families, files, uris }, failing)).rejects.toThrow('cut off');
+    expect((await files.stat('/data/b/log'))?.kind).toBe('file');
+  });
+
   test('is neither discarded nor joined by another one, from its first entry to its end [BOOT-4]', async () => {
     const source = await sourceState();
     const files = new CrashFileLayer(seed);

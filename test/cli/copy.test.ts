@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, open, readdir, rename, rm, stat, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -48,11 +48,30 @@ test('a source of separate URIs with a shared store takes no argument', async ()
   expect(await cli('copy', ...named, at('sqlite', 'b'))).toMatchObject({ code: 0, stderr: '' });
 });
 
-test('the target can be read by those who can read the source', async () => {
+test.each([
+  ['a log that its group may read', 'log', 0o750, 0o640],
+  ['a private snapshot', 'snapshot', 0o700, 0o600],
+  ['a read-only backup', 'log', 0o555, 0o644],
+])('of %s, behind a link: only its readers can read the target', async (_, place, mode, wanted) => {
+  const real = join(directory, 'real');
   await chmod(directory, 0o755);
-  await chmod(join(directory, 'a', 'log'), 0o750);
+  await rename(join(directory, 'a', place), real);
+  await symlink(real, join(directory, 'a', place));
+  await chmod(real, mode);
   expect((await cli('copy', source, at('sqlite', 'b'))).code).toBe(0);
-  expect((await stat(join(directory, 'b/db/state.sqlite'))).mode & 0o777).toBe(0o640);
+  await chmod(real, 0o755);
+  expect((await stat(join(directory, 'b/db/state.sqlite'))).mode & 0o777).toBe(wanted);
+});
+
+test('a target that is a link, shares a store or takes no snapshot is refused at once', async () => {
+  const refusal = async (...more: string[]) => (await cli('copy', source, ...more)).stderr;
+  const shared = [`--target-meta=${at('local-merged', 'm')}`, '--target-group=kv_0'];
+  expect(await refusal(at('local', 'b'), ...shared)).toContain('use a migration');
+  expect(await refusal(at('local', 'b'), '--target-snapshot=')).toContain('has a snapshot');
+  await mkdir(join(directory, 'empty'));
+  await symlink('empty', join(directory, 'link'));
+  expect(await refusal(at('sqlite', 'link'))).toContain('[path.linked]');
+  expect(await readdir(directory)).toEqual(['a', 'empty', 'link']);
 });
 
 test.each([
