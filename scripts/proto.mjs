@@ -1,5 +1,5 @@
 // npm run proto: writes the code of host/proto anew, in TypeScript and Go. Needs Go.
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { install, launch, LauncherError, part, requireNode, root, run } from './prepare.mjs';
@@ -15,6 +15,18 @@ async function required(command, args, env = {}) {
   if (code !== 0) throw new LauncherError(`${command} ${args.join(' ')} failed`);
 }
 
+/** Entries stay in the message that brought them: ts-proto copies bytes, and has no option. */
+function leaveEntriesInPlace() {
+  const file = join(root, 'host', 'proto', 'gen', 'storage_host.ts');
+  const copy = /^( +)message\.canonical = Buffer\.from\(reader\.bytes\(\)\);$/gm;
+  const view =
+    '$1const bytes = reader.bytes();\n' +
+    '$1message.canonical = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);';
+  const code = readFileSync(file, 'utf8');
+  if (!copy.test(code)) throw new LauncherError(`${file} decodes entries in an unknown way`);
+  writeFileSync(file, code.replaceAll(copy, view));
+}
+
 await launch(async () => {
   requireNode();
   await install();
@@ -26,6 +38,7 @@ await launch(async () => {
   const bin = join(root, 'node_modules', '.bin');
   await part('generate', async () => {
     await required(join(bin, 'buf'), ['generate']);
+    leaveEntriesInPlace();
     await required(join(bin, 'buf'), ['generate', '--template', 'buf.gen.go.yaml']);
   });
   return 0;

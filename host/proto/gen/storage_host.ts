@@ -1339,7 +1339,8 @@ export const Entries: MessageFns<Entries> = {
               break;
             }
 
-            message.canonical = Buffer.from(reader.bytes());
+            const bytes = reader.bytes();
+            message.canonical = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
             continue;
           }
         }
@@ -1803,7 +1804,8 @@ export const ReadResponse: MessageFns<ReadResponse> = {
               break;
             }
 
-            message.canonical = Buffer.from(reader.bytes());
+            const bytes = reader.bytes();
+            message.canonical = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
             continue;
           }
         }
@@ -1940,7 +1942,8 @@ export const ReadConfigurationsResponse: MessageFns<ReadConfigurationsResponse> 
               break;
             }
 
-            message.canonical = Buffer.from(reader.bytes());
+            const bytes = reader.bytes();
+            message.canonical = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
             continue;
           }
           case 2: {
