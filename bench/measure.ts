@@ -3,6 +3,7 @@
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpus, release } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -67,6 +68,11 @@ function readProbes(directory: string): ProbeReport | null {
     peakMegabytes: Math.max(...reports.map((report) => report.peakMegabytes)),
     eventLoopP99Ms: Math.max(...reports.map((report) => report.eventLoopP99Ms)),
   };
+}
+
+export function machineText(): string {
+  const processors = `${cpus().length} × ${cpus()[0]?.model ?? 'unknown'}`;
+  return `${processors}, Linux ${release().split('-')[0]}, Node ${process.versions.node}`;
 }
 
 export function median(values: readonly number[]): number {

@@ -1,10 +1,8 @@
 /** docs/benchmarks.md: every aim with today's figure, then what was measured. */
-import { cpus, release } from 'node:os';
-
 import { parseByteSize } from './byte-size.ts';
 import type { BenchmarkCase } from './cases.ts';
 import type { FleetResult, FleetRun } from './fleet.ts';
-import { median, type Measurement } from './measure.ts';
+import { machineText, median, type Measurement } from './measure.ts';
 import {
   eventLoopP99Ms,
   medianCpuRatio,
@@ -226,7 +224,6 @@ function fleetSection({ shape, pairs }: FleetResult): string {
 }
 
 function howMeasured({ size, entryBytes, seed }: Workload): string {
-  const [cpu] = cpus();
   return (
     `- **Data**: ${size} of ${entryBytes}-byte entries, seed ${seed}. "text" looks like a ` +
     'service\'s log and compresses about 3:1 by LZ4; "random" does not compress.\n' +
@@ -236,7 +233,6 @@ function howMeasured({ size, entryBytes, seed }: Workload): string {
     "- **Memory** is the kernel's high-water mark of resident memory (VmHWM), program included. " +
     "Memory and the event loop's delay are the largest of all pairs and all processes of a pipe." +
     '\n\n' +
-    `Machine: ${cpus().length} × ${cpu?.model ?? 'unknown'}, Linux ${release()}, ` +
-    `Node ${process.versions.node}.`
+    `Machine: ${machineText()}.`
   );
 }

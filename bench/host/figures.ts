@@ -16,6 +16,8 @@ export interface Figure {
 
 export interface Section {
   readonly title: string;
+  /** Sections may be measured one by one, on several. */
+  readonly machine: string;
   readonly figures: readonly Figure[];
 }
 

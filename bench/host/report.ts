@@ -1,6 +1,5 @@
 /** docs/benchmarks-host.md, and what it is made of (docs/benchmarks-host.json). */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { cpus, release } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -25,7 +24,11 @@ export function hostDocument(sections: readonly Section[]): string {
   const parts = [
     '# Benchmarks of the storage host',
     'Written by `npm run bench:host` from docs/benchmarks-host.json; do not edit by hand.',
-    ...sections.flatMap(({ title, figures }) => [`## ${title}`, table(figures)]),
+    ...sections.flatMap(({ title, machine, figures }) => [
+      `## ${title}`,
+      `On ${machine}.`,
+      table(figures),
+    ]),
     '## How',
     how(),
   ];
@@ -61,7 +64,6 @@ function each(samples: readonly number[]): string {
 }
 
 function how(): string {
-  const [cpu] = cpus();
   return (
     '- The storage host and the load generator (Go, with the store of integrations/go) are ' +
     "processes of their own on one machine. raft-wal and raft-boltdb run in the load generator's " +
@@ -72,8 +74,6 @@ function how(): string {
     'one another.\n' +
     '- Whatever is compared runs in rounds of alternating order. Each round gives one ratio, and ' +
     'the figure is the median of all rounds, unless the table says otherwise.\n' +
-    '- Payloads do not compress, and every append is durable when it is answered.\n\n' +
-    `Machine: ${cpus().length} × ${cpu?.model ?? 'unknown'}, Linux ${release()}, ` +
-    `Node ${process.versions.node}.`
+    '- Payloads do not compress, and every append is durable when it is answered.'
   );
 }

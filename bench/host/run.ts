@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
+import { machineText } from '../measure.ts';
 import { measureBraftStorage } from './braft-storage.ts';
 import { measureDisk } from './disk.ts';
 import { measureDualWrite } from './dual-write.ts';
@@ -58,7 +59,7 @@ try {
   for (const [title, measure] of Object.entries(sections)) {
     if (!wanted.some((part) => title.includes(part))) continue;
     log(title);
-    const section = { title, figures: await measure(setting) };
+    const section = { title, machine: machineText(), figures: await measure(setting) };
     if (section.figures.length === 0) continue;
     for (const figure of section.figures) console.log(`        ${figureLine(figure)}`);
     if (!quick) save([section], Object.keys(sections));
