@@ -149,7 +149,7 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: { ...verifyPasses, read: 1, checksum: 2, unpack: 1 },
     aim: { text: 1.5, random: 1.5 },
     limitedBy:
-      "As local with local. Also, RocksDB's package copies every value five times into new " +
+      "Two copies are read. RocksDB's package copies every value five times into new " +
       'buffers, and the thread that checks also decompresses.',
   },
   localMove,
