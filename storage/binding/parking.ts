@@ -64,8 +64,7 @@ export async function ownDirectories(
 ): Promise<string[]> {
   const directories: string[] = [];
   for (const named of ownPaths(families, uris)) {
-    const isLink = (await files.stat(named))?.kind === 'other';
-    const path = isLink ? await files.realPath(named) : named;
+    const path = await resolveExisting(files, named);
     if ((await files.stat(path))?.kind === 'directory') directories.push(path);
   }
   return directories;
