@@ -21,5 +21,7 @@ export default defineConfig({
     // More than what a test waits for: what it has seen by then is shown.
     testTimeout: 240_000,
     hookTimeout: 240_000,
+    // Vitest's own second is too short for a busy machine.
+    expect: { poll: { timeout: 60_000 } },
   },
 });

@@ -217,7 +217,9 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect(made).toMatchObject({ t: 'created', schedule: 's', fleet: 'g', note: 'a drill' });
     expect((await as('admin', ...create)).stderr).toContain('error [schedule.exists]');
     await json('admin', 'schedule', 'pause', 's');
-    expect((await as('view', 'schedule', 'list')).text).toMatch(/^s +g +paused/);
+    await expect
+      .poll(async () => (await as('view', 'schedule', 'list')).text)
+      .toMatch(/^s +g +paused/);
     await json('admin', 'schedule', 'resume', 's');
     expect(await json('view', 'schedule', 'show', 's')).toMatchObject({ paused: false });
     expect((await as('admin', 'schedule', 'delete', 's')).text).toBe('deleted schedule s\n');

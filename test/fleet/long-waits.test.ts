@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { expect, describe, test } from 'vitest';
 
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import { eventually } from '../e2e/eventually.ts';
 import { missing } from '../setup/toolchain.ts';
 import type { LoggedActivity } from '../soak/simulated-agents.ts';
 import { placed, SimulatedFleet, simulatedRollouts } from '../soak/simulated-fleet.ts';
@@ -43,10 +44,17 @@ describe.skipIf(missing('temporal'))('waits that are longer than a history', () 
         const { client } = fleet;
         await client.start({ fleet: 'f', rolloutId: 'r', snapshot, policy, requestedBy: 'test' });
         expect(await client.result('f')).toMatchObject({ outcome: 'finalized' });
+        // A migration reports its end before it ends, and the server's list follows later still.
+        const runs = await eventually('all runs to be listed as ended', async () => {
+          const listed = [];
+          const query = "WorkflowType != 'groupLease'";
+          for await (const run of fleet.temporal.workflow.list({ query })) listed.push(run);
+          return listed.every(({ status }) => status.name !== 'RUNNING') && listed;
+        });
         const continued = new Set<string>();
-        for await (const { type, status } of fleet.temporal.workflow.list()) {
+        for (const { type, status } of runs) {
           if (status.name === 'CONTINUED_AS_NEW') continued.add(type);
-          else if (type !== 'groupLease') expect([type, status.name]).toEqual([type, 'COMPLETED']);
+          else expect([type, status.name]).toEqual([type, 'COMPLETED']);
         }
         expect([...continued].toSorted()).toEqual([
           'migrateCluster',

@@ -91,7 +91,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       const paused = await environment.cli('schedule', 'show', 'often');
       expect(paused).toMatch(/paused/);
       expect(paused).toMatch(/a freeze/);
-      expect(await environment.cli('schedule', 'list')).toMatch(/often\s+two\s+paused/);
+      await expect.poll(() => environment.cli('schedule', 'list')).toMatch(/often\s+two\s+paused/);
       await schedules.resume('often', '');
       await schedules.delete('often');
       const again = schedules.describe('often');
@@ -161,8 +161,10 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     });
     const { next } = await schedules.describe('earlier');
     for (const day of days(next)) expect([day.getUTCDate(), day.getUTCDay()]).toEqual([1, 1]);
-    const listed = await environment.cli('schedule', 'list');
-    expect(listed).toMatch(/^earlier .*\n {2}"0 4 1 \* mon": runs only .* both day fields/m);
+    const listed = () => environment.cli('schedule', 'list');
+    await expect
+      .poll(listed)
+      .toMatch(/^earlier .*\n {2}"0 4 1 \* mon": runs only .* both day fields/m);
   });
 
   test.each([
