@@ -31,6 +31,12 @@ const lastWordsBytes = 2_000;
 /** An orderly end takes 2 to 3.5 s; after this it is killed. */
 const stopTimeoutMs = 15_000;
 
+/**
+ * Each shard of a server looks for new tasks at most 20 times a second, and this server has one.
+ * Every workflow task, activity and signal would wait up to 50 ms for its turn.
+ */
+const oneShardSettings = { 'history.transferProcessorMaxPollRPS': 1_000 };
+
 export interface TemporalServerOptions {
   /** The `temporal` program, from {@link findTemporalBinary}. */
   readonly bin: string;
@@ -170,7 +176,7 @@ function serverArguments(
     ...(options.uiPort === undefined ? ['--headless'] : ['--ui-port', `${options.uiPort}`]),
     // Without a write-ahead log each workflow step costs 4 times as much.
     ...['journal_mode=WAL', 'synchronous=FULL'].flatMap((pragma) => ['--sqlite-pragma', pragma]),
-    ...Object.entries(options.settings ?? {}).flatMap(([name, value]) => [
+    ...Object.entries({ ...oneShardSettings, ...options.settings }).flatMap(([name, value]) => [
       '--dynamic-config-value',
       `${name}=${value}`,
     ]),
