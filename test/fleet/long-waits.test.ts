@@ -1,11 +1,8 @@
-import { readFile } from 'node:fs/promises';
-
 import { expect, describe, test } from 'vitest';
 
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { eventually } from '../e2e/eventually.ts';
 import { missing } from '../setup/toolchain.ts';
-import type { LoggedActivity } from '../soak/simulated-agents.ts';
 import { placed, SimulatedFleet, simulatedRollouts } from '../soak/simulated-fleet.ts';
 
 /** As if a wait of weeks had filled the histories: the server asks for new ones soon. */
@@ -61,8 +58,7 @@ describe.skipIf(missing('temporal'))('waits that are longer than a history', () 
           'migrateFleet',
           'migrateReplica',
         ]);
-        const log = (await readFile(fleet.logFile, 'utf8')).trimEnd().split('\n');
-        const lines = log.map((line) => JSON.parse(line) as LoggedActivity);
+        const lines = await fleet.activities();
         for (const { cluster, members } of rollouts) {
           for (const { member } of members) {
             const at = (activity: string, event: string) =>

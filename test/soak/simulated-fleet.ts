@@ -19,7 +19,7 @@ import { freePort } from '../setup/free-ports.ts';
 import { startTemporalServer, type TemporalServer } from '../../worker/temporal-server.ts';
 import { makeServerDirectory } from '../setup/test-server.ts';
 import type { noopFleet } from './noop-workflows.ts';
-import type { SimulatedMachines } from './simulated-agents.ts';
+import type { LoggedActivity, SimulatedMachines } from './simulated-agents.ts';
 
 /** As docs/rollouts.md has them for thousands of machines. */
 const serverSettings = {
@@ -128,6 +128,11 @@ export class SimulatedFleet {
   /** What the agents did. */
   get logFile(): string {
     return join(this.#root, 'activities.jsonl');
+  }
+
+  async activities(): Promise<LoggedActivity[]> {
+    const lines = (await readFile(this.logFile, 'utf8')).trimEnd().split('\n');
+    return lines.map((line) => JSON.parse(line) as LoggedActivity);
   }
 
   async mend(): Promise<void> {

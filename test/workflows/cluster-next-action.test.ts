@@ -3,7 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { Member } from '../../workflows/cluster/members.ts';
 import { alarmMs, nextAction } from '../../workflows/cluster/next-action.ts';
 import { receiveReport } from '../../workflows/cluster/results.ts';
-import { memberNamed, rollBack, type ClusterState } from '../../workflows/cluster/state.ts';
+import {
+  memberNamed,
+  progressOf,
+  rollBack,
+  type ClusterState,
+} from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import { cluster, names, nowMs, proof, raft, report } from './situations.ts';
 
@@ -36,6 +41,24 @@ const beginning: readonly Row[] = [
   ['then all are checked', {}, (one) => (one.isChecked = false), { do: 'preflight' }],
   ['the first in order begins', {}, () => {}, { do: 'begin', member: 'n2' }],
   ['a check that is seconds old is made again', {}, (one) => age(one), { do: 'check-group' }],
+  [
+    'so is one from before another member moved [ROLL-3]',
+    {},
+    (one) => {
+      one.group &&= { ...one.group, progress: progressOf(one) };
+      reports(one, 'n3', soaks);
+    },
+    { do: 'check-group' },
+  ],
+  [
+    'one from after that counts',
+    {},
+    (one) => {
+      reports(one, 'n3', soaks);
+      one.group &&= { ...one.group, progress: progressOf(one) };
+    },
+    { do: 'begin', member: 'n2' },
+  ],
   [
     'nobody begins outside of the windows',
     { windows: [{ from: '02:00', to: '04:00' }] },

@@ -1,8 +1,17 @@
 /** Checks the group of a rollout, and keeps in its state what that says of each member. */
+import { patched } from '@temporalio/workflow';
+
 import { healthOf, orderOf, refusalsOf } from '../../core/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
-import { goingBack, memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
+import {
+  goingBack,
+  memberNamed,
+  membersAt,
+  progressOf,
+  rolloutOf,
+  type ClusterState,
+} from './state.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   const check = await checkGroup(rolloutOf(state));
@@ -19,8 +28,9 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
 
 /** Who is next, and what speaks against it now, are shown. */
 export async function checkNext(state: ClusterState): Promise<GroupCheck> {
+  const progress = progressOf(state);
   const check = await checkMembers(state);
-  state.group = { ...check, atMs: Date.now() };
+  state.group = { ...check, atMs: Date.now(), ...(patched('check-after-move') && { progress }) };
   const pending = membersAt(state, 'pending').map(({ spec }) => spec.member);
   const first = rolloutOf(state).policy.order;
   if (pending.length > 0) state.order = orderOf(check, { pending, first });

@@ -6,7 +6,7 @@ import { refusalsOf, successorOf } from '../../core/quorum.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
-import type { ClusterState, Reason } from './state.ts';
+import { progressOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
 
 /** A check of the group counts for so long. */
 export const freshMs = 2_000;
@@ -58,8 +58,14 @@ export function atRisk(
   return nowMs >= untilMs ? { do: 'check-group' } : waitFor(waiting, untilMs);
 }
 
-export function freshCheck({ group }: ClusterState, nowMs: number): ClusterState['group'] {
-  return group !== null && nowMs < group.atMs + freshMs ? group : null;
+/**
+ * The last check, unless it is old or a member has moved since. A small replica is stopped and
+ * started within a second, and a check from before does not show whether it has caught up.
+ */
+export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
+  const { group } = state;
+  if (group === null || nowMs >= group.atMs + freshMs) return null;
+  return group.progress === undefined || group.progress === progressOf(state) ? group : null;
 }
 
 /** What is waited for is checked again, the later the longer nothing has changed. */

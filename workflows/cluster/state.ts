@@ -71,7 +71,7 @@ export class ClusterState {
   away: readonly { readonly host: string; readonly reason: string }[] = [];
 
   /** The group, as its members answered last. */
-  group: (GroupHealth & { readonly atMs: number }) | null = null;
+  group: LastCheck | null = null;
   refusals: readonly Refusal[] = [];
   order: readonly string[] = [];
   /** The leader was asked to hand over; why it could not be. */
@@ -107,6 +107,12 @@ export class ClusterState {
     this.fleet = { coordinator, asked: 0, reports: nowMs };
     if (rollout.kind === 'given') takeRollout(this, rollout.input);
   }
+}
+
+export interface LastCheck extends GroupHealth {
+  readonly atMs: number;
+  /** {@link progressOf} when the members were asked; absent in what earlier releases have kept. */
+  readonly progress?: string;
 }
 
 /** The fleet that the rollout reports to. */
@@ -212,6 +218,11 @@ function rollBackMember(member: Member, back: Rollback): void {
   const isBack = migrationId === null || hasNothing || report?.outcome === 'rolled-back';
   const stage = isBack ? 'rolled-back' : isBeginning(member) ? 'moving' : member.stage;
   Object.assign(member, { stage, back, reason: back.reason });
+}
+
+/** Another text whenever a member has reported another phase. */
+export function progressOf({ members }: ClusterState): string {
+  return members.map(({ step, attempt, report }) => [step, attempt, report?.phase]).join(' ');
 }
 
 export function movedCount(state: ClusterState): number {
