@@ -102,6 +102,24 @@ const beginning: readonly Row[] = [
     { do: 'transfer', from: 'n1', to: 'n2', isRollback: false },
   ],
   [
+    'one that has just been asked gets some time',
+    {},
+    (one) => {
+      one.order = ['n1'];
+      one.transfer = { atMs: nowMs, from: 'n1', problem: null };
+    },
+    waits('health', 'n1 leads'),
+  ],
+  [
+    'its successor is asked at once',
+    {},
+    (one) => {
+      one.order = ['n1'];
+      one.transfer = { atMs: nowMs, from: 'n3', problem: null };
+    },
+    { do: 'transfer', from: 'n1' },
+  ],
+  [
     'a second step waits for a slot of its fleet',
     { shape: 'staged' },
     (one) => {

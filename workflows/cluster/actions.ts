@@ -1,5 +1,5 @@
 /** Carries out what a rollout does next. */
-import { workflowInfo } from '@temporalio/workflow';
+import { patched, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -146,7 +146,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     } catch (error) {
       problem = failureOf(error).reason;
     }
-    state.transfer = { atMs: Date.now(), problem };
+    state.transfer = { atMs: Date.now(), problem, ...(patched('transfer-by-leader') && { from }) };
   },
 
   async begin({ state, log, migrations }, { member: name }) {

@@ -44,8 +44,8 @@ export function atRisk(
   const moved = state.members.filter(isMoved).map(({ spec }) => spec.member);
   const successor = successorOf(group, { member: name, moved });
   if (successor === null) return null;
-  const { atMs, problem } = state.transfer;
-  if (nowMs >= atMs + transferMs) {
+  const { atMs, problem, from: asked = name } = state.transfer;
+  if (asked !== name || nowMs >= atMs + transferMs) {
     return { do: 'transfer', from: name, to: successor.member, isRollback };
   }
   const why = problem === null ? '' : `: ${problem}`;

@@ -74,8 +74,7 @@ export class ClusterState {
   group: LastCheck | null = null;
   refusals: readonly Refusal[] = [];
   order: readonly string[] = [];
-  /** The leader was asked to hand over; why it could not be. */
-  transfer: { readonly atMs: number; readonly problem: string | null } = { atMs: 0, problem: null };
+  transfer: LastTransfer = { atMs: 0, problem: null };
   window: WindowState | null = null;
 
   operationIds: readonly string[] = [];
@@ -113,6 +112,15 @@ export interface LastCheck extends GroupHealth {
   readonly atMs: number;
   /** {@link progressOf} when the members were asked; absent in what earlier releases have kept. */
   readonly progress?: string;
+}
+
+/** A leader was asked to hand over. */
+export interface LastTransfer {
+  readonly atMs: number;
+  /** Who; absent in what earlier releases have kept. */
+  readonly from?: string;
+  /** Why it could not be asked. */
+  readonly problem: string | null;
 }
 
 /** The fleet that the rollout reports to. */
