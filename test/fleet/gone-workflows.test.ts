@@ -20,7 +20,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
   let environment: FleetEnvironment;
 
   beforeAll(async () => {
-    const clusters = ['a', 'b', 'c', 'd', 'e'];
+    const clusters = ['a', 'b', 'c', 'd', 'e', 'f'];
     environment = await FleetEnvironment.create({ machines: 3, clusters });
     await environment.run();
   });
@@ -70,6 +70,25 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await memberOf('a', member).terminate('test');
     await rollBack('a');
     expect(await environment.primaries('a')).toEqual(environment.sources('a'));
+  });
+
+  test('a member that is started again waits for its turn to go back [ROLL-3]', long, async () => {
+    await start('f');
+    await untilAllSoak('f');
+    await environment.changeViews('f', { changePending: true });
+    await environment.clusters.rollback('f', { member: null, reason: 'test' });
+    await until('f', 'the group is waited for', ({ waiting }) => waiting?.kind === 'health');
+    const { runId } = await memberOf('f', 'n2').describe();
+    await memberOf('f', 'n2').terminate('test');
+    await expect.poll(async () => (await memberOf('f', 'n2').describe()).runId).not.toBe(runId);
+    const settled = await environment.untilReplica(
+      { cluster: 'f', member: 'n2' },
+      'it soaks again, or has ended',
+      ({ waiting, outcome }) => waiting?.kind === 'finalize' || outcome !== null,
+    );
+    expect(settled).toMatchObject({ outcome: null, actions: expect.arrayContaining(['rollback']) });
+    await environment.changeViews('f', { changePending: false });
+    await until('f', 'it has ended', ({ outcome }) => outcome === 'rolled-back');
   });
 
   // How a fleet goes back, fleet.test.ts has always; how a run follows a lost one, the first test.

@@ -51,15 +51,6 @@ const beginning: readonly Row[] = [
     { do: 'check-group' },
   ],
   [
-    'one from after that counts',
-    {},
-    (one) => {
-      reports(one, 'n3', soaks);
-      one.group &&= { ...one.group, progress: progressOf(one) };
-    },
-    { do: 'begin', member: 'n2' },
-  ],
-  [
     'nobody begins outside of the windows',
     { windows: [{ from: '02:00', to: '04:00' }] },
     (one) => {
@@ -115,9 +106,24 @@ const beginning: readonly Row[] = [
     {},
     (one) => {
       one.order = ['n1'];
-      one.transfer = { atMs: nowMs, from: 'n3', problem: null };
+      one.transfer = { atMs: nowMs - 1, from: 'n3', problem: null };
     },
     { do: 'transfer', from: 'n1' },
+  ],
+  [
+    'nobody counts as a follower by a check from before a handover [ROLL-3]',
+    {},
+    (one) => (one.transfer = { atMs: nowMs, from: 'n1', problem: null }),
+    { do: 'check-group' },
+  ],
+  [
+    'a member that has reported its end is not waited for',
+    {},
+    (one) => {
+      one.found = 'asked';
+      reports(one, 'n2', { outcome: 'finalized' }).contact.state = 'asked';
+    },
+    { do: 'go-on' },
   ],
   [
     'a second step waits for a slot of its fleet',
@@ -237,7 +243,33 @@ const failing: readonly Row[] = [
   ],
 ];
 
+/** n2 has failed a minute ago, and was told to go back so long ago. */
+function toldToGoBack(state: ClusterState, agoMs: number): void {
+  const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
+  reports(state, 'n2', { waiting: failed }).back = { ...asked, next: 'out', sentMs: nowMs - agoMs };
+}
+
 const goingBack: readonly Row[] = [
+  ['one that had failed gets time to answer', {}, (one) => toldToGoBack(one, 0), waits('member')],
+  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'does not go back')],
+  [
+    'a step that fails on the way back needs an operator',
+    {},
+    (one) => {
+      toldToGoBack(one, 100);
+      reports(one, 'n2', { rollingBack: true, waiting: waiting('failed') });
+    },
+    waits('failed', 'n2 does not go back: why'),
+  ],
+  [
+    'one that only takes long does not',
+    {},
+    (one) => {
+      toldToGoBack(one, 50_000);
+      reports(one, 'n2', { rollingBack: true });
+    },
+    waits('member', 'n2 goes back'),
+  ],
   [
     'all go back, the newest first [CUT-5]',
     {},

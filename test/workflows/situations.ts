@@ -4,7 +4,7 @@ import type { Phase } from '../../core/phases.ts';
 import type { RaftView } from '../../core/raft-view.ts';
 import { clusterRolloutSchema } from '../../schemas/cluster-rollout.ts';
 import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
-import { ClusterState } from '../../workflows/cluster/state.ts';
+import { ClusterState, progressOf } from '../../workflows/cluster/state.ts';
 import type { LeaseRequest, MemberReport } from '../../workflows/messages.ts';
 
 export const nowMs = 10_000_000;
@@ -66,6 +66,7 @@ export function cluster(
   });
   state.group = { members: seen, maxLagEntries: 1000, atMs: nowMs };
   more(state);
+  state.group &&= { progress: progressOf(state), ...state.group };
   return state;
 }
 

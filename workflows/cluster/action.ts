@@ -1,8 +1,8 @@
 /** All that a cluster's rollout can do next: next-action.ts decides, actions.ts carries out. */
 import type { ProofName } from '../../activities/contract.ts';
 import type { RolloutOutcome } from '../messages.ts';
-import type { ActionOf } from '../shared/actions.ts';
-import type { Rollback } from './members.ts';
+import { waitFor, type ActionOf } from '../shared/actions.ts';
+import type { Member, Rollback } from './members.ts';
 import type { Reason } from './state.ts';
 
 export interface ClusterActions {
@@ -37,3 +37,11 @@ export interface ClusterActions {
 export type ClusterAction =
   | ActionOf<ClusterActions>
   | { readonly do: 'end'; readonly outcome: RolloutOutcome };
+
+/** An order that changed nothing is given again after this: it crossed with a report. */
+export const sendAgainMs = 15_000;
+
+export function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {
+  const reason = `${spec.member} ${says}`;
+  return waitFor({ kind: 'member', reason, remedy: 'see its own status for more' }, untilMs);
+}

@@ -1,5 +1,5 @@
 /** Carries out what a rollout does next. */
-import { patched, workflowInfo } from '@temporalio/workflow';
+import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -146,7 +146,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     } catch (error) {
       problem = failureOf(error).reason;
     }
-    state.transfer = { atMs: Date.now(), problem, ...(patched('transfer-by-leader') && { from }) };
+    state.transfer = { atMs: Date.now(), problem, from };
   },
 
   async begin({ state, log, migrations }, { member: name }) {
@@ -178,8 +178,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     member.reason = back.next === 'again' ? null : reason;
     member.back = { ...(member.back ?? back), sentMs: Date.now() };
     if (!isOpen(member)) await migrations.attach(member);
-    sendOrder(state, member, { order: 'resume', by });
+    // Resumed before it has turned round, it would take another step forward.
+    if (state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
+    if (!state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {

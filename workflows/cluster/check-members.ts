@@ -1,6 +1,4 @@
 /** Checks the group of a rollout, and keeps in its state what that says of each member. */
-import { patched } from '@temporalio/workflow';
-
 import { healthOf, orderOf, refusalsOf } from '../../core/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
@@ -30,7 +28,7 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
 export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   const progress = progressOf(state);
   const check = await checkMembers(state);
-  state.group = { ...check, atMs: Date.now(), ...(patched('check-after-move') && { progress }) };
+  state.group = { ...check, atMs: Date.now(), progress };
   const pending = membersAt(state, 'pending').map(({ spec }) => spec.member);
   const first = rolloutOf(state).policy.order;
   if (pending.length > 0) state.order = orderOf(check, { pending, first });

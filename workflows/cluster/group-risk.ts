@@ -26,7 +26,11 @@ export function atRisk(
   { nowMs, isRollback = false }: { readonly nowMs: number; readonly isRollback?: boolean },
 ): ClusterAction | null {
   const group = freshCheck(state, nowMs);
-  if (group === null) return { do: 'check-group' };
+  const { member: name } = member.spec;
+  const { atMs, problem, from } = state.transfer;
+  const isAsked = from === name || state.hasOldRules;
+  // If another member has handed over since the check, this one may lead by now.
+  if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
   const candidate = candidateOf(member);
   // What is wrong with the member itself is why it goes back: unless it leads, it does not count.
   const itself = { ...candidate, staysUp: false, isUnderWay: true };
@@ -40,12 +44,10 @@ export function atRisk(
     const waiting = { kind: 'health', reason, remedy } as const;
     return waitFor(waiting, checkAgainMs(state, waiting, nowMs));
   }
-  const { member: name } = member.spec;
   const moved = state.members.filter(isMoved).map(({ spec }) => spec.member);
   const successor = successorOf(group, { member: name, moved });
   if (successor === null) return null;
-  const { atMs, problem, from: asked = name } = state.transfer;
-  if (asked !== name || nowMs >= atMs + transferMs) {
+  if (!isAsked || nowMs >= atMs + transferMs) {
     return { do: 'transfer', from: name, to: successor.member, isRollback };
   }
   const why = problem === null ? '' : `: ${problem}`;
@@ -59,13 +61,14 @@ export function atRisk(
 }
 
 /**
- * The last check, unless it is old or a member has moved since. A small replica is stopped and
- * started within a second, and a check from before does not show whether it has caught up.
+ * The last check, unless it is old or a member has reported since. A small replica is stopped and
+ * started within a second, by this rollout or by whoever held the group's lock before. A check from
+ * before that does not show whether it has caught up.
  */
 export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
   const { group } = state;
   if (group === null || nowMs >= group.atMs + freshMs) return null;
-  return group.progress === undefined || group.progress === progressOf(state) ? group : null;
+  return state.hasOldRules || group.progress === progressOf(state) ? group : null;
 }
 
 /** What is waited for is checked again, the later the longer nothing has changed. */

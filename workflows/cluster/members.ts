@@ -176,7 +176,8 @@ function endMember(member: Member, { outcome, reason }: MemberReport): void {
   member.reason ??= reason;
 }
 
-const needsOperator = ['failed', 'held', 'cancelled'];
+/** Kinds of a migration's waits. */
+export const needsOperator: readonly string[] = ['failed', 'held', 'cancelled'];
 
 function failureOf(member: Member, report: MemberReport): string | null {
   const { outcome, waiting, reason, failed, rollingBack } = report;

@@ -90,7 +90,9 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
       sendOrder(state, member, { order: 'throttle', by, bytesPerSecond });
     }
-    if (member.back !== null) {
+    // One that serves goes back in its turn, after a check of the group.
+    const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
+    if (member.back !== null && (!awaitsTurn || state.hasOldRules)) {
       sendOrder(state, member, {
         order: 'rollback',
         by: member.back.by,

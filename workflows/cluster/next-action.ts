@@ -6,16 +6,17 @@
  * On its way a rollout finds out what an earlier run has left (`toFind`), has all members checked
  * (`toCheck`), moves one after another (`toMove`), and waits until all have soaked (`toSoak`) and
  * are finalized (`toFinalize`). Rules before these serve what comes in between: migrations that do
- * not answer (`toReach`), and rollbacks. Where a member has failed, nothing else begins (`toStop`).
+ * not answer (`toReach`), and rollbacks (go-back.ts). Where a member has failed, nothing else
+ * begins (`toStop`).
  */
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
-import type { ClusterAction } from './action.ts';
+import { memberWait, sendAgainMs, type ClusterAction } from './action.ts';
+import { goBack, toRollBack } from './go-back.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
-import { isBeginning, isGoingBack, isOpen, type Member, type Rollback } from './members.ts';
+import { isBeginning, isGoingBack, isOpen, type Member } from './members.ts';
 import {
   deadlineMsOf,
-  goingBack,
   isChecked,
   memberNamed,
   membersAt,
@@ -23,9 +24,6 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-
-/** An order that changed nothing is given again after this: it crossed with a report. */
-const sendAgainMs = 15_000;
 
 /** Members that say nothing are asked whether their workflows still run: at first, later, idle. */
 const answerMs = 5_000;
@@ -79,7 +77,8 @@ function toReach(state: ClusterState, nowMs: number): ClusterAction | null {
   return silent === undefined ? null : { do: 'attach', member: silent.spec.member };
 }
 
-function toFind({ found, away, members }: ClusterState, nowMs: number): ClusterAction | null {
+function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
+  const { found, away, members } = state;
   if (found === 'yes') return null;
   if (away.length > 0) {
     const reason = away.map(({ reason: why }) => why).join('; ');
@@ -88,7 +87,10 @@ function toFind({ found, away, members }: ClusterState, nowMs: number): ClusterA
     return { do: 'wait-for-agents', waiting, hosts: away.map(({ host }) => host) };
   }
   if (found === 'no') return { do: 'find-members' };
-  const silent = members.filter(({ contact }) => ['asked', 'started'].includes(contact.state));
+  const silent = members
+    .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
+    // A last report may come before the server has confirmed the question.
+    .filter((one) => one.report === null || isOpen(one) || state.hasOldRules);
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the migrations of before have not reported yet';
   // One that is none of the rollout's may end without a report.
@@ -112,40 +114,6 @@ function toEnd(state: ClusterState): ClusterAction | null {
   const isMovedInPart = isStaged && ended.some(({ step }) => step === 'binary');
   const isPartly = finalized.length > 0 || isMovedInPart;
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
-}
-
-/** One after another, the newest first; a member under way goes back before one that serves. */
-function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
-  const [member] = goingBack(state);
-  if (member?.back == null) return null;
-  const other = membersAt(state, 'moving').find((one) => one !== member);
-  if (member.stage === 'soaking' && other !== undefined) {
-    return goBack(other, { next: 'again', reason: 'another member goes back' }, nowMs);
-  }
-  if (member.stage === 'soaking' && member.back.sentMs === null) {
-    const risk = atRisk(state, member, { nowMs, isRollback: true });
-    if (risk !== null) return risk;
-  }
-  if (member.stage === 'failed' && !isGoingBack(member) && member.back.sentMs !== null) {
-    const reason = `${member.spec.member} does not go back: ${member.reason ?? ''}`;
-    return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
-  }
-  return goBack(member, member.back, nowMs);
-}
-
-/** Sent again after a while: an order that is not legal yet is ignored. */
-function goBack(
-  member: Member,
-  { next, reason, by = 'quorumshift' }: Pick<Rollback, 'next' | 'reason'> & { by?: string },
-  nowMs: number,
-): ClusterAction {
-  const againMs = (member.back?.sentMs ?? 0) + sendAgainMs;
-  const isSent = member.back?.sentMs != null && (nowMs < againMs || isGoingBack(member));
-  if (!isSent) {
-    return { do: 'roll-back', member: member.spec.member, back: { next, reason, by } };
-  }
-  const says = next === 'out' ? 'goes back' : `goes back: ${reason}`;
-  return memberWait(member, says, isGoingBack(member) ? Infinity : againMs);
 }
 
 function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
@@ -288,9 +256,4 @@ function untilApproved({ rollout, fleet }: ClusterState): ClusterAction {
   return byWave
     ? waitFor({ kind: 'wave-approval', reason, remedy: 'approve the wave' })
     : waitFor({ kind: 'approval', reason, remedy: 'approve' });
-}
-
-function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {
-  const reason = `${spec.member} ${says}`;
-  return waitFor({ kind: 'member', reason, remedy: 'see its own status for more' }, untilMs);
 }

@@ -23,8 +23,9 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     const failed = undecided.map(({ spec, reason }) => [spec.member, reason]);
     return JSON.stringify([coordinator, asked, stands, failed, state.outcome]);
   };
+  const isHeard = () => fleet.coordinator !== null && state.rollout !== null;
   return keepSent({
-    value: () => (fleet.coordinator === null || state.rollout === null ? null : whatMatters()),
+    value: () => (isHeard() && !isAboutToRetry(state) ? whatMatters() : null),
     send: async () => {
       if (fleet.coordinator === null) return;
       fleet.reports += 1;
@@ -32,6 +33,16 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
       await outbox.send(fleet.coordinator, clusterReportSignal, report);
     },
   });
+}
+
+/**
+ * It has failed, and a resume waits for its line in the audit log. The fleet would take a report
+ * for another failure, and give away the slot that it has just given.
+ */
+function isAboutToRetry(state: ClusterState): boolean {
+  const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');
+  if (!isResumed || state.hasOldRules) return false;
+  return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
 }
 
 /** How a member gets on is its own to say, and what a check finds changes with each check. */

@@ -60,6 +60,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (takesSlot) state.needsSlot = false;
       state.paused = false;
       state.problem = null;
+      if (state.waiting?.kind === 'failed' && !state.hasOldRules) state.waiting = null;
       const stands = (one: Member) =>
         isUnderWay(one) || one.stage === 'failed' || one.isPaused || isWaitingPaused(one);
       sendToAll(state, stands, { order: 'resume', by });

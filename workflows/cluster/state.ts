@@ -49,6 +49,11 @@ export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 export class ClusterState {
   /** Raised by a change that a run under way could not read. */
   readonly version = 1;
+  /**
+   * It replays a history that an earlier release wrote, and has to decide as that one did. From the
+   * end of that history on, today's rules hold.
+   */
+  hasOldRules = false;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   rollout: ClusterRollout | null = null;
@@ -228,9 +233,9 @@ function rollBackMember(member: Member, back: Rollback): void {
   Object.assign(member, { stage, back, reason: back.reason });
 }
 
-/** Another text whenever a member has reported another phase. */
+/** Another text whenever a member has reported. */
 export function progressOf({ members }: ClusterState): string {
-  return members.map(({ step, attempt, report }) => [step, attempt, report?.phase]).join(' ');
+  return members.map(({ step, attempt, report }) => [step, attempt, report?.seq]).join(' ');
 }
 
 export function movedCount(state: ClusterState): number {

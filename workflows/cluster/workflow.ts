@@ -3,7 +3,13 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and goes on.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  continueAsNew,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import {
   type MigrateClusterRequest,
@@ -30,6 +36,7 @@ export async function migrateCluster(
   request: MigrateClusterRequest | { readonly state: ClusterState },
 ): Promise<MigrateClusterResult> {
   const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
+  chooseRules(state);
   const log: ClusterLog = new AuditLog(state, (asked) =>
     applyRequest(state, clusterRequests, asked),
   );
@@ -53,6 +60,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
 
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
+    chooseRules(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
     if (action.do === 'end') ({ outcome } = action);
@@ -76,6 +84,10 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   await condition(() => migrations.areDelivered && isReported() && isShown());
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason: state.reason, members: Object.fromEntries(members) };
+}
+
+function chooseRules(state: ClusterState): void {
+  state.hasOldRules = !patched('cluster-rules-2');
 }
 
 /** What the status says while `action` is carried out. */

@@ -1,0 +1,86 @@
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import type { FleetStatus } from '../../workflows/messages.ts';
+import { eventually, statusOf } from '../e2e/eventually.ts';
+import { missing } from '../setup/toolchain.ts';
+import type { LoggedActivity } from '../soak/simulated-agents.ts';
+import { placed, SimulatedFleet, simulatedRollouts } from '../soak/simulated-fleet.ts';
+
+/** Fleet `f`, one cluster at a time, once it is as `holds` says. The disks of `doomed` are full. */
+async function rollOut(
+  { names, doomed }: Readonly<Record<'names' | 'doomed', readonly string[]>>,
+  holds: (status: FleetStatus) => boolean,
+): Promise<SimulatedFleet> {
+  const policy = rolloutPolicySchema.parse({
+    target: 'memory://new-{cluster}-{member}',
+    waves: [{ clusters: '100%' }],
+    concurrency: { clusters: 1 },
+    failureBudget: doomed.length,
+    soakSeconds: 0,
+    finalize: 'manual',
+  });
+  const rollouts = simulatedRollouts({ names, members: 3, machines: 3, rolloutId: 'r', policy });
+  const fleet = await SimulatedFleet.start({
+    bin: process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '',
+    machines: { failingShare: 0, seed: 1, entries: 5, machines: placed(rollouts) },
+    doomed,
+    log: () => {},
+  });
+  onTestFinished(() => fleet.close());
+  const snapshot = await fleet.snapshot(rollouts);
+  await fleet.client.start({ fleet: 'f', rolloutId: 'r', snapshot, policy, requestedBy: 'test' });
+  await until(fleet, holds);
+  return fleet;
+}
+
+async function until({ client }: SimulatedFleet, holds: (status: FleetStatus) => boolean) {
+  await eventually(holds.name, async () => holds(await statusOf(client, 'f')));
+}
+
+const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';
+const haveFailed = ({ counts }: FleetStatus) => counts.failed === 2;
+const failing = { names: ['a', 'b'], doomed: ['a', 'b'] };
+
+/** The clusters in the order in which they were worked on. */
+function turnsOf(lines: readonly LoggedActivity[]): string[] {
+  const work = lines.filter(({ replica, activity }) => replica !== '' && activity !== 'setControl');
+  const clusters = work.map(({ replica }) => replica.split('/')[0] ?? '');
+  return clusters.filter((cluster, i) => cluster !== clusters[i - 1]);
+}
+
+describe.skipIf(missing('temporal'))('where every step takes milliseconds', () => {
+  test('a member is asked how it is before the next one is stopped, there and back [ROLL-3]', async () => {
+    const fleet = await rollOut({ names: ['a'], doomed: [] }, haveMoved);
+    await fleet.client.rollback('f', 'a drill');
+    expect(await fleet.client.result('f')).toMatchObject({ outcome: 'rolled-back' });
+    const unasked = new Set<string>();
+    const unaskedAtStops: string[][] = [];
+    for (const { replica, activity, event } of await fleet.activities()) {
+      if (event !== 'begin') continue;
+      if (['start', 'start-back'].includes(activity)) unasked.add(replica);
+      if (activity === 'readMember') unasked.delete(replica);
+      if (['stop', 'rollback-stop'].includes(activity)) unaskedAtStops.push([...unasked]);
+    }
+    expect(unaskedAtStops).toEqual([[], [], [], [], [], []]);
+  });
+
+  test('clusters that have failed are tried again within the fleet’s limit [ROLL-6]', async () => {
+    const fleet = await rollOut(failing, haveFailed);
+    const before = (await fleet.activities()).length;
+    await fleet.mend();
+    await fleet.client.resume('f');
+    await until(fleet, haveMoved);
+    expect(turnsOf((await fleet.activities()).slice(before))).toEqual(['a', 'b']);
+  });
+
+  test('they go back within that limit too, and without another step forward [ROLL-6]', async () => {
+    const fleet = await rollOut(failing, haveFailed);
+    const before = (await fleet.activities()).length;
+    await fleet.client.rollback('f', 'a drill');
+    expect(await fleet.client.result('f')).toMatchObject({ outcome: 'rolled-back' });
+    const since = (await fleet.activities()).slice(before);
+    expect.soft(turnsOf(since)).toEqual(['b', 'a']);
+    expect(since.filter(({ activity }) => activity === 'copy')).toEqual([]);
+  });
+});

@@ -1,0 +1,52 @@
+/** The rules of next-action.ts for members that go back to their sources. Pure. */
+import { waitFor } from '../shared/actions.ts';
+import { memberWait, sendAgainMs, type ClusterAction } from './action.ts';
+import { atRisk } from './group-risk.ts';
+import { isGoingBack, isOpen, needsOperator, type Member, type Rollback } from './members.ts';
+import { goingBack, membersAt, type ClusterState } from './state.ts';
+
+/** One after another, the newest first; a member under way goes back before one that serves. */
+export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
+  const [member] = goingBack(state);
+  if (member?.back == null) return null;
+  const other = membersAt(state, 'moving').find((one) => one !== member);
+  if (member.stage === 'soaking' && other !== undefined) {
+    return goBack(other, { next: 'again', reason: 'another member goes back' }, nowMs);
+  }
+  if (member.stage === 'soaking' && member.back.sentMs === null) {
+    const risk = atRisk(state, member, { nowMs, isRollback: true });
+    if (risk !== null) return risk;
+  }
+  if (isStuck(state, member, nowMs)) {
+    const reason = `${member.spec.member} does not go back: ${member.reason ?? ''}`;
+    return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
+  }
+  return goBack(member, member.back, nowMs);
+}
+
+/** It was told to go back, and needs an operator. A failure from before that order says nothing. */
+function isStuck({ hasOldRules }: ClusterState, member: Member, nowMs: number): boolean {
+  const { stage, back, report } = member;
+  if (stage !== 'failed' || back?.sentMs == null) return false;
+  if (hasOldRules) return !isGoingBack(member);
+  if (!isOpen(member)) return true;
+  const isOverdue = nowMs >= back.sentMs + sendAgainMs;
+  const { kind = '', sinceMs = 0 } = report?.waiting ?? {};
+  if (needsOperator.includes(kind)) return isOverdue || sinceMs >= back.sentMs;
+  return isOverdue && !isGoingBack(member);
+}
+
+/** Sent again after a while: an order that is not legal yet is ignored. */
+export function goBack(
+  member: Member,
+  { next, reason, by = 'quorumshift' }: Pick<Rollback, 'next' | 'reason'> & { by?: string },
+  nowMs: number,
+): ClusterAction {
+  const againMs = (member.back?.sentMs ?? 0) + sendAgainMs;
+  const isSent = member.back?.sentMs != null && (nowMs < againMs || isGoingBack(member));
+  if (!isSent) {
+    return { do: 'roll-back', member: member.spec.member, back: { next, reason, by } };
+  }
+  const says = next === 'out' ? 'goes back' : `goes back: ${reason}`;
+  return memberWait(member, says, isGoingBack(member) ? Infinity : againMs);
+}
