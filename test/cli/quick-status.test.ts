@@ -57,7 +57,7 @@ describe.skipIf(missing('temporal'))("a status without Temporal's client", () =>
     await environment.start('agent');
     await sameReport(
       'a second attempt',
-      ({ attempt }) => attempt?.heartbeatAt !== null && attempt?.lastFailure !== null,
+      ({ attempt }) => attempt?.heartbeatAt != null && attempt.lastFailure !== null,
     );
     await writeFile(environment.path('go-on'), '');
     const { status } = await sameReport(

@@ -21,10 +21,19 @@ export async function changeHook(
 
 /** The hook, which fails on the way forward of the migration that `broken` names. */
 export function failingWhere(broken: string) {
+  const isBroken = `[ "$(cat '${broken}')" = "$QUORUMSHIFT_MIGRATION" ]`;
+  return after(`if ${isBroken} && [ "$QUORUMSHIFT_DIRECTION" = forward ]; then exit 1; fi`);
+}
+
+/** The hook, which waits while `held` names its migration. */
+export function waitingWhere(held: string) {
+  const isHeld = `grep -qsxF "$QUORUMSHIFT_MIGRATION" '${held}'`;
+  return after(`while ${isHeld}; do sleep 0.1; done`);
+}
+
+function after(script: string) {
   return (hook: Hook): Hook => {
     if (hook === 'none') throw new Error('there is no such hook');
-    const isBroken = `[ "$(cat '${broken}')" = "$QUORUMSHIFT_MIGRATION" ]`;
-    const script = `if ${isBroken} && [ "$QUORUMSHIFT_DIRECTION" = forward ]; then exit 1; fi`;
     return { ...hook, exec: ['/bin/sh', '-c', `${script}; exec "$0" "$@"`, ...hook.exec] };
   };
 }

@@ -2,7 +2,7 @@
  * The example's cluster with a machine for each node, as Quorumshift sees it: an agent each, one
  * control worker with the store, and a Temporal server of its own, so that names are free.
  */
-import { copyFile, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { copyFile, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { ClusterClient } from '../../client/cluster-client.ts';
@@ -19,7 +19,7 @@ import type { TemporalServer } from '../../worker/temporal-server.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { KvCluster, type NodeStatus } from '../go/kv-cluster.ts';
 import { startTestServer } from '../setup/test-server.ts';
-import { changeHook, failingWhere, type Hook } from './agent-hooks.ts';
+import { changeHook, failingWhere, waitingWhere, type Hook } from './agent-hooks.ts';
 import { eventually } from './eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from './product-environment.ts';
 
@@ -64,11 +64,9 @@ export class ClusterEnvironment extends ProductEnvironment {
     // All have opened: each has its record.
     await environment.leader();
     for (const member of environment.members) {
-      await changeHook(
-        environment.#agentOf(member),
-        'probe',
-        failingWhere(environment.#brokenOf(member)),
-      );
+      const agent = environment.#agentOf(member);
+      await changeHook(agent, 'probe', failingWhere(environment.#brokenOf(member)));
+      await changeHook(agent, 'probe', waitingWhere(environment.#heldOf(member)));
     }
     await Promise.all(['control', ...environment.members].map((name) => environment.run(name)));
     return environment;
@@ -204,6 +202,16 @@ export class ClusterEnvironment extends ProductEnvironment {
 
   #brokenOf(member: string): string {
     return join(this.kv.directory(member), 'broken');
+  }
+
+  /** This migration does not get past its probe. @returns what lets it */
+  async holdProbe(member: string, migrationId: string): Promise<() => Promise<void>> {
+    await writeFile(this.#heldOf(member), migrationId);
+    return () => rm(this.#heldOf(member));
+  }
+
+  #heldOf(member: string): string {
+    return join(this.kv.directory(member), 'held');
   }
 
   /** An operator puts another program beside the one that runs. */

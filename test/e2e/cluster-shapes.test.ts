@@ -71,10 +71,14 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
       expect(await environment.runsNextProgram(leader)).toBe(false);
       expect(await begun(environment, `${rolloutId}-s`)).toEqual(order);
 
+      const others = members.filter((member) => member !== leader);
+      const holds = others.map((member) => environment.holdProbe(member, `${rolloutId}-b1`));
+      const releases = await Promise.all(holds);
       await client.resume('kv');
       await environment.until('it runs the new one', stage(leader, 'soaking'));
       await client.abandon('kv', 'another day');
       const { outcome, members: left } = await client.result('kv');
+      for (const release of releases) await release();
       expect({ outcome, leader: left[leader] }).toEqual({
         outcome: 'abandoned',
         leader: 'soaking',

@@ -48,9 +48,11 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       const plan = await cli('plan', 'kv', ...files);
       expect(plan).toContain(`order    ${order.join(', ')}\n`);
       expect(plan.match(/on n\d: (\d+) of \1 checks passed; live/g)).toHaveLength(members.length);
+      const release = await environment.holdProbe(before, `${rolloutId}-s1`);
       expect(await cli('start', 'kv', ...files, '--id', rolloutId)).toContain('started: rollout');
       const moving = await environment.until('the leader moves', stage(before, 'moving'));
       expect(new Set(Object.values(stagesOf(moving)))).toEqual(new Set(['moving', 'soaking']));
+      await release();
       const tree = await cli('status', 'kv');
       for (const member of members) expect(tree).toMatch(new RegExp(`─ ${member} on ${member}: `));
       expect(await environment.outcome()).toBe('finalized');
@@ -389,6 +391,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       const [first = '', second = ''] = await environment.inOrder();
       const writer = new KvWriter(kv, 'killed');
       const rollout = await environment.rollout({ soakSeconds: 3600, finalize: 'manual' });
+      const release = await environment.holdProbe(second, `${rollout.rolloutId}-s1`);
       await client.start(rollout);
       await environment.until('the first soaks', stage(first, 'soaking'));
       await environment.until('the second moves', stage(second, 'moving'));
@@ -396,6 +399,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       const names = ['control', ...members];
       await Promise.all(names.map((name) => environment.kill(name)));
       await Promise.all(members.map((member) => kv.kill(`${member} host`)));
+      await release();
       await Promise.all(names.map((name) => environment.run(name)));
       expect(await client.start(rollout)).toMatchObject({ fresh: true });
       await environment.until('all soak', ({ stage: is }) => is === 'soaking');

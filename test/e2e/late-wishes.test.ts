@@ -7,7 +7,7 @@ import { replicaWorkflowId } from '../../core/ids.ts';
 import { readJournal } from '../../storage/binding/journal.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
-import { holdPhase } from '../soak/hold-phase.ts';
+import { holdPhase, type PhaseHold } from '../soak/hold-phase.ts';
 import { MigratingReplica } from '../soak/migrating-replica.ts';
 import { eventually, MigrationEnvironment, statusOf } from './migration-environment.ts';
 import { runCli } from './run-cli.ts';
@@ -57,13 +57,15 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     const { client } = environment;
     const running = await replica.begin({ finalize: 'manual' });
     await untilWaiting(replica, 'finalize');
-    await client.complete(replica.replica);
-    const { migrationId } = running.input;
-    const hold = await holdPhase(replica.store, { migrationId, phase: 'finalize' });
-    await expect(client.rollback(replica.replica, 'too late')).rejects.toMatchObject({
-      code: 'migration.illegal-action',
+    await replica.store.locked(async () => {
+      await client.complete(replica.replica);
+      await expect
+        .poll(() => statusOf(client, replica.replica))
+        .toMatchObject({ phase: 'finalize' });
+      await expect(client.rollback(replica.replica, 'too late')).rejects.toMatchObject({
+        code: 'migration.illegal-action',
+      });
     });
-    await hold?.release();
     await replica.end(running, 'finalized');
     const journal = await readJournal(replica.store.files, replica.store.directory.journal);
     expect(journal.filter(({ decision }) => decision !== undefined)).toEqual([
@@ -107,10 +109,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     const early = await runCli(environment, ['rollback', '--cancel', replica.name]);
     expect(early).toMatchObject({ code: errorRegistry['migration.illegal-action'].exitCode });
     const written = await replica.writeOnTarget(running);
-    await replica.rollBack();
-    const { migrationId } = running.input;
-    const wanted = { migrationId, phase: 'copy', direction: 'back' } as const;
-    const hold = await holdPhase(replica.store, wanted);
+    const hold = await holdCopyBack(running.input.migrationId, replica, () => replica.rollBack());
     const given = await eventually('the reversal is seen', async () => {
       const answer = await runCli(environment, ['rollback', '--cancel', replica.name]);
       return answer.code === 0 && answer;
@@ -134,10 +133,8 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await client.pause(replica.replica);
     await client.complete(replica.replica);
     await replica.rollBack();
-    const { migrationId } = running.input;
-    const wanted = { migrationId, phase: 'copy', direction: 'back' } as const;
-    await client.resume(replica.replica);
-    const hold = await holdPhase(replica.store, wanted);
+    const resume = () => client.resume(replica.replica);
+    const hold = await holdCopyBack(running.input.migrationId, replica, resume);
     await eventually('the reversal is seen', () =>
       client.cancelRollback(replica.replica, 'a test').then(
         () => true,
@@ -151,6 +148,20 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await replica.end(written, 'finalized');
   });
 });
+
+/** @param begin lets the rollback begin */
+async function holdCopyBack(
+  migrationId: string,
+  { environment: { client }, replica, store }: MigratingReplica,
+  begin: () => Promise<unknown>,
+): Promise<PhaseHold | null> {
+  // Each pass over its state takes most of a second.
+  await client.throttle(replica, 300_000);
+  const held = holdPhase(store, { migrationId, phase: 'copy', direction: 'back' });
+  await begin();
+  expect(await held).not.toBeNull();
+  return held;
+}
 
 async function untilWaiting(replica: MigratingReplica, kind: string): Promise<void> {
   await eventually(`the wait: ${kind}`, async () => {

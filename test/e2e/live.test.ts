@@ -12,7 +12,7 @@ import { readEntries } from '../host/host-session.ts';
 import { OwnStorageProcess } from '../host/own-storage-process.ts';
 import { SteadyWriter } from '../host/steady-writer.ts';
 import { isLong } from '../setup/long.ts';
-import { startTestServer } from '../setup/test-server.ts';
+import { startTestServer, unhurried } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { holdPhase } from '../soak/hold-phase.ts';
 import { livePhases } from '../soak/walk-phases.ts';
@@ -38,7 +38,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   let host: HostProcess;
 
   beforeAll(async () => {
-    server = await startTestServer();
+    server = await startTestServer(unhurried);
     plane = await MigrationEnvironment.create(server);
     await plane.start('control');
   });

@@ -68,13 +68,17 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
       // Each pass over its state takes most of a second.
       begin('copying', { bytesPerSecond: 300_000 }),
     ]);
+    const untilAsks = (replica: typeof environment.replica) =>
+      expect
+        .poll(() => environment.client.status(replica))
+        .toMatchObject({ status: { waiting: { kind: 'approval' } } });
     const { store } = copying.replica;
     const hold = await holdPhase(store, { migrationId: 'm1', phase: 'copy' });
     await Promise.all([
       untilIn(stopping.replica.store, 'stop'),
-      untilIn(asking.replica.store, 'swap'),
+      untilAsks(asking.replica.replica),
       soaking.replica.untilSoaking(),
-      untilIn(environment.store, 'swap'),
+      untilAsks(environment.replica),
     ]);
     await Promise.all([environment.kill('agent'), server.kill()]);
     await hold?.release();

@@ -17,22 +17,28 @@ import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { ApiProcess } from '../api/api-process.ts';
 import { missing } from '../setup/toolchain.ts';
-import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { startTestServer, unhurried } from '../setup/test-server.ts';
+import type { TemporalServer } from '../../worker/temporal-server.ts';
 import { holdPhase } from '../soak/hold-phase.ts';
 import { eventually, MigrationEnvironment } from './migration-environment.ts';
 import { treeBytes } from './tree-bytes.ts';
 
 describe.skipIf(missing('temporal'))('a target that is altered before its validation', () => {
+  let server: TemporalServer;
   let environment: MigrationEnvironment;
   let source: string;
 
   beforeAll(async () => {
-    environment = await MigrationEnvironment.create(await sharedTemporal());
+    server = await startTestServer(unhurried);
+    environment = await MigrationEnvironment.create(server);
     source = await environment.unpack('node-killed', 'a');
-    await environment.start('agent');
+    await Promise.all([environment.start('control'), environment.start('agent')]);
   });
 
-  afterAll(() => environment.close());
+  afterAll(async () => {
+    await environment.close();
+    await server.kill();
+  });
 
   test('with another entry: the migration rolls back by itself, says where they differ, and the source is as before [EQ-4] [OPS-2] [I9] [I12]', async () => {
     const before = await treeBytes(join(environment.data, 'a'));
@@ -172,7 +178,7 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
   async function expectServed(report: EquivalenceReport): Promise<void> {
     const { cluster, member } = environment.replica;
     const path = `/v1/migrations/${cluster}/${member}/proofs`;
-    const api = await ApiProcess.start(await sharedTemporal());
+    const api = await ApiProcess.start(server);
     try {
       // A machine that is busy may answer too late.
       const item = await eventually('the machine answers', async () => {

@@ -77,7 +77,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     long,
     async () => {
       const { client } = environment;
-      const [canary = ''] = first;
+      const [canary = '', last = ''] = [first[0], first.at(-1)];
       await environment.breakProbe(canary);
       const files = await environment.files({
         waves: [{ name: 'canary', clusters: 1 }, { clusters: '20%' }, { clusters: '100%' }],
@@ -97,9 +97,12 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       expect(text).toContain(`budget: 1 of ${most} clusters failed`);
 
       await environment.mend(canary);
+      // So it cannot end before the kill.
+      await environment.changeViews(last, { changePending: true });
       await client.resume('prod');
       await environment.until('prod', 'two are done', ({ counts }) => counts.finalized >= 2);
       await environment.killAll();
+      await environment.changeViews(last, { changePending: false });
       await environment.restartAll();
       expect(await environment.outcome('prod')).toBe('finalized');
       for (const cluster of first) {
@@ -193,12 +196,15 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     long,
     async () => {
       const { client } = environment;
-      const [one = '', , three = ''] = third;
+      const [one = '', two = '', three = ''] = third;
       const files = await environment.files({
         waves: [{ clusters: '100%' }],
         concurrency: { clusters: 1 },
+        approval: 'per-cluster',
         finalize: 'per-wave',
       });
+      const asks = (cluster: string) =>
+        environment.untilCluster(cluster, 'it asks', ({ waiting }) => waiting?.kind === 'approval');
       await environment.cli(
         'fleet',
         'start',
@@ -210,18 +216,22 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
         'r3',
       );
       await client.skip('more', three);
-      await environment.until('more', 'the first moves', ({ counts }) => counts.moving === 1);
+      await asks(one);
       const again = { operationId: 'stop-1' };
       await client.stop('more', 'a drill', again);
       await client.stop('more', 'a drill', again);
       const held = await environment.until('more', 'it holds', ({ clusters, stage }) => {
-        return stage === 'stopped' && clusters.every(({ waiting }) => waiting?.kind === 'paused');
+        return stage === 'stopped' && clusters.every(({ paused }) => paused === true);
       });
       expect(held.counts).toMatchObject({ moving: 1, skipped: 1 });
       await expect(client.skip('more', one)).rejects.toMatchObject({
         code: 'rollout.illegal-action',
       });
       await client.resume('more');
+      for (const cluster of [one, two]) {
+        await asks(cluster);
+        await environment.clusters.approve(cluster);
+      }
       expect(await environment.outcome('more')).toBe('partly');
       expect((await client.result('more')).counts).toMatchObject({ finalized: 2, skipped: 1 });
       expect(await environment.primaries(three)).toEqual([null, null, null]);

@@ -76,6 +76,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     async () => {
       const { client } = environment;
       await create('often', '--fleet', 'two', '--clusters', 'b', ...yearly, '--note', 'a drill');
+      await environment.changeViews('b', { changePending: true });
       await schedules.trigger('often');
       await environment.until('two', 'it is rolled out', ({ counts }) => counts.moving === 1);
       await client.stop('two', 'held for the next run');
@@ -85,6 +86,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
         const seen = await schedules.describe('often').catch(() => null);
         return seen?.skipped === 1;
       });
+      await environment.changeViews('b', { changePending: false });
       await client.resume('two');
       expect(await environment.outcome('two')).toBe('finalized');
       await schedules.pause('often', 'a freeze');
@@ -107,6 +109,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     await store.close();
     const { snapshot } = given;
     const byHand = { fleet: 'three', rolloutId: 'by-hand', snapshot, policy, requestedBy: 'test' };
+    await environment.changeViews('c', { changePending: true });
     await client.start(byHand);
     await client.pause('three');
     await schedules.trigger('beside');
@@ -114,6 +117,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       const notices = await readFile(environment.path('notices'), 'utf8').catch(() => '');
       return /left out: rollout by-hand of fleet three is under way/.test(notices);
     });
+    await environment.changeViews('c', { changePending: false });
     await client.resume('three');
     expect(await environment.outcome('three')).toBe('finalized');
   });
@@ -126,6 +130,12 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     });
     await expect(schedules.describe('foreign')).rejects.toMatchObject({
       code: 'schedule.not-found',
+    });
+    await eventually('the server to list it', async () => {
+      for await (const one of environment.temporal.schedule.list()) {
+        if (one.scheduleId === handle.scheduleId) return true;
+      }
+      return false;
     });
     const listed = await schedules.list({ limit: 100 });
     expect(listed.map(({ schedule }) => schedule)).not.toContain('foreign');

@@ -102,7 +102,10 @@ describe.skipIf(missing('temporal'))('after an upgrade', () => {
       });
       if (rollout === undefined) throw new Error('the inventory has it');
       await new ClusterClient(earlier).start(rollout);
-      const rollouts = await rolloutsOf(['in-fleet'], { finalize: 'per-cluster' });
+      const rollouts = await rolloutsOf(['in-fleet'], {
+        approval: 'per-cluster',
+        finalize: 'per-cluster',
+      });
       await new FleetClient(earlier).start({
         fleet: 'fleet',
         rolloutId: 'r',
@@ -112,9 +115,11 @@ describe.skipIf(missing('temporal'))('after an upgrade', () => {
 
       await untilWaits('single', 'n1', 'approval');
       await migrations.today.pause(single);
-      await environment.untilCluster('rollout', 'it waits', ({ waiting }) => {
-        return waiting?.kind === 'approval';
-      });
+      for (const cluster of ['rollout', 'in-fleet']) {
+        await environment.untilCluster(cluster, 'it waits', ({ waiting }) => {
+          return waiting?.kind === 'approval';
+        });
+      }
       await fleets.pause('fleet');
       const killed = ['control', 'm1'];
       for (const name of killed) await environment.kill(name);
@@ -124,6 +129,7 @@ describe.skipIf(missing('temporal'))('after an upgrade', () => {
       await approve('single', 'n1');
       await clusters.approve('rollout');
       await fleets.resume('fleet');
+      await clusters.approve('in-fleet');
 
       expect(await migrations.today.result(single)).toMatchObject({ outcome: 'finalized' });
       expect(await clusters.result('rollout')).toMatchObject({ outcome: 'finalized' });

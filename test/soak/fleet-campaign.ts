@@ -157,8 +157,8 @@ export class FleetCampaign {
   /** Returns how long after the call the last step began, and when it was resumed. */
   async #stopInTheMiddle(client: FleetClient, clusters: number) {
     const { log } = this.#options;
-    await this.#until(client, 'half of it is done', ({ counts }) => {
-      return counts.finalized >= clusters / 2;
+    await this.#until(client, 'a quarter of it is done', ({ counts }) => {
+      return counts.finalized >= clusters / 4;
     });
     const calledMs = Date.now();
     await client.stop('sim', 'a drill');

@@ -47,6 +47,8 @@ describe.skipIf(missing('temporal') || missing('chromium'))('many clusters', () 
   };
 
   test('a change is sent as what has changed, and not as everything again', async () => {
+    // Then the server lists them all.
+    await (await open()).close();
     const response = await api.open('GET', '/v1/overview/events?patches=true');
     const events = serverSentEvents(response.body ?? new ReadableStream());
     const next = async () => {
