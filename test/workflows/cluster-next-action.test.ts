@@ -150,6 +150,16 @@ const moving: readonly Row[] = [
     { do: 'permit', member: 'n2', proof },
   ],
   [
+    'and at once again, if its workflow was started again meanwhile',
+    {},
+    (one) => {
+      reports(one, 'n2', asksToCutOver).granted = { digest: proof.digest, atMs: nowMs };
+      reports(one, 'n2', { phase: null });
+      reports(one, 'n2', asksToCutOver);
+    },
+    { do: 'permit', member: 'n2', proof },
+  ],
+  [
     'so is its stop, without a proof yet',
     {},
     (one) => reports(one, 'n2', { phase: null, waiting: waiting('approval') }),

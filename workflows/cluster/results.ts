@@ -38,6 +38,9 @@ export function receiveReport(
     // Its record names the one before, which has ended.
     member.contact.isRecalled = false;
   }
+  // Started again, it has not read its record yet: a permission that it got meanwhile is lost.
+  const isStartedAgain = report.phase === null && member.report?.phase != null;
+  if (isStartedAgain && !state.hasOldRules) member.granted = null;
   takeReport(member, report, Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0)));
   // It is asked at once to report to this rollout from now on.
   if (isAdopted) member.contact.sinceMs = 0;
