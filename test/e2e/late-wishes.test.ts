@@ -1,6 +1,6 @@
-import { rename } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
@@ -71,6 +71,31 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     expect(journal.filter(({ decision }) => decision !== undefined)).toEqual([
       expect.objectContaining({ event: 'begin', step: 'finalize', decision: { by: 'test' } }),
     ]);
+  });
+
+  test('while a step runs that then fails is carried out, without another word [OPS-2]', async () => {
+    const failing = await MigrationEnvironment.create({
+      ...(await sharedTemporal()),
+      hooks: (root) => {
+        const fail = `until [ -e ${root}/fail ]; do sleep 0.1; done; exit 1`;
+        const script = `case "$QUORUMSHIFT_LOG_URI" in */b) ${fail};; esac`;
+        return { repoint: { exec: ['/bin/sh', '-c', script] } };
+      },
+    });
+    onTestFinished(() => failing.close());
+    const { client, replica } = failing;
+    const status = () => statusOf(client, replica);
+    const source = await failing.unpack('node-killed', 'a');
+    await failing.start('agent');
+    await client.start(failing.input({ source, target: failing.uri('sqlite', 'b') }));
+    await expect.poll(status).toMatchObject({ phase: 'repoint' });
+    await client.rollback(replica, 'it hangs');
+    await writeFile(failing.path('fail'), '');
+    const settled = await eventually('it ends, or needs an operator', async () => {
+      const seen = await status();
+      return (seen.outcome !== null || seen.waiting?.kind === 'failed') && seen;
+    });
+    expect(settled).toMatchObject({ outcome: 'rolled-back' });
   });
 
   test('after a finalize that found no target is taken: the way back had stayed open [CUT-6] [CUT-8]', async () => {

@@ -1,5 +1,11 @@
 /** Carries out what a migration does next: calls to its machine's agent, and to group locks. */
-import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  isCancellation,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
@@ -54,11 +60,17 @@ export async function attempt(
     } else if (machine.ownership !== 'owned') return error;
     else {
       await readAgain(run);
-      const isResumed = state.resumes !== resumes;
+      const isResumed = state.resumes !== resumes || isTurning(state, action);
       afterFailure(state, failure, { isResumed, nowMs: Date.now() });
     }
   }
   return null;
+}
+
+/** The other direction was requested while the step ran: its failure needs no operator. */
+function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
+  const isRequested = action.do === 'step' && requestedDirection(state) !== null;
+  return isRequested && patched('turn-after-failure');
 }
 
 const actions: ActionTable<ReplicaRun, ReplicaActions> = {
