@@ -138,6 +138,22 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   await cluster?.result();
 }
 
+/** A cluster that fails, is tried again, and is rolled back, all by its fleet. */
+async function recordBack(environment: FleetEnvironment): Promise<void> {
+  const { client } = environment;
+  await environment.breakProbe('a');
+  const files = await environment.files({ finalize: 'manual' });
+  await environment.cli('fleet', 'start', 'back', ...files, '--id', 'back');
+  await environment.untilCluster('a', 'a member needs an operator', ({ members }) =>
+    members.some(({ report }) => report?.waiting?.kind === 'failed' || report?.outcome != null),
+  );
+  await environment.mend('a');
+  await client.resume('back');
+  await environment.until('back', 'it has moved', ({ waiting }) => waiting?.kind === 'finalize');
+  await client.rollback('back', 'recorded');
+  expect(await environment.outcome('back')).toBe('rolled-back');
+}
+
 interface RecordedFleet {
   readonly clusters: readonly string[];
   /** Those whose programs can be replaced. */
@@ -148,6 +164,12 @@ interface RecordedFleet {
 }
 
 export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
+  'a fleet that goes back': {
+    clusters: ['a'],
+    withPrograms: [],
+    record: recordBack,
+    runs: { 'cluster-rolled-back': clusterWorkflowId('a') },
+  },
   'a fleet': { clusters: ['a', 'b', 'c'], withPrograms: [], record: recordFleet, runs: fleetRuns },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: [], record: recordGone, runs: goneRuns },

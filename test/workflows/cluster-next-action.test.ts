@@ -2,39 +2,19 @@ import { describe, expect, test } from 'vitest';
 
 import { Member } from '../../workflows/cluster/members.ts';
 import { alarmMs, nextAction } from '../../workflows/cluster/next-action.ts';
-import { receiveReport } from '../../workflows/cluster/results.ts';
-import {
-  memberNamed,
-  progressOf,
-  rollBack,
-  type ClusterState,
-} from '../../workflows/cluster/state.ts';
+import { progressOf, rollBack, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
-import { cluster, names, nowMs, proof, raft, report } from './situations.ts';
-
-const waiting = (kind: 'approval' | 'finalize' | 'failed') => {
-  return { kind, reason: 'why', remedy: '', sinceMs: nowMs };
-};
-
-/** Its migration runs, and has reported so. */
-function reports(state: ClusterState, member: string, more: Partial<MemberReport> = {}): Member {
-  const one = memberNamed(state, member);
-  if (one === undefined) throw new Error(`no member ${member}`);
-  one.migrationId ??= 'r-s1';
-  receiveReport(state, report(member, { seq: nowMs + state.news, ...more }), nowMs);
-  return one;
-}
-
-const soaks = { phase: 'soak', waiting: waiting('finalize'), proof } as const;
-const asksToCutOver = { phase: 'swap', waiting: waiting('approval'), proof } as const;
-const asked = { by: 'test', reason: 'a test' };
-
-const waits = (kind: string, reason = '') => ({
-  do: 'wait',
-  waiting: expect.objectContaining({ kind, reason: expect.stringContaining(reason) }),
-});
-
-type Row = readonly [string, object, (state: ClusterState) => void, object];
+import {
+  asked,
+  asksToCutOver,
+  change,
+  reports,
+  soaks,
+  waiting,
+  waits,
+  type Row,
+} from './cluster-rows.ts';
+import { cluster, names, nowMs, proof, raft } from './situations.ts';
 
 const beginning: readonly Row[] = [
   ['members are found first', {}, (one) => (one.found = 'no'), { do: 'find-members' }],
@@ -253,80 +233,6 @@ const failing: readonly Row[] = [
   ],
 ];
 
-/** n2 has failed a minute ago, and was told to go back so long ago. */
-function toldToGoBack(state: ClusterState, agoMs: number): void {
-  const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
-  reports(state, 'n2', { waiting: failed }).back = { ...asked, next: 'out', sentMs: nowMs - agoMs };
-}
-
-const goingBack: readonly Row[] = [
-  ['one that had failed gets time to answer', {}, (one) => toldToGoBack(one, 0), waits('member')],
-  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'does not go back')],
-  [
-    'a step that fails on the way back needs an operator',
-    {},
-    (one) => {
-      toldToGoBack(one, 100);
-      reports(one, 'n2', { rollingBack: true, waiting: waiting('failed') });
-    },
-    waits('failed', 'n2 does not go back: why'),
-  ],
-  [
-    'one that only takes long does not',
-    {},
-    (one) => {
-      toldToGoBack(one, 50_000);
-      reports(one, 'n2', { rollingBack: true });
-    },
-    waits('member', 'n2 goes back'),
-  ],
-  [
-    'all go back, the newest first [CUT-5]',
-    {},
-    (one) => {
-      for (const name of ['n2', 'n3']) reports(one, name, soaks);
-      rollBack(one, null, asked);
-    },
-    { do: 'roll-back', member: 'n3', back: expect.objectContaining(asked) },
-  ],
-  [
-    'whoever is under way before one that serves',
-    {},
-    (one) => {
-      reports(one, 'n2', soaks);
-      reports(one, 'n3');
-      rollBack(one, 'n2', asked);
-    },
-    { do: 'roll-back', member: 'n3', back: expect.objectContaining({ next: 'again' }) },
-  ],
-  [
-    'one that serves leaves only a sound group [I14]',
-    {},
-    (one) => {
-      reports(one, 'n2', soaks);
-      change(one, 'n3', { raft: null, problem: 'no answer' });
-      rollBack(one, 'n2', asked);
-    },
-    waits('health', 'n3: no answer'),
-  ],
-  [
-    'but what is wrong with itself keeps it from nothing',
-    {},
-    (one) => {
-      reports(one, 'n2', soaks);
-      change(one, 'n2', { raft: { ...raft('n2'), role: 'candidate' } });
-      rollBack(one, 'n2', asked);
-    },
-    { do: 'roll-back', member: 'n2', back: expect.objectContaining(asked) },
-  ],
-  [
-    'before any has begun there is nothing to undo',
-    {},
-    (one) => rollBack(one, null, asked),
-    { do: 'end', outcome: 'rolled-back' },
-  ],
-];
-
 const ending: readonly Row[] = [
   [
     'all that have moved soak together',
@@ -401,20 +307,11 @@ function age(state: ClusterState): void {
   if (state.group !== null) state.group = { ...state.group, atMs: nowMs - 3000 };
 }
 
-function change(state: ClusterState, member: string, more: object): void {
-  if (state.group === null) return;
-  const members = state.group.members.map((one) =>
-    one.member === member ? { ...one, ...more } : one,
-  );
-  state.group = { ...state.group, members };
-}
-
 describe('a rollout of a cluster', () => {
   describe.each([
     ['that begins', beginning],
     ['under way', moving],
     ['that fails', failing],
-    ['that goes back', goingBack],
     ['that ends', ending],
   ])('%s', (_name, rows) => {
     test.each(rows)('%s', (_situation, policy, more, expected) => {

@@ -17,6 +17,7 @@ import { atRisk, freshCheck } from './group-risk.ts';
 import { isBeginning, isGoingBack, isOpen, type Member } from './members.ts';
 import {
   deadlineMsOf,
+  haveAllEnded,
   isChecked,
   memberNamed,
   membersAt,
@@ -101,17 +102,17 @@ function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
 }
 
 function toEnd(state: ClusterState): ClusterAction | null {
-  const ended = membersAt(state, 'finalized', 'skipped', 'rolled-back');
-  if (ended.length < state.members.length) return null;
+  if (!haveAllEnded(state)) return null;
+  const { members } = state;
   const { shape } = rolloutOf(state).policy;
   const finalized = membersAt(state, 'finalized');
   const isStaged = shape === 'staged';
   if (isStaged && finalized.some(({ step }) => step === 'storage')) {
     return { do: 'begin-second-step' };
   }
-  if (finalized.length === ended.length) return { do: 'end', outcome: 'finalized' };
+  if (finalized.length === members.length) return { do: 'end', outcome: 'finalized' };
   // Whoever has come to the second step has its storage moved for good.
-  const isMovedInPart = isStaged && ended.some(({ step }) => step === 'binary');
+  const isMovedInPart = isStaged && members.some(({ step }) => step === 'binary');
   const isPartly = finalized.length > 0 || isMovedInPart;
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
 }

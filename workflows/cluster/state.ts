@@ -187,9 +187,14 @@ export function isChecked(state: ClusterState): boolean {
   return state.isChecked || membersAt(state, 'pending').length === 0;
 }
 
+export function haveAllEnded(state: ClusterState): boolean {
+  return membersAt(state, 'finalized', 'skipped', 'rolled-back').length === state.members.length;
+}
+
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.outcome !== null) return 'ended';
-  if (state.isOver) return state.rollback === null ? 'finalizing' : 'rolling-back';
+  const isBack = state.rollback !== null && haveAllEnded(state) && !state.hasOldRules;
+  if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
   if (membersAt(state, 'soaking').some(({ final }) => final !== null)) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;

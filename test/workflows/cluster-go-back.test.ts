@@ -1,0 +1,95 @@
+import { describe, expect, test } from 'vitest';
+
+import { nextAction } from '../../workflows/cluster/next-action.ts';
+import { rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
+import { asked, change, reports, soaks, waiting, waits, type Row } from './cluster-rows.ts';
+import { cluster, nowMs, raft } from './situations.ts';
+
+/** n2 has failed a minute ago, and was told to go back so long ago. */
+function toldToGoBack(state: ClusterState, agoMs: number): void {
+  const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
+  reports(state, 'n2', { waiting: failed }).back = { ...asked, next: 'out', sentMs: nowMs - agoMs };
+}
+
+const goingBack: readonly Row[] = [
+  ['one that had failed gets time to answer', {}, (one) => toldToGoBack(one, 0), waits('member')],
+  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'does not go back')],
+  [
+    'a step that fails on the way back needs an operator',
+    {},
+    (one) => {
+      toldToGoBack(one, 100);
+      reports(one, 'n2', { rollingBack: true, waiting: waiting('failed') });
+    },
+    waits('failed', 'n2 does not go back: why'),
+  ],
+  [
+    'one that only takes long does not',
+    {},
+    (one) => {
+      toldToGoBack(one, 50_000);
+      reports(one, 'n2', { rollingBack: true });
+    },
+    waits('member', 'n2 goes back'),
+  ],
+  [
+    'all go back, the newest first [CUT-5]',
+    {},
+    (one) => {
+      for (const name of ['n2', 'n3']) reports(one, name, soaks);
+      rollBack(one, null, asked);
+    },
+    { do: 'roll-back', member: 'n3', back: expect.objectContaining(asked) },
+  ],
+  [
+    'whoever is under way before one that serves',
+    {},
+    (one) => {
+      reports(one, 'n2', soaks);
+      reports(one, 'n3');
+      rollBack(one, 'n2', asked);
+    },
+    { do: 'roll-back', member: 'n3', back: expect.objectContaining({ next: 'again' }) },
+  ],
+  [
+    'one that serves leaves only a sound group [I14]',
+    {},
+    (one) => {
+      reports(one, 'n2', soaks);
+      change(one, 'n3', { raft: null, problem: 'no answer' });
+      rollBack(one, 'n2', asked);
+    },
+    waits('health', 'n3: no answer'),
+  ],
+  [
+    'but what is wrong with itself keeps it from nothing',
+    {},
+    (one) => {
+      reports(one, 'n2', soaks);
+      change(one, 'n2', { raft: { ...raft('n2'), role: 'candidate' } });
+      rollBack(one, 'n2', asked);
+    },
+    { do: 'roll-back', member: 'n2', back: expect.objectContaining(asked) },
+  ],
+  [
+    'before any has begun there is nothing to undo',
+    {},
+    (one) => rollBack(one, null, asked),
+    { do: 'end', outcome: 'rolled-back' },
+  ],
+];
+
+describe('a rollout of a cluster that goes back', () => {
+  test.each(goingBack)('%s', (_situation, policy, more, expected) => {
+    expect(nextAction(cluster(policy, more), nowMs)).toEqual(expect.objectContaining(expected));
+  });
+
+  test('does not count as failed between its last member and its end', () => {
+    const state = cluster({}, (one) => {
+      reports(one, 'n2', soaks);
+      rollBack(one, null, asked);
+      reports(one, 'n2', { outcome: 'rolled-back' });
+    });
+    expect(stageOf(state, nowMs)).toBe('rolling-back');
+  });
+});
