@@ -78,6 +78,11 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await environment.changeViews('f', { changePending: true });
     await environment.clusters.rollback('f', { member: null, reason: 'test' });
     await until('f', 'the group is waited for', ({ waiting }) => waiting?.kind === 'health');
+    // Too late: what is to go back is not finalized. Requests take effect in their order.
+    await environment.clusters.pause('f');
+    await environment.clusters.complete('f');
+    await environment.clusters.resume('f');
+    await until('f', 'all three have taken effect', ({ paused }) => !paused);
     const { runId } = await memberOf('f', 'n2').describe();
     await memberOf('f', 'n2').terminate('test');
     await expect.poll(async () => (await memberOf('f', 'n2').describe()).runId).not.toBe(runId);

@@ -39,7 +39,8 @@ async function until({ client }: SimulatedFleet, holds: (status: FleetStatus) =>
 }
 
 const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';
-const haveFailed = ({ counts }: FleetStatus) => counts.failed === 2;
+const haveFailed = ({ counts, clusters }: FleetStatus) =>
+  counts.failed === 2 && clusters.every(({ waiting }) => waiting?.kind === 'stopped');
 const failing = { names: ['a', 'b'], doomed: ['a', 'b'] };
 
 /** The clusters in the order in which they were worked on. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
+import { retry } from '../../workflows/cluster/members.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { asked, change, reports, soaks, waiting, waits, type Row } from './cluster-rows.ts';
@@ -82,6 +83,13 @@ const goingBack: readonly Row[] = [
 describe('a rollout of a cluster that goes back', () => {
   test.each(goingBack)('%s', (_situation, policy, more, expected) => {
     expect(nextAction(cluster(policy, more), nowMs)).toEqual(expect.objectContaining(expected));
+  });
+
+  test('keeps its slot while a member that is to be tried again goes back by itself', () => {
+    const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
+    expect(stageOf(state, nowMs)).toBe('moving');
+    reports(state, 'n2', { rollingBack: true, waiting: waiting('failed') });
+    expect(stageOf(state, nowMs)).toBe('failed');
   });
 
   test('does not count as failed between its last member and its end', () => {

@@ -86,6 +86,11 @@ export function isGoingBack(member: Member): boolean {
   return report.rollingBack || isAsking;
 }
 
+/** It is tried again as soon as it has gone back, and needs no operator for that. */
+export function isRetrying({ wantsRetry, report }: Member): boolean {
+  return wantsRetry && !needsOperator.includes(report?.waiting?.kind ?? '');
+}
+
 /** Cut over at some time, and not rolled back since. */
 export function isMoved({ stage, movedAs }: Member): boolean {
   return movedAs !== null && (stage === 'soaking' || stage === 'finalized');

@@ -90,9 +90,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
       sendOrder(state, member, { order: 'throttle', by, bytesPerSecond });
     }
-    // One that serves goes back in its turn, after a check of the group.
+    // One that serves goes back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
-    if (member.back !== null && (!awaitsTurn || state.hasOldRules)) {
+    if (awaitsTurn && !state.hasOldRules) return;
+    if (member.back !== null) {
       sendOrder(state, member, {
         order: 'rollback',
         by: member.back.by,

@@ -27,6 +27,7 @@ import {
   type Member,
 } from './members.ts';
 import { receiveReport } from './results.ts';
+import { chooseRules } from './rules.ts';
 import {
   clusterNameOf,
   goingBack,
@@ -150,7 +151,10 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
     state.fleet.asked += 1;
     state.news += 1;
   });
-  setHandler(clusterOrderSignal, (order) => takeOrder(state, log, order));
+  setHandler(clusterOrderSignal, (order) => {
+    chooseRules(state);
+    takeOrder(state, log, order);
+  });
   serveUpdates(state, clusterRequests, {
     check: (name) => {
       if (state.rollout === null) refuseIn(state, name, 'it must have begun', 'it is being read');

@@ -17,7 +17,15 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
-import { canGoBack, isBeginning, isMoved, isOpen, Member, type Rollback } from './members.ts';
+import {
+  canGoBack,
+  isBeginning,
+  isMoved,
+  isOpen,
+  isRetrying,
+  Member,
+  type Rollback,
+} from './members.ts';
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
@@ -199,7 +207,9 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (membersAt(state, 'soaking').some(({ final }) => final !== null)) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
-  if (membersAt(state, 'failed', 'rolled-back').length > 0) return 'failed';
+  const undecided = membersAt(state, 'failed', 'rolled-back');
+  if (undecided.length > 0)
+    return undecided.every(isRetrying) && !state.hasOldRules ? 'moving' : 'failed';
   return isMoving || membersAt(state, 'pending').length > 0 ? 'moving' : 'soaking';
 }
 

@@ -3,13 +3,7 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and goes on.
  */
-import {
-  CancellationScope,
-  condition,
-  continueAsNew,
-  patched,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
 import {
   type MigrateClusterRequest,
@@ -29,6 +23,7 @@ import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
+import { chooseRules } from './rules.ts';
 import { ClusterState, rolloutOf, stageOf } from './state.ts';
 import { waitingOf } from './status.ts';
 
@@ -84,10 +79,6 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   await condition(() => migrations.areDelivered && isReported() && isShown());
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason: state.reason, members: Object.fromEntries(members) };
-}
-
-function chooseRules(state: ClusterState): void {
-  state.hasOldRules = !patched('cluster-rules-2');
 }
 
 /** What the status says while `action` is carried out. */

@@ -60,10 +60,11 @@ export async function attempt(
     } else if (machine.ownership !== 'owned') return error;
     else {
       await readAgain(run);
-      const isResumed = state.resumes !== resumes || isTurning(state, action);
+      const isResumed = state.resumes !== resumes;
       afterFailure(state, failure, { isResumed, nowMs: Date.now() });
     }
   }
+  if (state.problem !== null && isTurning(state, action)) state.problem = null;
   return null;
 }
 

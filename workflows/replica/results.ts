@@ -144,7 +144,7 @@ export function afterSilence(
 
 /**
  * A step, or a change of direction, has failed; the record has been read again.
- * @param isResumed an operator has said since it began how it goes on
+ * @param isResumed an operator has resumed since it began: it is tried again
  */
 export function afterFailure(
   state: ReplicaState,
