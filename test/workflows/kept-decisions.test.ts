@@ -84,10 +84,11 @@ describe('a cluster', () => {
   }
 
   test('rolls back though another migration has a member that it was about to begin', () => {
-    const state = cluster();
-    begun(state, 'n3', { phase: 'soak' });
-    // n2 was asked for, and turned out to be moved by an operator's own migration.
-    begun(state, 'n2', { migrationId: 'by-hand', phase: 'soak' });
+    const state = cluster({}, (beforeCheck) => {
+      begun(beforeCheck, 'n3', { phase: 'soak' });
+      // n2 was asked for, and turned out to be moved by an operator's own migration.
+      begun(beforeCheck, 'n2', { migrationId: 'by-hand', phase: 'soak' });
+    });
     rollBack(state, null, asked);
     expect(memberNamed(state, 'n2')?.stage).toBe('skipped');
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'roll-back', member: 'n3' });
