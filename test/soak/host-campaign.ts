@@ -105,7 +105,9 @@ class HostCampaign {
     const { kills, fewestMigrations } = this.#options;
     const migrating = this.#replicas.map((one) => {
       const hasDone = () => this.#kills >= kills && one.ended.finalized >= fewestMigrations;
-      return one.migrate(() => this.#isOver || hasDone()).catch(stopAll);
+      // Each is left as a pair, so that there is something to compare at the end.
+      const stopsAt = ({ stage }: ReplicaView) => hasDone() && stage === 'dual';
+      return one.migrate(() => this.#isOver, stopsAt).catch(stopAll);
     });
     const moving = Promise.all([...migrating, this.#killAll()]).finally(() => {
       this.#isOver = true;
@@ -167,11 +169,12 @@ class HostCampaign {
     const views = new Map<string, ReplicaView>();
     for (const replica of this.#replicas) {
       const view = await replica.view();
-      if (view === null) throw new Error(`${replica.name} is not served at the end`);
+      if (view?.stage !== 'dual') throw new Error(`${replica.name} is no pair at the end`);
       views.set(replica.name, view);
     }
     await this.#host.stop();
     const stateDir = join(this.#place.directory, 'state');
-    for (const [name, view] of views) await checkReplica(stateDir, { name, view });
+    // The writers are no Raft nodes: the terms of their entries, votes and snapshots do not agree.
+    for (const [name, view] of views) await checkReplica(stateDir, { name, view }, ['--force']);
   }
 }

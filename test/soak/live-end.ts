@@ -53,6 +53,7 @@ export async function settledState(cluster: KvCluster): Promise<Record<string, s
 export async function checkReplica(
   stateDir: string,
   { name, view }: { readonly name: string; readonly view: ReplicaView },
+  verifyOptions: readonly string[] = [],
 ): Promise<void> {
   const store = new RecordStore({
     files: nodeFileLayer,
@@ -65,6 +66,7 @@ export async function checkReplica(
   strictEqual(record.mirror?.stage ?? '', view.stage, `${name}: stage`);
   await verifyJournal(nodeFileLayer, store.directory.journal);
   if (view.mirror === null || view.stage !== 'dual') return;
-  const compared = await new OperatorCommand(['verify', view.primary, view.mirror]).ended;
+  const verify = ['verify', view.primary, view.mirror, ...verifyOptions];
+  const compared = await new OperatorCommand(verify).ended;
   strictEqual(compared.code, 0, `${name}: primary and mirror are equal: ${compared.stderr}`);
 }

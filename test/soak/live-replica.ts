@@ -62,12 +62,13 @@ export class LiveReplica implements MovedReplica {
     this.#families = options.firstFamily;
   }
 
-  /** Moves it until `isOver`; the step that is under way then is ended. */
-  async migrate(isOver: () => boolean): Promise<void> {
+  /** Moves it until `isOver`, or to where it `stopsAt`; a step that is under way is ended. */
+  async migrate(isOver: () => boolean, stopsAt?: (view: ReplicaView) => boolean): Promise<void> {
     while (!isOver()) {
       if (Date.now() > this.#deadline) throw new Error(`${this.name}: a migration does not end`);
       const view = await this.view();
       if (view === null) await delay(retryMs);
+      else if (stopsAt?.(view) === true) return;
       else await this.#step(view);
     }
   }
