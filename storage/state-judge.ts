@@ -91,9 +91,11 @@ export class StateJudge {
         `the snapshot at ${index} has term ${lastIncludedTerm}, the log ${inLog}`,
       );
     }
-    const known = [this.#lastTerm, snapshot?.lastIncludedTerm ?? 0n];
-    if (known.some((seen) => term < seen)) {
-      this.#problems.push(`the term on record, ${term}, is below ${known.join(' or ')}, seen here`);
+    const ofSnapshot = snapshot?.lastIncludedTerm ?? 0n;
+    const [part, highest] =
+      this.#lastTerm >= ofSnapshot ? ['log', this.#lastTerm] : ['snapshot', ofSnapshot];
+    if (term < highest) {
+      this.#problems.push(`the term on record is ${term}, but the ${part} has term ${highest}`);
     }
   }
 
