@@ -104,6 +104,9 @@ export class MirrorBootstrap {
           hasCode(error, 'instance.not-empty');
         if (!isOfNoUse) throw error;
         await discardInstance(this.#options, uris);
+        if (!hasCode(error, 'instance.not-empty')) continue;
+        // A key in a shared store is still there: nothing says whose it is.
+        if ((await families.familyOf(uris).occupied(uris, { files })) !== null) throw error;
       }
     }
   }

@@ -152,7 +152,7 @@ async function discardHeld(target: OfflineTarget): Promise<boolean> {
     throw fail('instance.not-empty', {
       action: 'discard the import into',
       instance: uris.log,
-      actual: 'it is whole and partly in place; the same import completes it',
+      actual: `it is whole and partly in place; ${await waysOut(target)}`,
     });
   }
   let found = false;
@@ -175,6 +175,19 @@ async function discardHeld(target: OfflineTarget): Promise<boolean> {
     await removeFence(files, path);
   }
   return found;
+}
+
+/** Nothing marks a directory that is in place as the import's, so only its user may remove it. */
+async function waysOut(target: OfflineTarget): Promise<string> {
+  const places = importPlaces(target);
+  const inPlace: string[] = [];
+  for (const { path } of places) {
+    if (!(await isImportFence(target.files, path))) inPlace.push(path);
+  }
+  const complete = 'the same command without --discard completes it';
+  // Without a fence, a node may have run on it.
+  if (inPlace.length === places.length) return complete;
+  return `${complete}. To discard it, first move ${inPlace.join(' and ')} away`;
 }
 
 /** The log's place last: while one of the others is fenced, no node starts. */
@@ -233,13 +246,22 @@ async function requireNoMigration(
   }
 }
 
-async function requireEmpty({ families, files, uris }: OfflineTarget): Promise<void> {
+async function requireEmpty(target: OfflineTarget): Promise<void> {
+  const { families, files, uris } = target;
   const family = families.familyOf(uris);
   const reason = family.targetProblem?.(uris) ?? null;
   if (reason !== null) throw fail('uri.invalid', { uri: uris.meta, reason });
+  // A key in a shared store may then be this import's own. Staging and publishing refuse any other.
+  if (await isReserved(target)) return;
   const actual = await family.occupied(uris, { files });
   if (actual === null) return;
   throw fail('instance.not-empty', { action: 'import into', instance: uris.log, actual });
+}
+
+async function isReserved(target: OfflineTarget): Promise<boolean> {
+  const places = importPlaces(target);
+  for (const { path } of places) if (!(await isImportFence(target.files, path))) return false;
+  return places.length > 0;
 }
 
 async function withStaging(

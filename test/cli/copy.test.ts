@@ -99,7 +99,8 @@ test('a source that a process writes is refused, and the process is named', asyn
 
 test('a source that has lost term and vote is copied only by force [FAM-10]', async () => {
   await rm(join(directory, 'a/raft_meta/raft_meta'));
-  expect((await cli('copy', source, at('sqlite', 'b'))).stderr).toContain('[state.unsound]');
+  const { stderr } = await cli('copy', source, at('sqlite', 'b'));
+  expect(stderr).toMatch(/state.unsound.*the term on record is 1, but the log has term \d+/);
   expect(await readdir(directory)).toEqual(['a']);
   const forced = await cli('copy', source, at('sqlite', 'b'), '--force');
   expect(forced).toMatchObject({ code: 0, stderr: expect.stringContaining('no node could start') });
@@ -126,6 +127,31 @@ test('a source that changes during the copy: nothing lets the target open, until
   await cli('export', source, '--image', image);
   expect((await cli('import', '--image', image, target)).stderr).toContain('resume-mismatch');
   expect((await cli('inspect', target)).stderr).toContain('error [instance.');
+  expect((await cli('copy', source, target, '--discard')).code).toBe(0);
+  expect((await cli('copy', source, target)).code).toBe(0);
+});
+
+test('a copy that is partly in place when its source changes: the refusal names the way out', async () => {
+  const families = defaultFamilies();
+  const target = at('local', 'b');
+  const exchange = (a: string, b: string) =>
+    [a, b].includes(join(directory, 'b/log'))
+      ? Promise.reject(new Error('cut off'))
+      : files.exchange(a, b);
+  const copying = copyOffline({
+    source: families.expand(source),
+    target: { families, files: { ...files, exchange }, uris: families.expand(target) },
+    force: false,
+    during: (_, work) => work({}),
+  });
+  await expect(copying).rejects.toThrow('cut off');
+  await rm(join(directory, 'a'), { recursive: true });
+  unpackFixture('node-killed', join(directory, 'a'));
+  expect((await cli('copy', source, target)).stderr).toContain('[copy.different]');
+  const inPlace = ['b/raft_meta', 'b/snapshot'].map((place) => join(directory, place));
+  const refused = await cli('copy', source, target, '--discard');
+  expect(refused.stderr).toContain(`first move ${inPlace.join(' and ')} away`);
+  for (const place of inPlace) await rm(place, { recursive: true });
   expect((await cli('copy', source, target, '--discard')).code).toBe(0);
   expect((await cli('copy', source, target)).code).toBe(0);
 });

@@ -1,4 +1,8 @@
-import { describe, expect, test } from 'vitest';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { ServedReplica } from '../../host/served-replica.ts';
 import type { ServedReplicaOptions } from '../../host/served-replica-options.ts';
@@ -8,6 +12,7 @@ import { createLocalFamily } from '../../storage/families/local/family.ts';
 import type { FileLayer } from '../../storage/file-layer.ts';
 import { readWhole, removeTree, writeDurably } from '../../storage/files.ts';
 import { batchOf } from '../../storage/entry-batch.ts';
+import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { entriesOf } from '../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { FailingFiles } from './failing-files.ts';
@@ -102,6 +107,22 @@ describe('a mirror that fails after its proof', () => {
     await session.append();
     await served.close();
   });
+});
+
+test('a bootstrap ends where its key in a shared store has been taken since it was named [BOOT-1]', async () => {
+  const files = nodeFileLayer;
+  const root = await mkdtemp(join(tmpdir(), 'quorumshift-taken-key-'));
+  onTestFinished(() => rm(root, { recursive: true, force: true }));
+  const at = (name: string) => families.expand(`local://${root}/${name}`);
+  const shared = { meta: `local-merged://${root}/votes`, groupId: 'kv_0' };
+  const stateDir = join(root, 'state');
+  const served = await ServedReplica.start({ ...optionsOn(files), stateDir, uris: at('a') });
+  const session = await sessionOf(served);
+  await served.mirror.begin({ ...at('b'), ...shared });
+  await (await families.open({ ...at('other'), ...shared }, 'create', { files })).close();
+  await expect(served.mirror.bootstrap()).rejects.toThrow('holds metadata of group kv_0');
+  await session.append();
+  await served.close();
 });
 
 describe('a host that stops', () => {

@@ -209,6 +209,12 @@ export class MetaStore {
     return this.loaded.stable === null && !this.loaded.hasAuxiliaryFile;
   }
 
+  /** Whether braft's own store holds a term or vote other than these. */
+  holdsOtherThan(meta: TermAndVote): boolean {
+    const asStored = stableFrom(encodeStable(meta), auxiliaryPath(this.#address));
+    return this.#stable !== null && !isSame(this.#stable, asStored);
+  }
+
   /**
    * Completes `raft_meta` where a save was interrupted, or it does not yet say that the file beside
    * it exists. A new instance gets its first: so where it is absent it was lost.

@@ -101,8 +101,14 @@ export class LocalStaging implements StagingInstance {
   }
 
   async #saveMeta(meta: RaftMeta): Promise<void> {
+    const { database } = this.#options.places.meta;
     const store = await MetaStore.open(metaAddress(this.#options));
     try {
+      // No fence covers a shared store. The same term and vote are those of an interrupted publish.
+      if (database !== null && store.holdsOtherThan(meta)) {
+        const actual = `${database} holds another term or vote of group ${this.uris.groupId}`;
+        throw fail('instance.not-empty', { action: 'publish', instance: this.uris.log, actual });
+      }
       await store.save(meta);
     } finally {
       await store.close();
