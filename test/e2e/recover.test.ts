@@ -69,9 +69,10 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
       begin('copying', { bytesPerSecond: 300_000 }),
     ]);
     const untilAsks = (replica: typeof environment.replica) =>
-      expect
-        .poll(() => environment.client.status(replica))
-        .toMatchObject({ status: { waiting: { kind: 'approval' } } });
+      eventually('it asks for approval', async () => {
+        const status = await statusOf(environment.client, replica);
+        return status.waiting?.kind === 'approval';
+      });
     const { store } = copying.replica;
     const hold = await holdPhase(store, { migrationId: 'm1', phase: 'copy' });
     await Promise.all([
