@@ -40,13 +40,18 @@ export class RunReport implements Reporter {
     if (summary === undefined) return;
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const count = (state: string) => tests.filter((test) => test.result().state === state).length;
-    // A file that never ended, or an error outside of every test, counts as a failure.
-    const broken = errors.length > 0 || failed.length > 0 ? 1 : 0;
+    // A file that never ended counts as a failure.
+    const broken = failed.length > 0 ? 1 : 0;
     const passed = files.filter(({ module }) => module.state() === 'passed');
+    const failures = [
+      ...tests.flatMap(failureOf),
+      ...modules.flatMap(failedSuitesOf),
+      ...errors.map(firstLine),
+    ];
     const result: RunSummary = {
       passed: count('passed'),
-      failed: Math.max(count('failed'), broken),
-      failures: [...tests.flatMap(failureOf), ...errors.map(firstLine)],
+      failed: Math.max(failures.length, broken),
+      failures,
       leftOut: files.filter(({ module }) => isLeftOut(module)).map(({ path }) => path),
       seconds: Object.fromEntries(passed.map(({ module, path }) => [path, secondsOf(module)])),
     };
@@ -75,4 +80,10 @@ function secondsOf(module: TestModule): number {
   const ms =
     environmentSetupDuration + prepareDuration + collectDuration + setupDuration + duration;
   return Math.round(ms / 100) / 10;
+}
+
+/** A set-up or an import that fails: vitest counts the tests behind it as skipped. */
+function failedSuitesOf(module: TestModule): string[] {
+  const errors = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+  return errors.map((error) => `${relative('', module.moduleId)}: ${firstLine(error)}`);
 }
