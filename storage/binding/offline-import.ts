@@ -179,15 +179,11 @@ async function discardHeld(target: OfflineTarget): Promise<boolean> {
 
 /** Nothing marks a directory that is in place as the import's, so only its user may remove it. */
 async function waysOut(target: OfflineTarget): Promise<string> {
-  const places = importPlaces(target);
-  const inPlace: string[] = [];
-  for (const { path } of places) {
-    if (!(await isImportFence(target.files, path))) inPlace.push(path);
-  }
+  const { fenced, others } = await pathsByFence(target);
   const complete = 'the same command without --discard completes it';
   // Without a fence, a node may have run on it.
-  if (inPlace.length === places.length) return complete;
-  return `${complete}. To discard it, first move ${inPlace.join(' and ')} away`;
+  if (fenced.length === 0) return complete;
+  return `${complete}. To discard it, first move ${others.join(' and ')} away`;
 }
 
 /** The log's place last: while one of the others is fenced, no node starts. */
@@ -251,17 +247,23 @@ async function requireEmpty(target: OfflineTarget): Promise<void> {
   const family = families.familyOf(uris);
   const reason = family.targetProblem?.(uris) ?? null;
   if (reason !== null) throw fail('uri.invalid', { uri: uris.meta, reason });
-  // A key in a shared store may then be this import's own. Staging and publishing refuse any other.
-  if (await isReserved(target)) return;
+  const { fenced, others } = await pathsByFence(target);
+  // It is resumed, so a key in a shared store may be its own. Staging and publishing refuse any
+  // other; once it is published, `check` does.
+  if (fenced.length > 0 && others.length === 0) return;
   const actual = await family.occupied(uris, { files });
   if (actual === null) return;
   throw fail('instance.not-empty', { action: 'import into', instance: uris.log, actual });
 }
 
-async function isReserved(target: OfflineTarget): Promise<boolean> {
-  const places = importPlaces(target);
-  for (const { path } of places) if (!(await isImportFence(target.files, path))) return false;
-  return places.length > 0;
+async function pathsByFence(target: OfflineTarget): Promise<Record<'fenced' | 'others', string[]>> {
+  const fenced: string[] = [];
+  const others: string[] = [];
+  for (const { path } of importPlaces(target)) {
+    if (await isImportFence(target.files, path)) fenced.push(path);
+    else others.push(path);
+  }
+  return { fenced, others };
 }
 
 async function withStaging(
