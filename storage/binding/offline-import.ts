@@ -98,7 +98,10 @@ async function stageAndAdmit(
   const { families, uris } = target;
   const staged = parkedUris(families, uris, importTag);
   const published = await isPublished(target, staged);
-  if (!published) {
+  if (published) {
+    // Whoever published it may have been killed before the removal of the marker was durable.
+    for (const { parked } of importPlaces(target)) await target.files.syncDirectory(parked);
+  } else {
     await makePlaces(target, staged, access);
     await makePrivatePlaces(target, staged);
     await withStaging(target, staged, fill);

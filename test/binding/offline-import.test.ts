@@ -8,8 +8,10 @@ import { localFamily } from '../../storage/families/local/family.ts';
 import { memoryFamily } from '../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../storage/family-registry.ts';
 import { copyState } from '../../storage/image/copy-state.ts';
+import { stagingMarkerName } from '../../storage/staging-marker.ts';
 import { everyCrash } from '../../storage/testing/every-crash.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
+import { FailingFiles } from '../host/failing-files.ts';
 
 const families = new FamilyRegistry([localFamily, memoryFamily]);
 const seed = 7;
@@ -76,6 +78,21 @@ describe('an offline import cut off by a crash at every operation', () => {
       });
       expect(await openOrNull(files)).toBe(wanted);
     });
+  });
+
+  test('killed as it publishes, and completed: a power loss then takes nothing back [BOOT-4]', async () => {
+    const disk = new CrashFileLayer(seed);
+    const removeFile = async (path: string) => {
+      await disk.removeFile(path);
+      if (path.endsWith(stagingMarkerName)) throw new Error('killed');
+    };
+    const files = { ...new FailingFiles(disk).layer, removeFile };
+    const killed = importOffline({ families, files, uris }, (to) => copyState(source, to));
+    await expect(killed).rejects.toThrow('killed');
+    expect(await importInto(disk)).toBe('completed');
+    for (let loss = 1; loss <= 20; loss += 1) {
+      expect(await openOrNull(disk.afterCrash(loss))).toBe(wanted);
+    }
   });
 
   test('and discarded: nothing is left, or it is whole and refused [BOOT-4]', async () => {
