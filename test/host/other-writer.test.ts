@@ -137,6 +137,9 @@ test('until the host can forget what it has acknowledged before, the next client
   const stream = new WriteStream(client, 'n1', epoch);
   await stream.until(stream.send(appendMessage(0n, entriesOf(1n, 3n))));
   await stream.end();
+  // The watermark follows the appends by a timer. Before that there is nothing to forget.
+  const names = () => readdir(join(place.directory, 'state/replicas/kv/n1'));
+  await expect.poll(names).toContain('watermark');
   await cutOver(place);
   await writeAsBraft(place, {
     meta: { term: 4n },
