@@ -123,9 +123,9 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
   importInto('rocksdb', {
     aim: { text: 0.5, random: 0.5 },
     limitedBy:
-      'RocksDB writes everything twice, to its log and to a table, and computes the checksums ' +
-      "of both without the processor's instruction. Its Node package can neither leave out the " +
-      'log nor take finished tables. Payloads that do not compress cost the most.',
+      'RocksDB writes everything twice, to its log and to a table, and copies it several times ' +
+      'on the way. Its Node package can neither leave out the log nor take finished tables. ' +
+      'Payloads that do not compress cost the most.',
   }),
   {
     name: 'verify local with local',

@@ -27,7 +27,9 @@ await launch(async () => {
   if (code !== 0) return goWithout('The native part could not be built: see above.');
   const target = join(root, 'dist', 'native');
   mkdirSync(target, { recursive: true });
-  const built = join(root, 'native', 'target', 'release', 'libquorumshift_native.so');
-  copyFileSync(built, join(target, `${process.platform}-${process.arch}.node`));
+  const built = join(root, 'native', 'target', 'release');
+  const name = join(target, `${process.platform}-${process.arch}`);
+  copyFileSync(join(built, 'libquorumshift_native.so'), `${name}.node`);
+  copyFileSync(join(built, 'libquorumshift_rocksdb_checksum.so'), `${name}-rocksdb-checksum.so`);
   return 0;
 });

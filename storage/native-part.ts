@@ -113,6 +113,8 @@ const interfaceVersion = 5;
 /** For a comparison, or in trouble: `off`. */
 const variable = 'QUORUMSHIFT_NATIVE';
 
+const platform = `${process.platform}-${process.arch}`;
+
 interface Loaded {
   readonly part: NativePart | null;
   /** Why it is missing; null when it is there. */
@@ -133,12 +135,17 @@ export const nativePartMissing = loaded.missing;
  */
 export const offsetRoom = new Uint32Array(44 * 1024);
 
+/** Where scripts/build-native.mjs puts a file for this platform. */
+export function nativeFile(ending: string): string {
+  return fileURLToPath(new URL(`../native/${platform}${ending}`, import.meta.url));
+}
+
 function load(): Loaded {
   const without = (missing: string): Loaded => ({ part: null, missing });
   if (process.env[variable] === 'off') return without(`${variable}=off is set`);
-  const name = `${process.platform}-${process.arch}`;
-  const path = fileURLToPath(new URL(`../native/${name}.node`, import.meta.url));
-  if (!existsSync(path)) return without(`there is no native part for ${name} in this installation`);
+  const path = nativeFile('.node');
+  if (!existsSync(path))
+    return without(`there is no native part for ${platform} in this installation`);
   try {
     const part = createRequire(import.meta.url)(path) as NativePart & {
       readonly INTERFACE_VERSION: number;

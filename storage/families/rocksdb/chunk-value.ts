@@ -7,7 +7,7 @@
  * `verify_checksums=false` for iterators.
  *
  * An import compresses its chunks before it gives them over, or takes them as an image had them:
- * RocksDB makes and checks checksums of every byte several times, by tables, and writes it twice.
+ * RocksDB makes and checks checksums of every byte several times, and writes it twice.
  */
 
 import { bulkCrc32c } from '../../crc32c.ts';

@@ -39,6 +39,7 @@ import type {
 import { recordNames } from '../../engines/engine-records.ts';
 import { BulkValues, contentOf, plainValue, type ChunkValue } from './chunk-value.ts';
 import { withoutFailedEdit } from './failed-edit.ts';
+import { offerFastChecksum } from './fast-checksum.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
 import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
 
@@ -90,6 +91,7 @@ const recordRange = { gte: Buffer.from([recordTag]), lte: Buffer.from([recordTag
 /** @throws `io.failed`, `data.corrupt` */
 export async function openRocksDbStore(options: StoreOpenOptions): Promise<ChunkStore> {
   shareNativeHeaps();
+  offerFastChecksum();
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
@@ -263,12 +265,26 @@ class RocksDbStore implements ChunkStore {
     const { first, to, maxBytes } = range;
     const options = { ...chunkRange(first, to), highWaterMark: maxBytes, fillCache: false };
     for await (const page of prefetch(this.#pages(options))) {
-      for (const [key, bytes] of page) {
-        buffersSpent(bytes.length);
-        const piece = key.length === chunkKeyBytes ? 0 : key.readUInt32BE(chunkKeyBytes);
-        yield [{ firstIndex: key.readBigUInt64BE(1), piece, bytes: this.#contentOf(bytes) }];
+      // Decompressed, a page may be much larger than it was asked to be.
+      let group: StoredChunk[] = [];
+      let groupBytes = 0;
+      for (const row of page) {
+        const chunk = this.#chunkOf(row);
+        if (group.length > 0 && groupBytes + chunk.bytes.length > maxBytes) {
+          yield group;
+          [group, groupBytes] = [[], 0];
+        }
+        group.push(chunk);
+        groupBytes += chunk.bytes.length;
       }
+      yield group;
     }
+  }
+
+  #chunkOf([key, value]: Row): StoredChunk {
+    buffersSpent(value.length);
+    const piece = key.length === chunkKeyBytes ? 0 : key.readUInt32BE(chunkKeyBytes);
+    return { firstIndex: key.readBigUInt64BE(1), piece, bytes: this.#contentOf(value) };
   }
 
   #contentOf(value: Buffer): Buffer {
