@@ -106,8 +106,8 @@ function diskAlone(units: StoredResults['units'] = {}): string[] {
   const seconds = Object.values(units).map(({ diskSeconds }) => diskSeconds);
   if (seconds.length === 0) return [];
   return [
-    `The disk alone takes ${median(seconds).toFixed(2)} s for 1 GiB (\`dd oflag=direct\`). ` +
-      'No work that writes as much can be faster.',
+    `The disk alone takes ${median(seconds).toFixed(2)} s for 1 GiB in one file, written ` +
+      'past the page cache and synced once.',
   ];
 }
 

@@ -1,9 +1,12 @@
 /** What the parts that no bulk work can do without cost on this machine, in processor seconds. */
+import { randomBytes } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, readdirSync, readSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { bulkCrc32c } from '../storage/crc32c.ts';
 import { doneWith, pack, unpack } from '../storage/lz4.ts';
+import { nodeFileLayer } from '../storage/node-file-layer.ts';
+import { StreamedFile } from '../storage/streamed-file.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { quorumshift } from './cases.ts';
 import { measure, median } from './measure.ts';
@@ -95,13 +98,22 @@ async function leastSeconds(work: () => Promise<void>): Promise<number> {
   return least;
 }
 
+/** As bulk is written, with nothing to compute. `dd` takes longer: its memory has small pages. */
 async function diskSeconds(scratch: string): Promise<number> {
-  const file = join(scratch, 'zeros');
-  const script = `dd if=/dev/zero of="${file}" bs=2M count=512 oflag=direct conv=fsync`;
+  const path = join(scratch, 'written');
+  const piece = randomBytes(mebibyte);
   const seconds: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    seconds.push((await measure({ script, scratch })).wallSeconds);
-    rmSync(file);
+    const begun = performance.now();
+    const file = await nodeFileLayer.open(path, 'create', { direct: true });
+    const stream = new StreamedFile(file);
+    for (let i = 0; i < 1024; i += 1) await stream.append(piece);
+    await stream.flush();
+    await file.sync();
+    seconds.push((performance.now() - begun) / 1000);
+    await stream.release();
+    await file.close();
+    rmSync(path);
   }
   return median(seconds);
 }

@@ -82,6 +82,8 @@ class NodeFileHandle implements FileHandle {
   readonly #path: string;
   #fd: number;
   #direct: boolean;
+  /** Closed with the file: a sync may still be on its way to one. */
+  readonly #former: number[] = [];
 
   constructor(path: string, fd: number, direct: boolean) {
     this.#path = path;
@@ -124,7 +126,7 @@ class NodeFileHandle implements FileHandle {
   /** The same file through the page cache from now on. */
   async #leaveDirect(): Promise<void> {
     const buffered = await openAsync(`/proc/self/fd/${this.#fd}`, constants.O_RDWR);
-    await closeAsync(this.#fd);
+    this.#former.push(this.#fd);
     this.#fd = buffered;
     this.#direct = false;
   }
@@ -150,8 +152,8 @@ class NodeFileHandle implements FileHandle {
     return (await fstatAsync(this.#fd)).size;
   }
 
-  close(): Promise<void> {
-    return closeAsync(this.#fd);
+  async close(): Promise<void> {
+    await Promise.all([...this.#former, this.#fd].map((fd) => closeAsync(fd)));
   }
 }
 

@@ -9,11 +9,11 @@
  * of the file. The last block is padded with zeros and cut off again by a truncation. Where the
  * file system knows no O_DIRECT, the same writes go through its cache.
  */
+import { hugePage, hugePageBytes } from './aligned-memory.ts';
 import { directAlignment, type FileHandle } from './file-layer.ts';
 
-const bufferBytes = 2 * 1024 * 1024;
+const bufferBytes = hugePageBytes;
 const buffersPerFile = 3;
-const wasmPageBytes = 64 * 1024;
 
 interface Buffer {
   readonly bytes: Uint8Array;
@@ -23,19 +23,12 @@ interface Buffer {
 
 /** What no file uses: aligned memory costs address space, so it is used again. */
 const idle: (readonly Buffer[])[] = [];
-const maxIdle = 2;
+/** An import fills one segment while two are closed. */
+const maxIdle = 3;
 
-/** Of JavaScript itself, but declared by TypeScript for browsers alone. */
-declare const WebAssembly: {
-  Memory: new (pages: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer };
-};
-
-/** A WebAssembly memory begins at a page: the way to aligned memory in plain Node. */
 function alignedBuffers(): readonly Buffer[] {
-  const pages = (buffersPerFile * bufferBytes) / wasmPageBytes;
-  const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
-  return Array.from({ length: buffersPerFile }, (_, i) => ({
-    bytes: new Uint8Array(buffer, i * bufferBytes, bufferBytes),
+  return Array.from({ length: buffersPerFile }, () => ({
+    bytes: hugePage(),
     free: Promise.resolve(),
   }));
 }

@@ -6,6 +6,10 @@ import type { Writable } from 'node:stream';
 import { fail } from '../../core/errors.ts';
 import type { FileHandle, FileLayer, PathLock } from '../file-layer.ts';
 import { StreamedFile } from '../streamed-file.ts';
+import { SyncBehind } from '../sync-behind.ts';
+
+/** Some disks take no write during a sync, so the export would wait for a longer one. */
+const syncBehindBytes = 8 * 1024 * 1024;
 
 export interface ImageSink {
   /** Takes the next bytes; they are the caller's again when it resolves. */
@@ -76,20 +80,24 @@ interface FileSinkParts {
 class FileSink implements ImageSink {
   readonly #parts: FileSinkParts;
   readonly #stream: StreamedFile;
+  readonly #behind: SyncBehind;
 
   constructor(parts: FileSinkParts) {
     this.#parts = parts;
     this.#stream = new StreamedFile(parts.file);
+    this.#behind = new SyncBehind(() => parts.file.sync(), { everyBytes: syncBehindBytes });
   }
 
-  write(bytes: Uint8Array): Promise<void> {
-    return this.#stream.append(bytes);
+  async write(bytes: Uint8Array): Promise<void> {
+    await this.#stream.append(bytes);
+    this.#behind.written(bytes.length);
   }
 
   async finish(): Promise<void> {
     const { files, path, temporary, file, lock } = this.#parts;
     await this.#stream.flush();
     await this.#stream.release();
+    await this.#behind.running;
     await file.sync();
     await file.close();
     await requireAbsent(files, path);
@@ -101,6 +109,7 @@ class FileSink implements ImageSink {
   async abort(): Promise<void> {
     const { files, temporary, file, lock } = this.#parts;
     await this.#stream.release();
+    await this.#behind.running?.catch(() => {});
     await file.close();
     await files.removeFile(temporary);
     await lock.release();

@@ -4,6 +4,7 @@ import type { Instance } from '../../storage/contracts.ts';
 import { fileSink } from '../../storage/image/image-sink.ts';
 import { fileBytes } from '../../storage/image/image-source.ts';
 import { exportImage, verifyImage } from '../../storage/image/transfer-image.ts';
+import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../storage/testing/every-crash.ts';
 import { sampleInstance } from './sample-state.ts';
 
@@ -35,6 +36,17 @@ test('a crash at any operation of an export leaves no image or the whole one, an
     },
   });
   expect(operations).toBeGreaterThan(5);
+});
+
+test.each([1, 2, 3])('a long image whose sync %i fails is not published [LOG-8]', async (nth) => {
+  const files = new CrashFileLayer();
+  await files.makeDirectory('/images');
+  const sink = await fileSink(files, path);
+  files.failAt({ operation: 'sync', code: 'EIO', nth });
+  for (let mebibyte = 0; mebibyte < 17; mebibyte += 1) await sink.write(Buffer.alloc(1024 * 1024));
+  await expect(sink.finish()).rejects.toMatchObject({ code: 'EIO' });
+  await sink.abort();
+  expect(await files.list('/images')).toEqual([]);
 });
 
 async function exportedDigest(source: Instance): Promise<{ root: string }> {

@@ -10,6 +10,7 @@ import { assert, fail } from '../../../core/errors.ts';
 import { isErrno } from '../../files.ts';
 import { nodeFileLayer } from '../../node-file-layer.ts';
 import { buffersSpent } from '../../spent-buffers.ts';
+import { SyncBehind } from '../../sync-behind.ts';
 import type {
   ChunkStore,
   NewChunk,
@@ -137,13 +138,13 @@ class SqliteStore implements ChunkStore {
    * it is closed after the database.
    */
   readonly #file: FileHandle | null;
-  #unsyncedBytes = 0;
-  #syncing: Promise<void> | null = null;
+  readonly #behind: SyncBehind | null;
   #closed: Promise<void> | null = null;
 
   constructor(thread: DatabaseThread, file: FileHandle | null) {
     this.#thread = thread;
     this.#file = file;
+    this.#behind = file && new SyncBehind(() => file.datasync(), { everyBytes: syncBehindBytes });
   }
 
   async records(): Promise<ReadonlyMap<string, Buffer>> {
@@ -153,28 +154,12 @@ class SqliteStore implements ChunkStore {
 
   async write({ remove, chunks, records, durable }: StoreWrite): Promise<void> {
     const packed = this.#pack(chunks);
-    if (durable && this.#syncing !== null) await this.#syncing;
+    if (durable && this.#behind?.running) await this.#behind.running;
     const argument = { remove: remove ?? null, chunks: packed, records: [...records], durable };
     const buffer = await this.#thread.call('write', argument, [packed.buffer]);
-    this.#syncBehind(packed.sizes.reduce((sum, size) => sum + size, 0));
+    this.#behind?.written(packed.sizes.reduce((sum, size) => sum + size, 0));
     const keeps = buffer.byteLength <= maxSpareBytes && this.#spares.length < maxSpares;
     if (keeps) this.#spares.push(buffer);
-  }
-
-  /**
-   * Lets the disk take what an import has written while more is: a commit, which syncs for itself,
-   * then finds little left. After a failure no commit is asked for.
-   */
-  #syncBehind(bytes: number): void {
-    this.#unsyncedBytes += bytes;
-    if (this.#file === null || this.#syncing !== null) return;
-    if (this.#unsyncedBytes < syncBehindBytes) return;
-    this.#unsyncedBytes = 0;
-    this.#syncing = this.#file.datasync().then(() => {
-      this.#syncing = null;
-    });
-    // The next commit throws it.
-    this.#syncing.catch(() => {});
   }
 
   chunkAt(index: bigint): Promise<bigint | null> {
@@ -226,7 +211,7 @@ class SqliteStore implements ChunkStore {
       await this.#thread.call('close', null);
     } finally {
       await this.#thread.end();
-      await this.#syncing?.catch(() => {});
+      await this.#behind?.running?.catch(() => {});
       await this.#file?.close();
     }
   }

@@ -1,0 +1,22 @@
+/**
+ * Memory for writes past the page cache, in huge pages where the kernel has some. The disk then
+ * gets 2 MiB as one piece instead of 512, which many take only in several requests.
+ */
+import koffi from 'koffi';
+
+export const hugePageBytes = 2 * 1024 * 1024;
+
+/** <sys/mman.h> */
+const MADV_HUGEPAGE = 14;
+
+const madvise = koffi.load('libc.so.6').func('int madvise(void *at, size_t bytes, int advice)');
+
+/** One huge page of memory, not cleared. What lies around it is never touched, so not resident. */
+export function hugePage(): Uint8Array {
+  const around = Buffer.allocUnsafeSlow(2 * hugePageBytes);
+  const start = hugePageBytes - Number(koffi.address(around) % BigInt(hugePageBytes));
+  const page = around.subarray(start, start + hugePageBytes);
+  // Only advice: where it is not taken, the memory has small pages.
+  madvise(page, page.length, MADV_HUGEPAGE);
+  return page;
+}
