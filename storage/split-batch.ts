@@ -1,5 +1,5 @@
 /** Parts of batches: by index, and by size. Bytes are shared, never copied. */
-import { batchBytes, lastIndexOf, offsetAt, sliceBatch, type EntryBatch } from './entry-batch.ts';
+import { batchBytes, endWithin, lastIndexOf, sliceBatch, type EntryBatch } from './entry-batch.ts';
 
 /** The entries of `batch` within `from..to`; null when there is none. */
 export function clipBatch(
@@ -18,11 +18,8 @@ export function* splitBatch(batch: EntryBatch, maxBytes: number): Generator<Entr
     yield batch;
     return;
   }
-  let start = 0;
-  for (let end = 1; end <= batch.count; end += 1) {
-    const full =
-      end === batch.count || offsetAt(batch, end + 1) - offsetAt(batch, start) > maxBytes;
-    if (!full) continue;
+  for (let start = 0; start < batch.count;) {
+    const end = Math.max(start + 1, endWithin(batch, start, maxBytes));
     yield sliceBatch(batch, start, end);
     start = end;
   }

@@ -1,21 +1,18 @@
 /** Carries out mutation plans on a {@link ChunkStore}. Each plan is one atomic, durable write. */
 import { assert, fail } from '../../core/errors.ts';
 import type { DurableState, ReadOptions, SnapshotStorage } from '../contracts.ts';
-import { batchBytes, lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
+import { lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
 import type { StoreEngine } from '../managed-instance.ts';
 import type { MutationPlan } from '../mutation-plan.ts';
 import { preparedRecord, type SnapshotTrees } from '../snapshot-tree.ts';
-import { clipBatch, splitBatch } from '../split-batch.ts';
-import { chunkOf, cutChunks, joinBatches, parseChunk } from './chunk-cutting.ts';
+import { clipBatch } from '../split-batch.ts';
+import { BatchJoiner, joinSmall } from './batch-joiner.ts';
+import { chunkOf, cutChunks, parseChunk } from './chunk-cutting.ts';
 import type { ChunkStore, StoredChunk, StoreWrite } from './chunk-store.ts';
 import { encodeMeta, encodeRange, encodeSnapshot, type EngineState } from './engine-records.ts';
 import { PieceJoiner } from './large-entries.ts';
 import type { VoteFile } from './vote-file.ts';
 
-/**
- * Rows of single entries are joined up to this many bytes; larger ones are given without a copy.
- */
-const joinBytes = 64 * 1024;
 /** What the database is asked for at a time; it lies in memory four times on its way. */
 const groupBytes = 512 * 1024;
 /** Beyond every index: removal "to the end". */
@@ -93,22 +90,19 @@ export class ChunkEngine implements StoreEngine {
     const cursor: ReadCursor = { next: from, to, overtaken: false };
     cursor.overtaken = this.#committing !== null && overtakes(this.#committing, cursor);
     this.#cursors.add(cursor);
-    let joined: EntryBatch[] = [];
-    let bytes = 0;
+    const pieces = new PieceJoiner();
+    const joined = new BatchJoiner(maxBytes);
     try {
-      for await (const batch of this.#batches(cursor, maxBytes)) {
-        const more = batchBytes(batch);
-        if (bytes > 0 && bytes + more > maxBytes) {
-          yield joinBatches(joined);
-          [joined, bytes] = [[], 0];
+      for await (const group of await this.#groups(cursor, maxBytes)) {
+        // A live replica has a row for each append: nothing is awaited for one.
+        for (const stored of group) {
+          const chunk = pieces.add(stored);
+          if (chunk === null) continue;
+          for (const batch of joined.add(this.#take(chunk, cursor))) yield batch;
         }
-        joined.push(batch);
-        bytes += more;
-        if (bytes < joinBytes) continue;
-        yield joinBatches(joined);
-        [joined, bytes] = [[], 0];
       }
-      if (joined.length > 0) yield joinBatches(joined);
+      if (cursor.next <= cursor.to) throw this.#unreadable(cursor);
+      yield* joined.rest();
     } finally {
       this.#cursors.delete(cursor);
     }
@@ -124,20 +118,12 @@ export class ChunkEngine implements StoreEngine {
     }
   }
 
-  async *#batches(cursor: ReadCursor, maxBytes: number): AsyncGenerator<EntryBatch> {
+  async #groups(cursor: ReadCursor, maxBytes: number): Promise<AsyncIterable<StoredChunk[]>> {
     const { store } = this.#options;
     this.#requireRetained(cursor);
     const first = await store.chunkAt(cursor.next);
     if (first === null) throw this.#unreadable(cursor);
-    const range = { first, to: cursor.to, maxBytes: Math.min(maxBytes, groupBytes) };
-    const joiner = new PieceJoiner();
-    for await (const group of store.chunks(range)) {
-      for (const stored of group) {
-        const chunk = joiner.add(stored);
-        if (chunk !== null) yield* splitBatch(this.#take(chunk, cursor), maxBytes);
-      }
-    }
-    if (cursor.next <= cursor.to) throw this.#unreadable(cursor);
+    return store.chunks({ first, to: cursor.to, maxBytes: Math.min(maxBytes, groupBytes) });
   }
 
   /** The chunk's part of what the cursor reads; moves the cursor behind it. */
@@ -192,7 +178,7 @@ export class ChunkEngine implements StoreEngine {
     const records = new Map<string, Uint8Array>();
     if (plan.meta) records.set('meta', encodeMeta(next.meta));
     if (plan.snapshot && next.snapshot) records.set('snapshot', encodeSnapshot(next.snapshot));
-    const chunks = [...cut.chunks, ...plan.append.flatMap(cutChunks)];
+    const chunks = [...cut.chunks, ...joinSmall(plan.append).flatMap(cutChunks)];
     const { first, last } = this.#state.range;
     const moved = next.range.first !== first || next.range.last !== last;
     if (!moved && !cut.remove && chunks.length === 0 && records.size === 0) return null;

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 
 import type { Family, InstanceUris } from '../../storage/contracts.ts';
-import { batchOf, EntryType } from '../../storage/entry-batch.ts';
+import { batchOf, canonicalBytes, EntryType } from '../../storage/entry-batch.ts';
 import { rocksdbFamily } from '../../storage/families/rocksdb/family.ts';
 import { sqliteFamily } from '../../storage/families/sqlite/family.ts';
 import { nodeFileLayer } from '../../storage/node-file-layer.ts';
@@ -42,6 +42,22 @@ describe.each([rocksdbFamily, sqliteFamily])('family $name', (family) => {
     strictEqual((await batches.next()).done, false);
     await instance.close();
     strictEqual((await batches.return?.())?.done, true);
+  });
+
+  test('appends that were made durable together are cut one by one [LOG-1]', async () => {
+    const { uris } = freshPlace(family);
+    const entries = entriesOf(1n, 200n);
+    const instance = await family.open(uris, 'create', context);
+    await instance.apply({ entries: { after: 0n, batches: entries.map((one) => batchOf([one])) } });
+    await instance.apply({ truncate: { lastKept: 150n } });
+    await instance.apply({ truncate: { firstKept: 20n } });
+    await instance.close();
+    const again = await family.open(uris, 'read-only', context);
+    const { firstIndex, lastIndex } = again.state();
+    const read: Buffer[] = [];
+    for await (const batch of again.read(firstIndex, lastIndex)) read.push(canonicalBytes(batch));
+    await again.close();
+    deepStrictEqual(Buffer.concat(read), batchOf(entries.slice(19, 150)).bytes);
   });
 
   test('its writer killed at seeded moments: all that was acknowledged is there, and at most the next mutation, whole [LOG-1] [BOOT-4]', async () => {

@@ -168,25 +168,28 @@ class OpenDatabase {
   }
 
   chunks(range: Calls['chunks']['argument']): PackedChunks {
-    const rows = this.#rowsWithin(range);
-    const sql = 'SELECT first, crc, entries FROM chunk WHERE first BETWEEN ? AND ? ORDER BY first';
-    const last = rows.at(-1)?.[0];
-    if (last === undefined) return packRows([]);
-    return packRows(this.#prepare(sql).all(range.first, last) as ChunkRow[]);
+    const sql =
+      'SELECT first, crc, entries FROM chunk WHERE first BETWEEN ? AND ? ORDER BY first LIMIT ?';
+    const rows = this.#prepare(sql).all(range.first, range.to, this.#rowsWithin(range));
+    return packRows(rows as ChunkRow[]);
   }
 
-  /** First index and size of the rows that fit: sizes first, so that memory stays bounded. */
-  #rowsWithin({ first, to, maxBytes }: Calls['chunks']['argument']): [bigint, bigint][] {
-    const sql =
-      'SELECT first, length(entries) FROM chunk WHERE first BETWEEN ? AND ? ORDER BY first LIMIT ?';
-    const limit = this.#groupRows;
-    const rows = this.#prepare(sql).all(first, to, limit) as [bigint, bigint][];
+  /**
+   * How many rows fit, at least one: sizes first, so that memory stays bounded. They come as one
+   * value, because the binding takes longer for a row than SQLite does.
+   */
+  #rowsWithin({ first, to, maxBytes }: Calls['chunks']['argument']): number {
+    const sql = `SELECT json_group_array(size ORDER BY first) FROM (
+      SELECT first, length(entries) AS size FROM chunk
+      WHERE first BETWEEN ? AND ? ORDER BY first LIMIT ?)`;
+    const [[list]] = this.#prepare(sql).all(first, to, this.#groupRows) as [[string]];
+    const sizes = JSON.parse(list) as number[];
     let bytes = 0;
-    let fitting = rows.findIndex(([, size]) => (bytes += Number(size)) > maxBytes);
-    if (fitting < 0) fitting = rows.length;
+    let fitting = sizes.findIndex((size) => (bytes += size) > maxBytes);
+    if (fitting < 0) fitting = sizes.length;
     // Rows may be of one entry or of a hundred: look at twice as many as fitted last.
     this.#groupRows = Math.min(maxGroupRows, Math.max(8, fitting * 2));
-    return rows.slice(0, Math.max(fitting, 1));
+    return Math.max(fitting, 1);
   }
 
   close(): void {
