@@ -36,7 +36,10 @@ export async function writeOfflineBundle() {
     configFile: false,
     logLevel: 'warn',
     plugins: [ownPlaces, otherCommands],
+    // Of its hundred modules most are messages in other languages.
+    ssr: { noExternal: ['zod'] },
     build: {
+      license: { fileName: 'licenses.md' },
       ssr: join(dist, 'cli', 'main.js'),
       outDir,
       emptyOutDir: true,

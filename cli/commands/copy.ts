@@ -2,6 +2,7 @@
 import { instanceText } from '../../core/instance-text.ts';
 import { copyOffline } from '../../storage/binding/offline-copy.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
+import { setUpForBulk } from '../bulk-settings.ts';
 import { areWhole, instanceUris, sideOptions, type SideOptions } from '../instance-options.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
 import { print, type OutputFormat } from '../output.ts';
@@ -19,6 +20,7 @@ export async function copyCommand(
   second: string | undefined,
   options: CopyOptions,
 ): Promise<void> {
+  setUpForBulk();
   const urisOf = (side: 'source' | 'target', short: string | undefined) =>
     instanceUris(defaultFamilies(), short, { ...sideOptions(options, side), side });
   // A source that its separate URIs name whole takes no argument.

@@ -18,6 +18,7 @@ import { exportImage, importImage } from '../../storage/image/transfer-image.ts'
 import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { openNamed } from '../../storage/open-named.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
+import { setUpForBulk } from '../bulk-settings.ts';
 import {
   areWhole,
   instanceUris,
@@ -42,6 +43,7 @@ export async function exportCommand(
   short: string | undefined,
   options: ImageOptions,
 ): Promise<void> {
+  setUpForBulk();
   const families = defaultFamilies();
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files, readsAll: true });
@@ -86,6 +88,7 @@ export async function importCommand(
   short: string | undefined,
   options: Omit<ImageOptions, 'image'> & { readonly image?: string; readonly discard?: boolean },
 ): Promise<void> {
+  setUpForBulk();
   const families = defaultFamilies();
   const uris = instanceUris(families, short, options);
   const target = await offlineTarget(uris, options);
@@ -155,6 +158,7 @@ export async function verifyCommand(
   second: string | undefined,
   options: VerifyOptions,
 ): Promise<void> {
+  setUpForBulk();
   if (options.proof !== undefined) {
     const isAlone = first === undefined && options.image === undefined && !areWhole(options);
     const { verifyProof } = await import('./verify-proof.ts');

@@ -7,7 +7,7 @@ import { digestContexts } from '../image/digest-tree.ts';
 import { LeafHasher } from '../image/leaf-hasher.ts';
 import { Pacer } from '../image/rate-limit.ts';
 import type { TransferOptions } from '../image/state-stream.ts';
-import { hashBytes, leafAt, leafIndexes } from '../leaf-hashes.ts';
+import { leafAt, leafIndexes } from '../leaf-hashes.ts';
 import type { StateJudge } from '../state-judge.ts';
 import type { MadeLeaf, ReadBack } from './read-back.ts';
 
@@ -68,15 +68,12 @@ class JoinedLeaves {
   add({ firstIndex, count, head, leaves, tail }: EqualRun): MadeLeaf[] {
     const made: MadeLeaf[] = [];
     this.#parts.update(Buffer.from(head.buffer, head.byteOffset, head.length));
-    let next = leafAt(firstIndex);
+    const next = leafAt(firstIndex);
     if (next > firstIndex + BigInt(count)) return made;
     if (next > firstIndex && this.#isWhole) {
       made.push({ firstIndex: next - leafIndexes, hash: this.#parts.digest() });
     }
-    for (let at = 0; at < leaves.length; at += hashBytes) {
-      made.push({ firstIndex: next, hash: Buffer.from(leaves.subarray(at, at + hashBytes)) });
-      next += leafIndexes;
-    }
+    if (leaves.length > 0) made.push({ firstIndex: next, hash: Buffer.from(leaves) });
     this.#parts.reset();
     this.#parts.update(Buffer.from(tail.buffer, tail.byteOffset, tail.length));
     this.#isWhole = true;

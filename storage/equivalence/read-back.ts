@@ -8,7 +8,7 @@ import type { SnapshotFile } from '../contracts.ts';
 import type { DigestedFile } from '../image/digest-tree.ts';
 import { LeafRun } from '../image/leaf-run.ts';
 
-/** A leaf's hash and its first index. */
+/** A leaf's first index and its hash, which those of the next leaves may follow. */
 export interface MadeLeaf {
   readonly firstIndex: bigint;
   readonly hash: Buffer;

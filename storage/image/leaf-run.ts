@@ -27,17 +27,20 @@ export class LeafRun {
     return this.#firstIndex + BigInt(this.#bytes / hashBytes) * leafIndexes;
   }
 
-  /** Adds the leaf that begins at `index`: the next one, or the first. */
-  add(index: bigint, hash: Buffer): void {
+  /** Adds leaves from `index` on, their hashes back to back: the next ones, or the first. */
+  add(index: bigint, hashes: Buffer): void {
     if (this.#bytes === 0) this.#firstIndex = index;
     assert(index === this.nextIndex && index % leafIndexes === 0n, 'leaves follow each other');
-    if (this.#bytes === this.#hashes.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(firstRoom * hashBytes, this.#bytes * 2));
+    const needed = this.#bytes + hashes.length;
+    if (needed > this.#hashes.length) {
+      const larger = Buffer.allocUnsafeSlow(
+        Math.max(firstRoom * hashBytes, this.#bytes * 2, needed),
+      );
       this.#hashes.copy(larger);
       this.#hashes = larger;
     }
-    hash.copy(this.#hashes, this.#bytes);
-    this.#bytes += hashBytes;
+    hashes.copy(this.#hashes, this.#bytes);
+    this.#bytes = needed;
   }
 
   /** Hashes of the leaves in `[from, to)`, back to back; both are where a leaf begins, or ends. */
