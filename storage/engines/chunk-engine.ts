@@ -94,7 +94,7 @@ export class ChunkEngine implements StoreEngine {
     const joined = new BatchJoiner(maxBytes);
     try {
       for await (const group of await this.#groups(cursor, maxBytes)) {
-        // A live replica has a row for each append: nothing is awaited for one.
+        // A live replica may have a row for each entry: nothing is awaited for one.
         for (const stored of group) {
           const chunk = pieces.add(stored);
           if (chunk === null) continue;

@@ -1,5 +1,5 @@
 /**
- * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that knows the
+ * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that calls the
  * package. It runs on every Node since 20 and reads Snappy, in which the tables of live replicas
  * are compressed: of the newer bindings, those that run on Node 20 cannot.
  *
@@ -264,10 +264,14 @@ class RocksDbStore implements ChunkStore {
   }): AsyncGenerator<StoredChunk[]> {
     const { first, to, maxBytes } = range;
     const options = { ...chunkRange(first, to), highWaterMark: maxBytes, fillCache: false };
-    for await (const page of prefetch(this.#pages(options))) {
-      // Decompressed, a page may be much larger than it was asked to be.
-      let group: StoredChunk[] = [];
-      let groupBytes = 0;
+    for await (const page of prefetch(this.#pages(options))) yield* this.#groupsOf(page, maxBytes);
+  }
+
+  /** Decompressed, a page may be much larger than it was asked to be. */
+  *#groupsOf(page: readonly Row[], maxBytes: number): Generator<StoredChunk[]> {
+    let group: StoredChunk[] = [];
+    let groupBytes = 0;
+    try {
       for (const row of page) {
         const chunk = this.#chunkOf(row);
         if (group.length > 0 && groupBytes + chunk.bytes.length > maxBytes) {
@@ -277,8 +281,12 @@ class RocksDbStore implements ChunkStore {
         group.push(chunk);
         groupBytes += chunk.bytes.length;
       }
+    } catch (error) {
+      // What lies before a damaged row can still be read.
       yield group;
+      throw error;
     }
+    yield group;
   }
 
   #chunkOf([key, value]: Row): StoredChunk {
