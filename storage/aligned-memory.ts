@@ -11,7 +11,7 @@ const MADV_HUGEPAGE = 14;
 
 const madvise = koffi.load('libc.so.6').func('int madvise(void *at, size_t bytes, int advice)');
 
-/** One huge page of memory, not cleared. What lies around it is never touched, so not resident. */
+/** One huge page of memory, not cleared. What lies around it is never touched. */
 export function hugePage(): Uint8Array {
   const around = Buffer.allocUnsafeSlow(2 * hugePageBytes);
   const start = hugePageBytes - Number(koffi.address(around) % BigInt(hugePageBytes));

@@ -8,6 +8,7 @@ export class SyncBehind {
   readonly #everyBytes: number;
   #unsyncedBytes = 0;
   #running: Promise<void> | null = null;
+  #failure: { readonly error: unknown } | null = null;
 
   constructor(sync: () => Promise<void>, { everyBytes }: { readonly everyBytes: number }) {
     this.#sync = sync;
@@ -22,13 +23,17 @@ export class SyncBehind {
     return this.#running;
   }
 
+  /** @throws why a sync has failed: the rest would be written for nothing */
   written(bytes: number): void {
+    if (this.#failure !== null) throw this.#failure.error;
     this.#unsyncedBytes += bytes;
     if (this.#running !== null || this.#unsyncedBytes < this.#everyBytes) return;
     this.#unsyncedBytes = 0;
     this.#running = this.#sync().then(() => {
       this.#running = null;
     });
-    this.#running.catch(() => {});
+    this.#running.catch((error: unknown) => {
+      this.#failure = { error };
+    });
   }
 }

@@ -81,6 +81,7 @@ class FileSink implements ImageSink {
   readonly #parts: FileSinkParts;
   readonly #stream: StreamedFile;
   readonly #behind: SyncBehind;
+  #closed: Promise<void> | null = null;
 
   constructor(parts: FileSinkParts) {
     this.#parts = parts;
@@ -99,7 +100,7 @@ class FileSink implements ImageSink {
     await this.#stream.release();
     await this.#behind.running;
     await file.sync();
-    await file.close();
+    await this.#close();
     await requireAbsent(files, path);
     await files.rename(temporary, path);
     await files.syncDirectory(dirname(path));
@@ -107,12 +108,20 @@ class FileSink implements ImageSink {
   }
 
   async abort(): Promise<void> {
-    const { files, temporary, file, lock } = this.#parts;
+    const { files, temporary, lock } = this.#parts;
     await this.#stream.release();
     await this.#behind.running?.catch(() => {});
-    await file.close();
-    await files.removeFile(temporary);
-    await lock.release();
+    await this.#close().catch(() => {});
+    try {
+      await files.removeFile(temporary);
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Once, also where a failed finish is aborted: its descriptor may be another file's by then. */
+  #close(): Promise<void> {
+    return (this.#closed ??= this.#parts.file.close());
   }
 }
 

@@ -38,15 +38,32 @@ test('a crash at any operation of an export leaves no image or the whole one, an
   expect(operations).toBeGreaterThan(5);
 });
 
-test.each([1, 2, 3])('a long image whose sync %i fails is not published [LOG-8]', async (nth) => {
+async function failingSink(operation: 'sync' | 'rename') {
   const files = new CrashFileLayer();
   await files.makeDirectory('/images');
   const sink = await fileSink(files, path);
-  files.failAt({ operation: 'sync', code: 'EIO', nth });
-  for (let mebibyte = 0; mebibyte < 17; mebibyte += 1) await sink.write(Buffer.alloc(1024 * 1024));
-  await expect(sink.finish()).rejects.toMatchObject({ code: 'EIO' });
+  files.failAt({ operation, code: 'EIO', nth: 1 });
+  return { files, sink };
+}
+
+test.each(['sync', 'rename'] as const)(
+  'nothing is left of a long image whose first %s fails [LOG-8]',
+  async (operation) => {
+    const { files, sink } = await failingSink(operation);
+    await sink.write(Buffer.alloc(9 * 1024 * 1024));
+    await expect(sink.finish()).rejects.toMatchObject({ code: 'EIO' });
+    await sink.abort();
+    expect(await files.list('/images')).toEqual([]);
+  },
+);
+
+test('an image is not written to its end after a sync has failed', async () => {
+  const { sink } = await failingSink('sync');
+  const writeAll = async () => {
+    for (let i = 0; i < 20; i += 1) await sink.write(Buffer.alloc(1024 * 1024));
+  };
+  await expect(writeAll()).rejects.toMatchObject({ code: 'EIO' });
   await sink.abort();
-  expect(await files.list('/images')).toEqual([]);
 });
 
 async function exportedDigest(source: Instance): Promise<{ root: string }> {
