@@ -108,7 +108,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 5;
+const interfaceVersion = 6;
 
 /** For a comparison, or in trouble: `off`. */
 const variable = 'QUORUMSHIFT_NATIVE';

@@ -22,7 +22,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/native-part.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 5;
+pub const INTERFACE_VERSION: u32 = 6;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {
