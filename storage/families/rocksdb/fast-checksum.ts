@@ -7,17 +7,21 @@
  */
 import koffi from 'koffi';
 
+import { messageOf } from '../../../core/errors.ts';
 import { nativeFile, nativePart } from '../../native-part.ts';
 
-/** koffi unloads a library that nothing refers to. */
-let library: object | null = null;
+/** koffi unloads a library that nothing refers to. Null: it could not be loaded. */
+let library: object | null | undefined;
 
 /** Before the package is loaded; afterwards it changes nothing. */
 export function offerFastChecksum(): void {
-  if (nativePart === null || library !== null) return;
+  if (nativePart === null || library !== undefined) return;
   try {
     library = koffi.load(nativeFile('-rocksdb-checksum.so'), { global: true });
-  } catch {
-    // RocksDB has its own.
+  } catch (error) {
+    library = null;
+    process.emitWarning(
+      `RocksDB works, but more slowly, until Quorumshift is installed again: ${messageOf(error)}`,
+    );
   }
 }
