@@ -103,10 +103,14 @@ export class MirrorBootstrap {
           hasCode(error, 'image.resume-mismatch') ||
           hasCode(error, 'instance.not-empty');
         if (!isOfNoUse) throw error;
+        const family = families.familyOf(uris);
+        // Afterwards nothing would say whose it is.
+        if (await family.hasWrittenShared?.(uris, { files }))
+          await family.withdraw?.(uris, { files });
         await discardInstance(this.#options, uris);
         if (!hasCode(error, 'instance.not-empty')) continue;
         // A key in a shared store is still there: nothing says whose it is.
-        if ((await families.familyOf(uris).occupied(uris, { files })) !== null) throw error;
+        if ((await family.occupied(uris, { files })) !== null) throw error;
       }
     }
   }

@@ -353,4 +353,9 @@ export interface Family {
    * @throws `instance.locked` while another process has the shared place open
    */
   withdraw?(uris: InstanceUris, context: OpenContext): Promise<void>;
+  /**
+   * Whether the own places show that the instance, or an import into it, has come as far as writing
+   * at the shared ones. Until then, what lies there is another replica's. Absent: not known.
+   */
+  hasWrittenShared?(uris: InstanceUris, context: OpenContext): Promise<boolean>;
 }

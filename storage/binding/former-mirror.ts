@@ -36,7 +36,7 @@ export async function settleFormer(
   const places = { files: store.files, families };
   const { uris } = former.ref;
   if (former.next === 'delete') {
-    await store.locked(async () => families.familyOf(uris).withdraw?.(uris, places));
+    await store.locked(() => withdraw(places, former));
   }
   const lies = former.wasPrimary
     ? await putBehindFences(store, families, former)
@@ -50,6 +50,14 @@ export async function settleFormer(
     });
   });
   return lies;
+}
+
+/** No fence covers a shared place: another replica may have voted there during the copy. */
+async function withdraw(places: Places, { ref, wasPrimary }: FormerMirror): Promise<void> {
+  const family = places.families.familyOf(ref.uris);
+  const own = urisNow(places.families, ref);
+  if (!wasPrimary && (await family.hasWrittenShared?.(own, places)) === false) return;
+  await family.withdraw?.(ref.uris, places);
 }
 
 /** At each place stands a fence; the directory is beside it, under a parked name, or deleted. */

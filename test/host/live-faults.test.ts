@@ -9,6 +9,7 @@ import type { ServedReplicaOptions } from '../../host/served-replica-options.ts'
 import { RecordStore } from '../../storage/binding/record-store.ts';
 import { FamilyRegistry } from '../../storage/family-registry.ts';
 import { createLocalFamily } from '../../storage/families/local/family.ts';
+import { readMergedMeta } from '../../storage/families/local/merged-meta.ts';
 import type { FileLayer } from '../../storage/file-layer.ts';
 import { readWhole, removeTree, writeDurably } from '../../storage/files.ts';
 import { batchOf } from '../../storage/entry-batch.ts';
@@ -109,20 +110,76 @@ describe('a mirror that fails after its proof', () => {
   });
 });
 
-test('a bootstrap ends where its key in a shared store has been taken since it was named [BOOT-1]', async () => {
-  const files = nodeFileLayer;
-  const root = await mkdtemp(join(tmpdir(), 'quorumshift-taken-key-'));
-  onTestFinished(() => rm(root, { recursive: true, force: true }));
-  const at = (name: string) => families.expand(`local://${root}/${name}`);
-  const shared = { meta: `local-merged://${root}/votes`, groupId: 'kv_0' };
-  const stateDir = join(root, 'state');
-  const served = await ServedReplica.start({ ...optionsOn(files), stateDir, uris: at('a') });
-  const session = await sessionOf(served);
-  await served.mirror.begin({ ...at('b'), ...shared });
-  await (await families.open({ ...at('other'), ...shared }, 'create', { files })).close();
-  await expect(served.mirror.bootstrap()).rejects.toThrow('holds metadata of group kv_0');
-  await session.append();
-  await served.close();
+describe('a mirror whose vote lies in a store that groups share', () => {
+  async function named() {
+    const files = nodeFileLayer;
+    const root = await mkdtemp(join(tmpdir(), 'quorumshift-taken-key-'));
+    const shared = { meta: `local-merged://${root}/votes`, groupId: 'kv_0' };
+    const at = (name: string) => families.expand(`local://${root}/${name}`);
+    const failing = new FailingFiles(files);
+    const places = { stateDir: join(root, 'state'), uris: at('a') };
+    const served = await ServedReplica.start({ ...optionsOn(failing.layer), ...places });
+    onTestFinished(async () => {
+      await served.close();
+      await rm(root, { recursive: true, force: true });
+    });
+    const session = await sessionOf(served);
+    await session.append();
+    await served.mirror.begin({ ...at('b'), ...shared });
+    const voteElsewhere = async () => {
+      const other = await families.open({ ...at('other'), ...shared }, 'create', { files });
+      await other.apply({ meta: { term: 900n } });
+      await other.close();
+    };
+    const key = () => readMergedMeta(files, join(root, 'votes'), shared.groupId);
+    const cutOffAt = async (path: RegExp) => {
+      failing.refused = path;
+      await expect(served.mirror.bootstrap()).rejects.toThrow('EIO');
+      failing.refused = null;
+    };
+    return { served, session, voteElsewhere, key, cutOffAt };
+  }
+
+  const inItsCopy = /\/b\/log\/log_(inprogress|\d)/;
+  const afterItsVote = /\/b\/log\/log_meta/;
+
+  test('is not made where the key has been taken since it was named, and its drop leaves the key [BOOT-1]', async () => {
+    const { served, session, voteElsewhere, key } = await named();
+    await voteElsewhere();
+    const vote = await key();
+    await expect(served.mirror.bootstrap()).rejects.toThrow('holds metadata of group kv_0');
+    await session.append();
+    await served.mirror.drop();
+    expect(await key()).toEqual(vote);
+  });
+
+  test('dropped in its copy, leaves the vote that another node has stored meanwhile [BOOT-1]', async () => {
+    const { served, voteElsewhere, key, cutOffAt } = await named();
+    await cutOffAt(inItsCopy);
+    await voteElsewhere();
+    const vote = await key();
+    await served.mirror.drop();
+    expect(await key()).toEqual(vote);
+  });
+
+  test.each(['published in part', 'in dual write'])(
+    'dropped when %s, takes its vote away',
+    async (when) => {
+      const { served, key, cutOffAt } = await named();
+      await (when === 'in dual write' ? served.mirror.bootstrap() : cutOffAt(afterItsVote));
+      expect(await key()).not.toBe(null);
+      await served.mirror.drop();
+      expect(await key()).toBe(null);
+    },
+  );
+
+  test('published in part, and copied anew from a later cut, is not stopped by its own vote [BOOT-4]', async () => {
+    const { served, session, cutOffAt } = await named();
+    await cutOffAt(afterItsVote);
+    await session.append();
+    await served.mirror.bootstrap();
+    expect(served.mirror.sides.mirror?.state().lastIndex).toBe(2n);
+  });
 });
 
 describe('a host that stops', () => {

@@ -38,7 +38,7 @@ import { writeProtobufFile } from './protobuf-file.ts';
 import { logMetaName, parseLogName } from './segment-name.ts';
 import { defaultMaxSegmentBytes } from './segment-run.ts';
 import { localPathProblem, snapshotIndex } from './snapshot-place.ts';
-import { LocalStaging } from './staging.ts';
+import { hasPublishedMeta, LocalStaging } from './staging.ts';
 
 const familyName = 'local';
 
@@ -73,6 +73,8 @@ export function createLocalFamily(options: { readonly maxSegmentBytes: number })
     checkAhead: (uris, { files, checked }) =>
       checkSegmentsAhead(files, localPlaces(uris).log, checked),
     withdraw: withdrawMeta,
+    hasWrittenShared: (uris, { files }) =>
+      hasPublishedMeta({ files, places: localPlaces(uris), groupId: uris.groupId }),
   };
 }
 

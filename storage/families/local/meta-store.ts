@@ -23,7 +23,7 @@ import {
   parsePeerId,
   type PeerId,
 } from '../../braft-payloads/peer-id.ts';
-import { raftMetaPath, type LocalPlaces } from './places.ts';
+import { raftMetaName, raftMetaPath, type LocalPlaces } from './places.ts';
 import {
   findProtobufFile,
   maxSmallFileBytes,
@@ -172,6 +172,11 @@ function encodeStable({ term, votedFor }: TermAndVote): Buffer {
   return encodeStableMeta({ term, votedFor: votedFor ?? Buffer.from(anyPeerText) });
 }
 
+/** Whether braft's own store, which holds `stable`, holds what saving `meta` would leave there. */
+export function isStoredAs(meta: TermAndVote, stable: TermAndVote): boolean {
+  return isSame(stable, stableFrom(encodeStable(meta), raftMetaName));
+}
+
 /** The metadata of an instance open for writing. */
 export class MetaStore {
   readonly #address: MetaAddress;
@@ -211,8 +216,7 @@ export class MetaStore {
 
   /** Whether braft's own store holds a term or vote other than these. */
   holdsOtherThan(meta: TermAndVote): boolean {
-    const asStored = stableFrom(encodeStable(meta), auxiliaryPath(this.#address));
-    return this.#stable !== null && !isSame(this.#stable, asStored);
+    return this.#stable !== null && !isStoredAs(meta, this.#stable);
   }
 
   /**

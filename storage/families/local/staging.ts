@@ -22,7 +22,13 @@ import { checkLimits, checkVote } from '../../mutation-plan.ts';
 import { removeStagingMarker, writeStagingMarker } from '../../staging-marker.ts';
 import { metaAddress, type OpenLocalOptions } from './engine.ts';
 import { encodeLogMeta } from './messages.ts';
-import { auxiliaryMetaName, MetaStore } from './meta-store.ts';
+import {
+  auxiliaryMetaName,
+  isStoredAs,
+  loadMeta,
+  MetaStore,
+  type MetaAddress,
+} from './meta-store.ts';
 import { raftMetaPath } from './places.ts';
 import { writeProtobufFile } from './protobuf-file.ts';
 import {
@@ -155,11 +161,8 @@ export class LocalStaging implements StagingInstance {
   }
 
   async #publishMeta(): Promise<void> {
-    const { files, places } = this.#options;
-    const path = join(places.log, stagedMetaName);
-    // Of the shape that setMeta wrote: its checksum is right.
-    const json = (await readSealed(files, path, stagedMetaFormat)) as MetaJson | null;
-    if (json !== null) await this.#saveMeta(metaFromJson(json));
+    const meta = await stagedMeta(this.#options);
+    if (meta !== null) await this.#saveMeta(meta);
   }
 
   async close(): Promise<void> {
@@ -172,6 +175,25 @@ export class LocalStaging implements StagingInstance {
   #requireOpen(action: string): void {
     if (this.#closed) throw fail('instance.closed', { action, instance: this.uris.log });
   }
+}
+
+async function stagedMeta(at: Pick<MetaAddress, 'files' | 'places'>): Promise<RaftMeta | null> {
+  const path = join(at.places.log, stagedMetaName);
+  // Of the shape that setMeta wrote: its checksum is right.
+  const json = (await readSealed(at.files, path, stagedMetaFormat)) as MetaJson | null;
+  return json && metaFromJson(json);
+}
+
+/** Whether the group's key in a shared LevelDB is what a publish at these places has written. */
+export async function hasPublishedMeta(address: MetaAddress): Promise<boolean> {
+  const { files, places } = address;
+  if (places.meta.database === null) return false;
+  if ((await files.stat(places.log))?.kind !== 'directory') return false;
+  if ((await files.stat(join(places.log, logMetaName))) !== null) return true;
+  const staged = await stagedMeta(address);
+  if (staged === null) return false;
+  const { stable } = await loadMeta(address, null);
+  return stable !== null && isStoredAs(staged, stable);
 }
 
 /** Metadata and snapshots of an attempt that reached no checkpoint. */
