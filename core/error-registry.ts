@@ -95,15 +95,15 @@ export const errorRegistry = {
   'instance.staging': {
     ...refused,
     message:
-      'Cannot open "{instance}": it must be complete: an import into it has not ended ({actual})',
-    remedy: 'Run the import again to resume it, or discard the staging place.',
+      'Cannot open "{instance}": it must be complete: an import or a copy into it has not ended ({actual})',
+    remedy: 'Run the same "import" or "copy" again to resume it, or discard the staging place.',
   },
   'instance.fenced': {
     ...refused,
     message:
       'Cannot open "{instance}": no fence may stand at {path}: one of {migration} for replica {replica} does, {data}',
     remedy:
-      'Do not remove the file. If an import made it, run the import again to complete it. Otherwise "quorumshift status --local <replica>" shows where the replica is and what to do. "quorumshift discard <uri>" removes a fence that nothing needs any more.',
+      'Do not remove the file. If "import" or "copy" made it, run that command again to complete it. Otherwise "quorumshift status --local <replica>" shows where the replica is and what to do. "quorumshift discard <uri>" removes a fence that nothing needs any more.',
   },
   'instance.closed': {
     ...refused,

@@ -71,7 +71,7 @@ export async function importOffline(
   const places = importPlaces(target);
   const begun = await beingAdmitted(target);
   if (begun !== null) {
-    await holding(target, 'complete the import into', async () => {
+    await holding(target, 'complete', async () => {
       await options.check?.(begun, 'completed');
       await admit(target, places);
     });
@@ -87,7 +87,7 @@ export async function importOffline(
     if (options.access) await makeFor(files, dirname(place.path), options.access);
     await reservePath(files, place, importOwner);
   }
-  return holding(target, 'import into', () => stageAndAdmit(target, fill, options));
+  return holding(target, 'write to', () => stageAndAdmit(target, fill, options));
 }
 
 async function stageAndAdmit(
@@ -146,14 +146,14 @@ async function holding<T>(
  *   while an import is under way
  */
 export async function discardImport(target: OfflineTarget): Promise<boolean> {
-  return holding(target, 'discard the import into', () => discardHeld(target));
+  return holding(target, 'discard', () => discardHeld(target));
 }
 
 async function discardHeld(target: OfflineTarget): Promise<boolean> {
   const { files, uris } = target;
   if ((await beingAdmitted(target)) !== null) {
     throw fail('instance.not-empty', {
-      action: 'discard the import into',
+      action: 'discard',
       instance: uris.log,
       actual: `it is whole and partly in place; ${await waysOut(target)}`,
     });
@@ -256,7 +256,7 @@ async function requireEmpty(target: OfflineTarget): Promise<void> {
   if (fenced.length > 0 && others.length === 0) return;
   const actual = await family.occupied(uris, { files });
   if (actual === null) return;
-  throw fail('instance.not-empty', { action: 'import into', instance: uris.log, actual });
+  throw fail('instance.not-empty', { action: 'write to', instance: uris.log, actual });
 }
 
 async function pathsByFence(target: OfflineTarget): Promise<Record<'fenced' | 'others', string[]>> {
