@@ -10,7 +10,7 @@ import { runInNewContext } from 'node:vm';
 /** Between two collections: small beside the memory bound of 140 MB, large beside one batch. */
 const collectEveryBytes = 4 * 1024 * 1024;
 
-type Collect = (options: { readonly type: 'minor' }) => void;
+type Collect = (options?: { readonly type: 'minor' }) => void;
 
 let collect: Collect | null = null;
 let spentBytes = 0;
@@ -22,6 +22,12 @@ export function buffersSpent(bytes: number): void {
   spentBytes = 0;
   collect ??= exposeCollector();
   collect({ type: 'minor' });
+}
+
+/** Of this thread; it takes milliseconds, so not on one that answers appends. */
+export function collectEverything(): void {
+  collect ??= exposeCollector();
+  collect();
 }
 
 /** Node gives the collector to those who ask V8 for it by flag, in contexts made afterwards. */

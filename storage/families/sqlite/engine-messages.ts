@@ -48,6 +48,11 @@ export interface Calls {
     result: PackedChunks;
   };
   close: { argument: null; result: null };
+  /**
+   * Forgets the database, in whatever state. Answers whether its file is closed then: no descriptor
+   * of the process is left for it, `except` one that is the caller's.
+   */
+  forget: { argument: { readonly except: number | null }; result: boolean };
 }
 
 export type CallName = keyof Calls;

@@ -9,13 +9,15 @@
  * rollback journal and one transaction from checkpoint to checkpoint: pages that are new to the
  * file need no journal, so that every byte is written once.
  */
-import { statSync } from 'node:fs';
+import { statSync, type BigIntStats } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { parentPort } from 'node:worker_threads';
 
 import Database from 'libsql';
 
 import { crc32 } from '../../native-packages.ts';
-import { buffersSpent } from '../../spent-buffers.ts';
+import { descriptorsOf } from '../../own-descriptors.ts';
+import { buffersSpent, collectEverything } from '../../spent-buffers.ts';
 import { assert, InvariantError, messageOf } from '../../../core/errors.ts';
 import type { Calls, DatabaseOptions, PackedChunks, Reply, Request } from './engine-messages.ts';
 
@@ -252,10 +254,27 @@ function codeOf(error: unknown): string {
 /** The one that is open: a thread serves one database after the other. */
 let opened: OpenDatabase | null = null;
 
+/** Of the last one, also if opening it has failed. It may be renamed while it is open. */
+let lastFile: BigIntStats | undefined;
+
 function openOne(options: DatabaseOptions): null {
   assert(opened === null, 'a thread has one database open at a time');
-  opened = new OpenDatabase(options);
+  lastFile = undefined;
+  try {
+    opened = new OpenDatabase(options);
+  } finally {
+    lastFile = statSync(options.file, { bigint: true, throwIfNoEntry: false });
+  }
   return null;
+}
+
+/** libsql closes a database only when the last of its statements is collected. */
+async function forget({ except }: Calls['forget']['argument']): Promise<boolean> {
+  opened = null;
+  collectEverything();
+  // Node frees what native code holds in the next turn of the event loop.
+  await setImmediate();
+  return lastFile !== undefined && descriptorsOf(lastFile).every((one) => one === except);
 }
 
 function closeOne(): null {
@@ -265,7 +284,7 @@ function closeOne(): null {
   return null;
 }
 
-function answer(request: Request): Reply {
+function answer(request: Exclude<Request, { name: 'forget' }>): Reply {
   const { id, name, argument } = request;
   if (name === 'open') return { id, result: openOne(argument) };
   if (name === 'close') return { id, result: closeOne() };
@@ -303,11 +322,17 @@ function serve(): void {
   const port = parentPort;
   assert(port !== null, 'this module runs in a worker thread');
   port.on('message', (request: Request) => {
+    const { id } = request;
+    const failed = (error: unknown) => port.postMessage(failureOf(id, error));
+    if (request.name === 'forget') {
+      forget(request.argument).then((result) => port.postMessage({ id, result }), failed);
+      return;
+    }
     try {
       const reply = answer(request);
       port.postMessage(reply, transferred(reply));
     } catch (error) {
-      port.postMessage(failureOf(request.id, error));
+      failed(error);
     }
   });
 }

@@ -4,7 +4,6 @@
  */
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 
 import { assert, fail } from '../../../core/errors.ts';
 import { isErrno } from '../../files.ts';
@@ -19,7 +18,8 @@ import type {
   StoreWrite,
 } from '../../engines/chunk-store.ts';
 import { isBeginning } from '../../engines/large-entries.ts';
-import type { CallName, Calls, PackedChunks, Reply } from './engine-messages.ts';
+import { DatabaseThread } from './database-thread.ts';
+import type { PackedChunks } from './engine-messages.ts';
 import { requireIntactLog } from './write-ahead-log.ts';
 
 /** Buffers that come back from writes are kept for the next ones, up to this size in bytes. */
@@ -40,7 +40,7 @@ export async function openSqliteStore(options: StoreOpenOptions): Promise<ChunkS
     if (mode !== 'read-only') await makeDurable(path, file);
     return new SqliteStore(thread, bulk ? await open(file, 'r') : null);
   } catch (error) {
-    await thread.end();
+    await thread.leave({ except: null });
     throw error;
   }
 }
@@ -61,72 +61,6 @@ async function makeDurable(path: string, file: string): Promise<void> {
     await log?.close();
   }
   await nodeFileLayer.syncDirectory(path);
-}
-
-interface Waiting {
-  readonly resolve: (result: never) => void;
-  readonly reject: (error: Error) => void;
-}
-
-/** Calls into the worker, answered in order. */
-class DatabaseThread {
-  readonly #worker: Worker;
-  readonly #file: string;
-  readonly #waiting = new Map<number, Waiting>();
-  #lastId = 0;
-  #ended: Error | null = null;
-
-  constructor(file: string) {
-    this.#file = file;
-    this.#worker = new Worker(new URL('./engine-worker.js', import.meta.url), { name: 'sqlite' });
-    this.#worker.on('message', (reply: Reply) => this.#settle(reply));
-    this.#worker.on('error', (error) => this.#end(error));
-    this.#worker.on('exit', () => this.#end(new Error('its thread has ended')));
-  }
-
-  /**
-   * Ends the thread. libsql closes the database's files only once its statements are collected:
-   * that is when the thread is gone, and not before.
-   */
-  async end(): Promise<void> {
-    this.#end(new Error('it is closed'));
-    await this.#worker.terminate();
-  }
-
-  call<Name extends CallName>(
-    name: Name,
-    argument: Calls[Name]['argument'],
-    transfer: ArrayBuffer[] = [],
-  ): Promise<Calls[Name]['result']> {
-    if (this.#ended !== null) return Promise.reject(this.#failure(this.#ended.message));
-    this.#lastId += 1;
-    const id = this.#lastId;
-    this.#worker.postMessage({ id, name, argument }, transfer);
-    return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
-  }
-
-  #settle(reply: Reply): void {
-    const waiting = this.#waiting.get(reply.id);
-    assert(waiting !== undefined, 'the database answers each call once');
-    this.#waiting.delete(reply.id);
-    if ('result' in reply) waiting.resolve(reply.result as never);
-    else waiting.reject(this.#failure(reply.failure.message, reply.failure));
-  }
-
-  #end(error: Error): void {
-    this.#ended ??= error;
-    for (const waiting of this.#waiting.values()) waiting.reject(this.#failure(error.message));
-    this.#waiting.clear();
-  }
-
-  #failure(reason: string, { corrupt }: { corrupt: boolean } = { corrupt: false }): Error {
-    const file = this.#file;
-    // SQLite reads an empty file, and another program's database, without complaint.
-    const foreign = reason.startsWith('no such table');
-    const cause = new Error(reason);
-    if (corrupt || foreign) return fail('data.corrupt', { file, offset: 0, reason }, { cause });
-    return fail('io.failed', { action: 'use database', path: file, reason }, { cause });
-  }
 }
 
 class SqliteStore implements ChunkStore {
@@ -210,7 +144,7 @@ class SqliteStore implements ChunkStore {
     try {
       await this.#thread.call('close', null);
     } finally {
-      await this.#thread.end();
+      await this.#thread.leave({ except: this.#file?.fd ?? null });
       await this.#behind?.running?.catch(() => {});
       await this.#file?.close();
     }
