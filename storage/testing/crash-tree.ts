@@ -37,6 +37,8 @@ export class CrashTree {
   readonly root: DirectoryNode;
   #lastInode = 1n;
   #log: NameChange[] = [];
+  /** Of the log, by a directory that they wait for: behind one that is never synced it is long. */
+  readonly #waiting = new Map<DirectoryNode, NameChange[]>();
 
   constructor() {
     this.root = this.directory();
@@ -53,11 +55,18 @@ export class CrashTree {
 
   change(effects: readonly NameEffect[]): void {
     for (const effect of effects) setName(effect.directory.seen, effect);
-    this.#log.push({ effects, unsynced: new Set(effects.map((effect) => effect.directory)) });
+    const change = { effects, unsynced: new Set(effects.map((effect) => effect.directory)) };
+    this.#log.push(change);
+    for (const directory of change.unsynced) {
+      const waiting = this.#waiting.get(directory) ?? [];
+      waiting.push(change);
+      this.#waiting.set(directory, waiting);
+    }
   }
 
   sync(directory: DirectoryNode): void {
-    for (const change of this.#log) change.unsynced.delete(directory);
+    for (const change of this.#waiting.get(directory) ?? []) change.unsynced.delete(directory);
+    this.#waiting.delete(directory);
     while (this.#log[0]?.unsynced.size === 0) applyDurably(this.#log.shift()?.effects ?? []);
   }
 

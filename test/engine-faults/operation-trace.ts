@@ -33,6 +33,7 @@ export function parseTrace(trace: Buffer): TraceRecord[] {
 
 function recordOf(letter: string, fields: readonly string[], bytes: Buffer): TraceRecord {
   const [inode = '', number] = fields;
+  if (letter === 'W') return { kind: 'write', inode, position: Number(number), bytes };
   const [path = '', to = ''] = bytes.toString('utf8').split('\0');
   switch (letter) {
     case 'B':
@@ -41,8 +42,6 @@ function recordOf(letter: string, fields: readonly string[], bytes: Buffer): Tra
       return { kind: 'create', inode, path };
     case 'M':
       return { kind: 'mkdir', inode, path };
-    case 'W':
-      return { kind: 'write', inode, position: Number(number), bytes };
     case 'T':
       return { kind: 'truncate', inode, size: Number(number) };
     case 'S':
