@@ -177,9 +177,16 @@ export class ApiProcess {
     return this.call<OperationAnswer>(method, path, { body: {}, ...options });
   }
 
-  /** What is refused. */
-  problem(method: string, path: string, options: CallOptions = {}): Promise<ApiAnswer<Problem>> {
-    return this.call<Problem>(method, path, options);
+  /** What is refused. On a busy machine a change is taken first, and refused as its operation. */
+  async problem(
+    method: string,
+    path: string,
+    options: CallOptions = {},
+  ): Promise<ApiAnswer<Problem>> {
+    const answer = await this.call<Problem & Pick<OperationAnswer, 'id'>>(method, path, options);
+    if (answer.status !== 202) return answer;
+    const { problem } = await this.ended(answer.body.id);
+    return problem === null ? answer : { ...answer, status: problem.status, body: problem };
   }
 
   /** Once the operation has ended. */
