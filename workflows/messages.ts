@@ -102,6 +102,8 @@ export type MemberOrder = Operation & {
         readonly order: 'approveCutover';
         readonly proof: ProofName;
         readonly notAfterMs?: number;
+        /** Until then its check of the group counts. No machine's clock is compared with it. */
+        readonly checkedUntilMs?: number;
       }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
     | { readonly order: 'rollback' | 'abandon'; readonly reason: string }

@@ -5,9 +5,11 @@
 import { copyFile, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { defaultPayloadConverter } from '@temporalio/common';
+
 import { ClusterClient } from '../../client/cluster-client.ts';
 import { MigrationClient } from '../../client/migration-client.ts';
-import { contractVersion } from '../../core/ids.ts';
+import { contractVersion, replicaWorkflowId } from '../../core/ids.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { RecordStore } from '../../storage/binding/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -274,6 +276,14 @@ export class ClusterEnvironment extends ProductEnvironment {
       if (status?.state === 'Leader') return node;
     }
     return null;
+  }
+
+  async signalsTo(member: string): Promise<unknown[]> {
+    const handle = this.temporal.workflow.getHandle(replicaWorkflowId({ cluster: 'kv', member }));
+    const { events } = await handle.fetchHistory();
+    return (events ?? [])
+      .flatMap((event) => event.workflowExecutionSignaledEventAttributes?.input?.payloads ?? [])
+      .map((payload) => defaultPayloadConverter.fromPayload(payload));
   }
 
   async outcome(): Promise<string> {

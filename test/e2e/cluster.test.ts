@@ -69,6 +69,8 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
           lastEnded: { id: `${rollout.rolloutId}-s1`, result: 'finalized' },
         });
       }
+      const ending = { order: 'approveCutover', checkedUntilMs: expect.any(Number) };
+      expect(await environment.signalsTo(before)).toContainEqual(expect.objectContaining(ending));
       const status = await statusOf(client, 'kv');
       expect(status.order).toEqual(order.slice(-1));
       const after = await environment.leader();

@@ -54,7 +54,7 @@ describe.skipIf(missing('temporal'))(
       }
     });
 
-    test('does not cut over, back after the end of the window that it was approved for', async () => {
+    test('does not cut over on an old check of its group, nor back after the end of the window that it was approved for', async () => {
       const { client, temporal } = environment;
       const replica = await MigratingReplica.create(environment, 'late');
       const running = await replica.begin({ approval: 'manual' });
@@ -67,6 +67,9 @@ describe.skipIf(missing('temporal'))(
       await environment.kill('agent');
       const handle = temporal.workflow.getHandle(replicaWorkflowId(replica.replica));
       const pending = async () => (await handle.describe()).raw.pendingActivities ?? [];
+      const stale = { order: 'approveCutover', proof, checkedUntilMs: Date.now() } as const;
+      await handle.signal(memberOrderSignal, { ...stale, by: 'test', operationId: 'stale' });
+      expect((await client.status(replica.replica)).status?.waiting?.kind).toBe('approval');
       const notAfterMs = Date.now() + 10_000;
       // As its rollout says it.
       const order = { order: 'approveCutover', proof, notAfterMs } as const;

@@ -252,6 +252,16 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
+    'nor one whose check of the group is old [I14]',
+    {
+      policy: { approval: 'manual' },
+      more: owned('swap', (one) => {
+        one.approval = { ...proof, by: 'test', untilMs: never, checkedUntilMs: startMs };
+      }),
+    },
+    waits('approval'),
+  ],
+  [
     'approved, it cuts over',
     {
       policy: { approval: 'manual' },

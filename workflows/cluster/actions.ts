@@ -21,7 +21,7 @@ import {
 } from './audit-lines.ts';
 import { checkMembers, checkNext } from './check-members.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
-import { isGoingBack, isOpen, type Member } from './members.ts';
+import { candidateOf, isGoingBack, isOpen, type Member } from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { alarmMs } from './next-action.ts';
@@ -38,7 +38,7 @@ import {
   type ClusterState,
 } from './state.ts';
 
-/** A member that is not being stopped by then asks again, and the group is checked again. */
+/** A member that has not begun what it may by then asks again, and the group is checked again. */
 const permitMs = 60_000;
 
 /** An agent that answers within this was not away: it cannot say how its replica stands. */
@@ -167,7 +167,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
     } else {
       const until = closesMs === null ? {} : { notAfterMs: closesMs };
-      sendOrder(state, member, { order: 'approveCutover', by, proof, ...until });
+      // One that is stopped is out already, and the cutover is its way back into the group.
+      const checked = candidateOf(member).staysUp ? { checkedUntilMs: nowMs + permitMs } : {};
+      sendOrder(state, member, { order: 'approveCutover', by, proof, ...until, ...checked });
     }
   },
 

@@ -24,6 +24,7 @@ import {
   never,
   phaseOf,
   positionOf,
+  type Approval,
   type ReplicaState,
 } from './state.ts';
 import { endedByResume, replicaStatus } from './status.ts';
@@ -84,7 +85,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       const present = view?.proof ? textOf(view.proof) : 'none yet';
       refuse('proof.stale', { present, given: textOf(given) });
     },
-    apply: (state, given) => approve(state, given, given.by),
+    apply: (state, given) => approve(state, given, { by: given.by, untilMs: never }),
   },
   rollback: {
     check: (state) => {
@@ -174,8 +175,8 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   const isOpen = state.view === null;
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
   else if (order.order === 'approveCutover') {
-    const { proof, by, notAfterMs } = order;
-    if (isPresentProof(state, proof)) approve(state, proof, by, notAfterMs);
+    const { proof, by, notAfterMs: untilMs = never, checkedUntilMs = never } = order;
+    if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
   else if (order.order === 'abandon') replicaRequests.abandon.apply(state, order);
   else if (order.order === 'rollback') {
@@ -202,10 +203,9 @@ function pause(state: ReplicaState, paused: boolean): void {
 function approve(
   state: ReplicaState,
   { digest, generation }: ProofName,
-  by: string,
-  untilMs = never,
+  terms: Omit<Approval, keyof ProofName>,
 ): void {
-  state.approval = { digest, generation, by, untilMs };
+  state.approval = { digest, generation, ...terms };
   state.expired = null;
 }
 

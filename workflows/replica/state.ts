@@ -109,6 +109,8 @@ export interface Approval extends ProofName {
   readonly by: string;
   /** End of the window that it was given for. */
   readonly untilMs: number;
+  /** Of a rollout: later the cutover needs another check of the group. */
+  readonly checkedUntilMs?: number;
 }
 
 /** The replica runs on the target, and its source is kept. */
@@ -208,5 +210,6 @@ export function isPresentProof({ view }: ReplicaState, given: ProofName): boolea
 
 export function isApproved(state: ReplicaState, nowMs: number): boolean {
   const { approval } = state;
-  return approval !== null && nowMs < approval.untilMs && isPresentProof(state, approval);
+  if (approval === null || !isPresentProof(state, approval)) return false;
+  return nowMs < Math.min(approval.untilMs, approval.checkedUntilMs ?? never);
 }
