@@ -34,10 +34,7 @@ export async function settleFormer(
   const former = (await store.read())?.former ?? null;
   if (former === null || former.next === 'keep') return [];
   const places = { files: store.files, families };
-  const { uris } = former.ref;
-  if (former.next === 'delete') {
-    await store.locked(() => withdraw(places, former));
-  }
+  if (former.next === 'delete') await store.locked(() => withdraw(places, former));
   const lies = former.wasPrimary
     ? await putBehindFences(store, families, former)
     : await discardInstance(places, urisNow(families, former.ref)).then(() => []);

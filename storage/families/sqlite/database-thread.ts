@@ -1,7 +1,7 @@
 /**
- * Calls into a database's thread (engine-worker.ts), answered in order. Starting a thread takes four
- * times as long as opening a database, and a migration opens one again and again. So a thread whose
- * database is closed waits a moment for the next one.
+ * Calls into a database's thread (engine-worker.ts), answered in order. Starting a thread takes
+ * longer than opening and closing a database, and a migration opens one again and again. So a
+ * thread whose database is closed waits a moment for the next one.
  */
 import { Worker } from 'node:worker_threads';
 

@@ -5,7 +5,6 @@
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { assert, fail } from '../../../core/errors.ts';
 import { isErrno } from '../../files.ts';
 import { nodeFileLayer } from '../../node-file-layer.ts';
 import { buffersSpent } from '../../spent-buffers.ts';
