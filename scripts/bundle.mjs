@@ -1,7 +1,7 @@
 // The last step of a build: the workflow code as one script (see worker/workflow-bundle.ts), and
-// the commands that only work on files as a few.
+// the command line in fewer files.
 import { writeWorkflowBundle } from '../dist/worker/workflow-bundle.js';
-import { writeOfflineBundle } from './offline-bundle.mjs';
+import { writeCommandBundles } from './command-bundles.mjs';
 
 await writeWorkflowBundle();
-await writeOfflineBundle();
+await writeCommandBundles();

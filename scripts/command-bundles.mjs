@@ -1,5 +1,6 @@
-// The commands that only work on files, in dist/offline, for bin/quorumshift.mjs: all that they
-// need in a few files. Loading a hundred modules one by one was a third of a short command's time.
+// The command line in fewer files, for bin/quorumshift.mjs. Loading hundreds of modules one by one
+// is a third of a short command's time, and of the time for which a storage host's replicas wait at
+// its restart.
 import { join, relative } from 'node:path';
 
 import { build } from 'vite';
@@ -7,49 +8,70 @@ import { build } from 'vite';
 import { root } from './prepare.mjs';
 
 const dist = join(root, 'dist');
-const outDir = join(dist, 'offline');
 const commandList = join(dist, 'cli', 'program', 'command-list.js');
 
-/** A module finds files beside it as if it lay where it did. */
-const ownPlaces = {
-  name: 'own-places',
-  enforce: 'pre',
-  transform: (code, id) => {
-    const place = JSON.stringify(relative(outDir, id));
-    return code.replaceAll('import.meta.url', `new URL(${place}, import.meta.url).href`);
-  },
+/**
+ * By their directories in dist/. The fewer commands share one, the fewer files it has.
+ * `commands`: modules of cli/program; null: all.
+ */
+const bundles = {
+  offline: { commands: ['transfer', 'inspect'], programs: [] },
+  commands: { commands: null, programs: ['host/digest-process.js'] },
 };
+
+/** Packages of many small modules; of zod's most are messages in other languages. */
+const included = ['zod', 'fastify-type-provider-zod', 'yaml', '@bufbuild/protobuf'];
+
+/** A module finds files beside it as if it lay where it did, but for programs that are bundled. */
+function ownPlaces(outDir, programs) {
+  const starts = (code) => programs.some((path) => code.includes(`'${path.split('/').at(-1)}'`));
+  return {
+    name: 'own-places',
+    enforce: 'pre',
+    transform: (code, id) => {
+      if (starts(code)) return null;
+      const place = JSON.stringify(relative(outDir, id));
+      return code.replaceAll('import.meta.url', `new URL(${place}, import.meta.url).href`);
+    },
+  };
+}
 
 /** The other commands are not run from here. */
-const otherCommands = {
-  name: 'other-commands',
-  enforce: 'pre',
-  resolveId: (source, importer) => {
-    if (importer !== commandList || /^\.\/(transfer|inspect)\.js$/.test(source)) return null;
-    return { id: relative(outDir, join(commandList, '..', source)), external: true };
-  },
-};
-
-export async function writeOfflineBundle() {
-  await build({
-    root: dist,
-    configFile: false,
-    logLevel: 'warn',
-    plugins: [ownPlaces, otherCommands],
-    // Of its hundred modules most are messages in other languages.
-    ssr: { noExternal: ['zod'] },
-    build: {
-      license: { fileName: 'licenses.md' },
-      ssr: join(dist, 'cli', 'main.js'),
-      outDir,
-      emptyOutDir: true,
-      target: 'es2023',
-      minify: false,
-      rolldownOptions: {
-        output: { chunkFileNames: '[name].js' },
-        // On a busy machine every part is slow.
-        checks: { pluginTimings: false },
-      },
+function otherCommands(outDir, commands) {
+  return {
+    name: 'other-commands',
+    enforce: 'pre',
+    resolveId: (source, importer) => {
+      if (importer !== commandList || commands.some((name) => source === `./${name}.js`))
+        return null;
+      return { id: relative(outDir, join(commandList, '..', source)), external: true };
     },
-  });
+  };
+}
+
+export async function writeCommandBundles() {
+  for (const [name, { commands, programs }] of Object.entries(bundles)) {
+    const outDir = join(dist, name);
+    await build({
+      root: dist,
+      configFile: false,
+      logLevel: 'warn',
+      plugins: [ownPlaces(outDir, programs), commands && otherCommands(outDir, commands)],
+      ssr: { noExternal: included },
+      build: {
+        license: { fileName: 'licenses.md' },
+        ssr: true,
+        outDir,
+        emptyOutDir: true,
+        target: 'es2023',
+        minify: false,
+        rolldownOptions: {
+          input: ['cli/main.js', ...programs].map((path) => join(dist, path)),
+          output: { entryFileNames: '[name].js', chunkFileNames: '[name].js' },
+          // On a busy machine every part is slow.
+          checks: { pluginTimings: false },
+        },
+      },
+    });
+  }
 }

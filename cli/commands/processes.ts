@@ -4,7 +4,6 @@ import { readAgentConfig } from '../../worker/agent-configuration.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import type { ControlStore } from '../../control/control-store.ts';
 import { createControlWorker } from '../../worker/control-worker.ts';
-import { devControlConfig, startDev } from '../../worker/dev.ts';
 import { defaultAddress, noteDev } from '../../worker/dev-note.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { runAgent } from '../../worker/run-agent.ts';
@@ -12,8 +11,6 @@ import { createStoreWorker } from '../../worker/store-worker.ts';
 import { temporalTarget } from '../../worker/temporal-connection.ts';
 import { connectWorker } from '../../worker/worker-connection.ts';
 import { interruptedCode, onStop } from '../on-stop.ts';
-import { apiText, overridden, serveApi } from './api.ts';
-import { processToken } from './token.ts';
 import { type TemporalOptions } from '../temporal-options.ts';
 
 interface ControlOptions extends TemporalOptions {
@@ -38,6 +35,9 @@ export async function dev(options: ProcessOptions): Promise<void> {
   let stop = (): void => process.exit(interruptedCode);
   onStop(() => stop());
   const log = processLog('dev', options.logFormat);
+  // Not above: an agent on every machine would have the API in its memory.
+  const { apiText, overridden, serveApi } = await import('./api.ts');
+  const { devControlConfig, startDev } = await import('../../worker/dev.ts');
   const config = await readAgentConfig(options.config);
   const controlConfig =
     options.controlConfig === undefined
@@ -77,7 +77,8 @@ export async function dev(options: ProcessOptions): Promise<void> {
 }
 
 /** For the user who runs `dev`, and may do everything on its machine anyway. */
-function pageToken(store: ControlStore) {
+async function pageToken(store: ControlStore) {
+  const { processToken } = await import('./token.ts');
   const reason = 'for the web page, while dev runs';
   return processToken(store, { name: 'dev-page', role: 'admin', reason });
 }

@@ -37,6 +37,22 @@ test("the check of an inventory does not load Temporal's client", async () => {
   expect(loaded).not.toContain('@temporalio/client');
 });
 
+test('a status starts from its bundle, which brings no client of Temporal along', async () => {
+  const status = ['status', 'kv/n1', '--state-dir', '/nowhere', '--address', nowhere];
+  const loaded = (await modulesOf(status)).join('\n');
+  expect(loaded).toContain('/dist/commands/main.js');
+  expect(loaded).not.toContain('@temporalio/client');
+});
+
+test.each(['host', 'agent', 'control'])(
+  '%s starts from its bundle, without the API',
+  async (name) => {
+    const loaded = (await modulesOf([name, '--config', '/nowhere/config.json'])).join('\n');
+    expect(loaded).toContain('/dist/commands/main.js');
+    expect(loaded).not.toMatch(/node_modules\/(fastify|zod)\//);
+  },
+);
+
 test.each([
   { args: ['inspect', 'local:///nowhere'] },
   { args: ['verify', 'local:///nowhere', 'local:///nowhere'] },

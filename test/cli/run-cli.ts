@@ -16,14 +16,16 @@ export function runCli(
     readonly stdin?: Uint8Array;
     readonly env?: NodeJS.ProcessEnv;
     readonly cwd?: string;
+    /** In place of {@link program}. */
+    readonly entry?: string;
     /** Ends a command that waits for something. */
     readonly signal?: AbortSignal;
   } = {},
 ): Promise<CliResult> {
   const env = { ...process.env, NO_COLOR: '1', ...options.env };
-  const { signal, cwd } = options;
+  const { signal, cwd, entry = program } = options;
   const given = { env, ...(signal && { signal }), ...(cwd !== undefined && { cwd }) };
-  const child = spawn(process.execPath, [program, ...args], given);
+  const child = spawn(process.execPath, [entry, ...args], given);
   const stdout: Buffer[] = [];
   let stderr = '';
   child.stdout.on('data', (bytes: Buffer) => stdout.push(bytes));
