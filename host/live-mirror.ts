@@ -302,8 +302,11 @@ export class LiveMirror {
     const { families, store } = this.#options;
     await this.#requireLeftClosed();
     await this.#requireLeftUnused();
+    const { mirror, former } = presentOf(store, await store.read());
+    // Only one in dual write is detached, and kept.
+    const wasWhole = mirror === null ? former?.next === 'keep' : mirror.stage === 'dual';
     await this.#leave('mirror-drop', caller, () => ({ next: 'delete', why: 'dropped' }));
-    await settleFormer(store, families, caller.by);
+    await settleFormer(store, families, caller.by, wasWhole);
   }
 
   /** @throws `instance.locked`: earlier writes to a failed mirror may still reach its files */

@@ -6,7 +6,7 @@
 import { dirname } from 'node:path';
 
 import { replicaText } from '../../core/ids.ts';
-import type { FormerMirror } from '../../schemas/binding-record.ts';
+import type { FormerMirror, InstanceRef } from '../../schemas/binding-record.ts';
 import type { InstanceUris } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import { readFence } from '../fence-text.ts';
@@ -24,17 +24,21 @@ interface Places {
 /**
  * Moves aside or deletes the detached mirror that the record names, then clears its name. One that
  * has to be kept stays. Nothing may have it open.
+ * @param wasWhole it is known to have been in dual write, though its directories may be lost
  * @returns where it lies now, by place; empty if it was deleted or there was none
  */
 export async function settleFormer(
   store: RecordStore,
   families: FamilyRegistry,
   by: string,
+  wasWhole = false,
 ): Promise<string[]> {
   const former = (await store.read())?.former ?? null;
   if (former === null || former.next === 'keep') return [];
   const places = { files: store.files, families };
-  if (former.next === 'delete') await store.locked(() => withdraw(places, former));
+  if (former.next === 'delete') {
+    await store.locked(() => withdraw(places, former.ref, wasWhole || former.wasPrimary));
+  }
   const lies = former.wasPrimary
     ? await putBehindFences(store, families, former)
     : await discardInstance(places, urisNow(families, former.ref)).then(() => []);
@@ -50,10 +54,10 @@ export async function settleFormer(
 }
 
 /** No fence covers a shared place: another replica may have voted there during the copy. */
-async function withdraw(places: Places, { ref, wasPrimary }: FormerMirror): Promise<void> {
+async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Promise<void> {
   const family = places.families.familyOf(ref.uris);
   const own = urisNow(places.families, ref);
-  if (!wasPrimary && (await family.hasWrittenShared?.(own, places)) === false) return;
+  if (!wasWhole && (await family.hasWrittenShared?.(own, places)) === false) return;
   await family.withdraw?.(ref.uris, places);
 }
 

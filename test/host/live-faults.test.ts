@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -125,10 +125,12 @@ describe('a mirror whose vote lies in a store that groups share', () => {
     });
     const session = await sessionOf(served);
     await session.append();
+    await served.apply(session.epoch, { meta: { term: 7n } });
     await served.mirror.begin({ ...at('b'), ...shared });
     const voteElsewhere = async () => {
       const other = await families.open({ ...at('other'), ...shared }, 'create', { files });
-      await other.apply({ meta: { term: 900n } });
+      // As members of one group mostly have it.
+      await other.apply({ meta: { term: 7n } });
       await other.close();
     };
     const key = () => readMergedMeta(files, join(root, 'votes'), shared.groupId);
@@ -137,7 +139,7 @@ describe('a mirror whose vote lies in a store that groups share', () => {
       await expect(served.mirror.bootstrap()).rejects.toThrow('EIO');
       failing.refused = null;
     };
-    return { served, session, voteElsewhere, key, cutOffAt };
+    return { served, session, voteElsewhere, key, cutOffAt, place: join(root, 'b') };
   }
 
   const inItsCopy = /\/b\/log\/log_(inprogress|\d)/;
@@ -172,6 +174,22 @@ describe('a mirror whose vote lies in a store that groups share', () => {
       expect(await key()).toBe(null);
     },
   );
+
+  test('lost in dual write and dropped, takes its vote away: the places can be used again', async () => {
+    const { served, key, place } = await named();
+    await served.mirror.bootstrap();
+    await rm(place, { recursive: true });
+    await served.mirror.drop();
+    expect(await key()).toBe(null);
+  });
+
+  test('damaged while it is published, can be dropped', async () => {
+    const { served, cutOffAt, place } = await named();
+    await cutOffAt(afterItsVote);
+    await writeFile(join(place, 'log/quorumshift-claimed-meta'), 'damaged', { flag: 'r+' });
+    await served.mirror.drop();
+    expect((await served.store.read())?.former).toBe(null);
+  });
 
   test('published in part, and copied anew from a later cut, is not stopped by its own vote [BOOT-4]', async () => {
     const { served, session, cutOffAt } = await named();

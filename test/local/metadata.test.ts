@@ -175,6 +175,7 @@ describe('metadata in a LevelDB shared by groups', () => {
     await instance.close();
     expect(Object.keys(await values(`${base}/meta`))).toEqual(['new_0', 'other_0']);
     expect(await readdir(`${base}/new_0/log`)).not.toContain('quorumshift-staged-meta');
+    expect(await readdir(`${base}/new_0/log`)).not.toContain('quorumshift-claimed-meta');
     const again = await localFamily.stage(at, context).catch((e: unknown) => e);
     expect(hasCode(again, 'instance.not-empty')).toBe(true);
   });

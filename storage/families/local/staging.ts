@@ -6,7 +6,7 @@
  */
 import { join } from 'node:path';
 
-import { assert, fail } from '../../../core/errors.ts';
+import { assert, fail, hasCode } from '../../../core/errors.ts';
 import type {
   InstanceUris,
   PreparedSnapshot,
@@ -17,6 +17,7 @@ import type {
   StagingProgress,
 } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
+import type { FileLayer } from '../../file-layer.ts';
 import { removeTree } from '../../files.ts';
 import { checkLimits, checkVote } from '../../mutation-plan.ts';
 import { removeStagingMarker, writeStagingMarker } from '../../staging-marker.ts';
@@ -45,6 +46,11 @@ import { StagedLog } from './staged-log.ts';
 
 /** Metadata that waits for publishing, where it goes to a LevelDB shared with other groups. */
 const stagedMetaName = 'quorumshift-staged-meta';
+/**
+ * The same, written when the group's key was found free, right before it is taken. That the key
+ * has this term and vote does not say whose it is: members of one group mostly agree on both.
+ */
+const claimName = 'quorumshift-claimed-meta';
 const stagedMetaFormat = 'quorumshift-staged-meta/1';
 
 export class LocalStaging implements StagingInstance {
@@ -102,18 +108,21 @@ export class LocalStaging implements StagingInstance {
     checkVote(this.#options, meta);
     const { files, places } = this.#options;
     if (places.meta.database === null) return this.#saveMeta(meta);
-    const path = join(places.log, stagedMetaName);
-    await writeSealed(files, path, { format: stagedMetaFormat, value: metaToJson(meta) });
+    await writeMeta(files, join(places.log, stagedMetaName), meta);
   }
 
   async #saveMeta(meta: RaftMeta): Promise<void> {
-    const { database } = this.#options.places.meta;
+    const { files, places } = this.#options;
+    const { database } = places.meta;
     const store = await MetaStore.open(metaAddress(this.#options));
     try {
       // No fence covers a shared store. The same term and vote are those of an interrupted publish.
       if (database !== null && store.holdsOtherThan(meta)) {
         const actual = `${database} holds another term or vote of group ${this.uris.groupId}`;
         throw fail('instance.not-empty', { action: 'publish', instance: this.uris.log, actual });
+      }
+      if (database !== null && store.loaded.stable === null) {
+        await writeMeta(files, join(places.log, claimName), meta);
       }
       await store.save(meta);
     } finally {
@@ -157,11 +166,14 @@ export class LocalStaging implements StagingInstance {
     await writeProtobufFile(files, join(places.log, logMetaName), message);
     await removeTree(files, join(places.log, stagedMetaName));
     await removeStagingMarker(files, places.log);
+    // Last: as long as the marker lies there, a resumed import takes log_meta away again.
+    if (places.meta.database !== null) await removeTree(files, join(places.log, claimName));
     await this.close();
   }
 
   async #publishMeta(): Promise<void> {
-    const meta = await stagedMeta(this.#options);
+    const { files, places } = this.#options;
+    const meta = await readMeta(files, join(places.log, stagedMetaName));
     if (meta !== null) await this.#saveMeta(meta);
   }
 
@@ -177,11 +189,14 @@ export class LocalStaging implements StagingInstance {
   }
 }
 
-async function stagedMeta(at: Pick<MetaAddress, 'files' | 'places'>): Promise<RaftMeta | null> {
-  const path = join(at.places.log, stagedMetaName);
-  // Of the shape that setMeta wrote: its checksum is right.
-  const json = (await readSealed(at.files, path, stagedMetaFormat)) as MetaJson | null;
+async function readMeta(files: FileLayer, path: string): Promise<RaftMeta | null> {
+  // Of the shape that writeMeta wrote: its checksum is right.
+  const json = (await readSealed(files, path, stagedMetaFormat)) as MetaJson | null;
   return json && metaFromJson(json);
+}
+
+function writeMeta(files: FileLayer, path: string, meta: RaftMeta): Promise<void> {
+  return writeSealed(files, path, { format: stagedMetaFormat, value: metaToJson(meta) });
 }
 
 /** Whether the group's key in a shared LevelDB is what a publish at these places has written. */
@@ -190,10 +205,16 @@ export async function hasPublishedMeta(address: MetaAddress): Promise<boolean> {
   if (places.meta.database === null) return false;
   if ((await files.stat(places.log))?.kind !== 'directory') return false;
   if ((await files.stat(join(places.log, logMetaName))) !== null) return true;
-  const staged = await stagedMeta(address);
-  if (staged === null) return false;
-  const { stable } = await loadMeta(address, null);
-  return stable !== null && isStoredAs(staged, stable);
+  try {
+    const claimed = await readMeta(files, join(places.log, claimName));
+    if (claimed === null) return false;
+    const { stable } = await loadMeta(address, null);
+    return stable !== null && isStoredAs(claimed, stable);
+  } catch (error) {
+    // What is damaged shows nothing, and must not keep the place from being discarded.
+    if (hasCode(error, 'data.corrupt') || hasCode(error, 'meta.conflict')) return false;
+    throw error;
+  }
 }
 
 /** Metadata and snapshots of an attempt that reached no checkpoint. */
