@@ -1,5 +1,5 @@
 /** What operators, and the migration's rollout, may request of it. */
-import { setHandler } from '@temporalio/workflow';
+import { patched, setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -175,7 +175,9 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   const isOpen = state.view === null;
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
   else if (order.order === 'approveCutover') {
-    const { proof, by, notAfterMs: untilMs = never, checkedUntilMs = never } = order;
+    const { proof, by, notAfterMs: untilMs = never, checkedUntilMs: given } = order;
+    // A control worker of an earlier release may have taken the order, and passed this over.
+    const checkedUntilMs = given !== undefined && patched('permission-lapses') ? given : never;
     if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
   else if (order.order === 'abandon') replicaRequests.abandon.apply(state, order);
