@@ -19,8 +19,17 @@ const bundles = {
   commands: { commands: null, programs: ['host/digest-process.js'] },
 };
 
-/** Packages of many small modules; of zod's most are messages in other languages. */
-const included = ['zod', 'fastify-type-provider-zod', 'yaml', '@bufbuild/protobuf'];
+/**
+ * Packages of many small modules; of zod's most are messages in other languages. With them comes
+ * whatever they import that package.json does not name.
+ */
+const included = [
+  'zod',
+  'fastify-type-provider-zod',
+  '@fastify/error',
+  'yaml',
+  '@bufbuild/protobuf',
+];
 
 /** A module finds files beside it as if it lay where it did, but for programs that are bundled. */
 function ownPlaces(outDir, programs) {
@@ -67,7 +76,13 @@ export async function writeCommandBundles() {
         minify: false,
         rolldownOptions: {
           input: ['cli/main.js', ...programs].map((path) => join(dist, path)),
-          output: { entryFileNames: '[name].js', chunkFileNames: '[name].js' },
+          output: {
+            entryFileNames: '[name].js',
+            chunkFileNames: '[name].js',
+            // After an upgrade a running process may load one file more: a letter would mean
+            // another function there.
+            minifyInternalExports: false,
+          },
           // On a busy machine every part is slow.
           checks: { pluginTimings: false },
         },

@@ -1,6 +1,7 @@
 /** `quorumshift host`: the storage host of this machine. */
 
 import { exitCodes } from '../../core/error-registry.ts';
+import { loadEngines } from '../../storage/families/load-engines.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { onStop } from '../on-stop.ts';
 
@@ -27,6 +28,7 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
   ]);
   const config = await readConfiguration(file, hostConfigSchema);
   const log = processLog('host', logFormat);
+  await loadEngines();
   const running = await StorageHost.start({
     config,
     log,

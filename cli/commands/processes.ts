@@ -3,6 +3,7 @@
 import { readAgentConfig } from '../../worker/agent-configuration.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import type { ControlStore } from '../../control/control-store.ts';
+import { loadEngines } from '../../storage/families/load-engines.ts';
 import { createControlWorker } from '../../worker/control-worker.ts';
 import { defaultAddress, noteDev } from '../../worker/dev-note.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
@@ -86,6 +87,7 @@ async function pageToken(store: ControlStore) {
 export async function agent(options: ProcessOptions): Promise<void> {
   const log = processLog('agent', options.logFormat);
   const config = await readAgentConfig(options.config);
+  await loadEngines();
   const { metricsPort } = options;
   const run = { config, target: targetOf(options), log };
   await runAgent({ ...run, ...(metricsPort !== undefined && { metricsPort }) }, onStop);
