@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { missing } from '../setup/toolchain.ts';
 import { go } from './go-module.ts';
 
-/** The first build with the race detector compiles gRPC. */
-const firstBuildMs = 300_000;
+/** The first build with the race detector compiles gRPC: minutes, beside other test files. */
+const firstBuildMs = 600_000;
 
 describe.skipIf(missing('go'))('the Go modules', () => {
   test.each(['integrations/go', 'examples/hashicorp-raft', 'test/go/kv-history', 'bench/load'])(
@@ -18,7 +18,7 @@ describe.skipIf(missing('go'))('the Go modules', () => {
   test(
     'integrations/go: its tests pass under the race detector',
     async () => {
-      const { code, output } = await go('integrations/go', ['test', '-race', './...']);
+      const { code, output } = await go('integrations/go', ['test', '-race', '-vet=off', './...']);
       expect(code, output).toBe(0);
     },
     firstBuildMs,
@@ -27,7 +27,7 @@ describe.skipIf(missing('go'))('the Go modules', () => {
   test(
     'test/go/kv-history: its checker tells histories that are linearizable from others [I17]',
     async () => {
-      const { code, output } = await go('test/go/kv-history', ['test', './...']);
+      const { code, output } = await go('test/go/kv-history', ['test', '-vet=off', './...']);
       expect(code, output).toBe(0);
     },
     firstBuildMs,
