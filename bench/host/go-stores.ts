@@ -1,99 +1,109 @@
 /** The host, seen by hashicorp/raft's store of integrations/go, against stores in process. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 
 import { median } from '../measure.ts';
 import type { Figure } from './figures.ts';
 import { HostProcess } from './host-process.ts';
-import { LoadProcess, type LoadReport, type LoadShape } from './load-process.ts';
+import { LoadProcess, type LoadReport, type LoadShape, type LoadTarget } from './load-process.ts';
 import { alternating, type Setting } from './setting.ts';
 
-type Store = 'host' | 'wal' | 'boltdb';
+const bareWriter = fileURLToPath(new URL('bare-writer.js', import.meta.url));
+
+const one = { inFlight: 1, entries: 1, entryBytes: 1024 };
+const batch = { inFlight: 1, entries: 64, entryBytes: 1024 };
+const p50 = { of: (report: LoadReport) => report.p50, unit: 'µs' };
+const entryRate = {
+  of: ({ appends, seconds }: LoadReport) => (appends * batch.entries) / seconds,
+  unit: 'entries/s',
+};
 
 export async function measureGoStores(setting: Setting): Promise<Figure[]> {
-  const one = { inFlight: 1, entries: 1, entryBytes: 1024 };
-  const batch = { inFlight: 1, entries: 64, entryBytes: 1024 };
-  const host = await HostProcess.start(join(setting.work, 'go'), { local: 'local' });
+  const place = join(setting.work, 'go');
+  const running = await HostProcess.start(place, { local: 'local' });
+  const host = { store: 'host', socket: running.socket, member: 'local' } as const;
+  const bare = { store: 'bare', socket: join(place, 'bare.sock') } as const;
+  const wal = { store: 'wal', directory: join(place, 'wal') } as const;
+  const boltdb = { store: 'boltdb', directory: join(place, 'boltdb') } as const;
+  const writer = spawn(process.execPath, [bareWriter, bare.socket, join(place, 'bare')], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   try {
-    const wal = await measurePairs(setting, { host, other: 'wal', shape: one });
-    const boltdb = await measurePairs(setting, { host, other: 'boltdb', shape: batch });
-    const walBatch = await measurePairs(setting, { host, other: 'wal', shape: batch });
-    const entryRate = ({ appends, seconds }: LoadReport) => (appends * batch.entries) / seconds;
-    const p50 = ({ p50: value }: LoadReport) => value;
+    await once(writer.stdout, 'readable');
+    const single = await measureRounds(setting, [host, wal, bare], one);
+    const many = await measureRounds(setting, [boltdb, host, wal], batch);
     return [
       {
-        ...ratios('appends of one entry, p50, against raft-wal', wal, { of: p50, unit: 'µs' }),
+        name: 'appends of one entry, p50, against raft-wal',
+        ...ratios(single.get(host), single.get(wal), p50),
         aim: { atMost: 2 },
       },
-      ratios('appends of 64 entries, p50, against raft-wal', walBatch, { of: p50, unit: 'µs' }),
       {
-        ...ratios('appends of 64 entries, throughput, against raft-boltdb', boltdb, {
-          of: entryRate,
-          unit: 'entries/s',
-        }),
+        name: 'the same of a Node program that only writes each request and answers',
+        ...ratios(single.get(bare), single.get(wal), p50),
+      },
+      {
+        name: 'appends of 64 entries, p50, against raft-wal',
+        ...ratios(many.get(host), many.get(wal), p50),
+      },
+      {
+        name: 'appends of 64 entries, throughput, against raft-boltdb',
+        ...ratios(many.get(host), many.get(boltdb), entryRate),
         aim: { atLeast: 2 },
       },
     ];
   } finally {
-    await host.stop();
+    writer.kill();
+    await running.stop();
   }
 }
 
-/** Of one round. */
-interface Pair {
-  readonly host: LoadReport;
-  readonly other: LoadReport;
-}
-
-async function measurePairs(
+/** Of each target a report for each round. */
+async function measureRounds(
   setting: Setting,
-  { host, other, shape }: { host: HostProcess; other: 'wal' | 'boltdb'; shape: LoadShape },
-): Promise<Pair[]> {
-  const pairs: Pair[] = [];
-  for (const { order } of alternating(['host', other] as const, setting.quick ? 1 : 7)) {
-    const reports = new Map<Store, LoadReport>();
-    for (const store of order)
-      reports.set(store, await measureOnce(setting, { host, store, shape }));
-    const [onHost, onOther] = [reports.get('host'), reports.get(other)];
-    if (onHost !== undefined && onOther !== undefined) pairs.push({ host: onHost, other: onOther });
+  targets: readonly LoadTarget[],
+  shape: LoadShape,
+): Promise<Map<LoadTarget, LoadReport[]>> {
+  const reports = new Map(targets.map((target) => [target, [] as LoadReport[]]));
+  for (const { order } of alternating(targets, setting.quick ? 1 : 7)) {
+    for (const target of order) {
+      const report = await measureOnce(setting, target, shape);
+      reports.get(target)?.push(report);
+      setting.log(`  ${target.store} p50 ${report.p50.toFixed(0)} p99 ${report.p99.toFixed(0)} µs`);
+    }
   }
-  const text = ({ p50, p99 }: LoadReport) => `p50 ${p50.toFixed(0)} p99 ${p99.toFixed(0)} µs`;
-  for (const pair of pairs) {
-    setting.log(`  host ${text(pair.host)}; ${other} ${text(pair.other)}`);
-  }
-  return pairs;
+  return reports;
 }
 
 async function measureOnce(
-  { work, load, quick }: Setting,
-  { host, store, shape }: { host: HostProcess; store: Store; shape: LoadShape },
+  { load, quick }: Setting,
+  target: LoadTarget,
+  shape: LoadShape,
 ): Promise<LoadReport> {
-  const directory = join(work, 'go-store');
-  mkdirSync(directory, { recursive: true });
-  const process = new LoadProcess(
-    load,
-    store === 'host' ? { store, socket: host.socket, member: 'local' } : { store, directory },
-  );
+  if ('directory' in target) mkdirSync(target.directory);
+  const process = new LoadProcess(load, target);
   try {
     const report = await process.run(shape, quick ? 0.5 : 1.5);
-    if (store === 'host') await process.clear();
+    if (target.store === 'host') await process.clear();
     return report;
   } finally {
     await process.end();
-    rmSync(directory, { recursive: true });
+    if ('directory' in target) rmSync(target.directory, { recursive: true });
   }
 }
 
 function ratios(
-  name: string,
-  pairs: readonly Pair[],
+  ours: readonly LoadReport[] = [],
+  theirs: readonly LoadReport[] = [],
   { of, unit }: { of: (report: LoadReport) => number; unit: string },
-): Figure {
-  const middle = (side: keyof Pair) => median(pairs.map((pair) => of(pair[side]))).toFixed(0);
+): Omit<Figure, 'name'> {
+  const [above, below] = [ours.map(of), theirs.map(of)];
   return {
-    name,
     unit: 'ratio',
-    samples: pairs.map(({ host, other }) => of(host) / of(other)),
-    measured: `${middle('host')} / ${middle('other')} ${unit}`,
+    samples: above.map((value, round) => value / (below[round] ?? Number.NaN)),
+    measured: `${median(above).toFixed(0)} / ${median(below).toFixed(0)} ${unit}`,
   };
 }

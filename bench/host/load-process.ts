@@ -27,6 +27,7 @@ export interface LoadReport {
 
 export type LoadTarget =
   | { readonly store: 'host'; readonly socket: string; readonly member: string }
+  | { readonly store: 'bare'; readonly socket: string }
   | { readonly store: 'wal' | 'boltdb'; readonly directory: string };
 
 const module = fileURLToPath(new URL('../../../bench/load', import.meta.url));

@@ -3,6 +3,7 @@
 //	load --store host --socket <path> --member <name>      hashicorp/raft's store over a storage host
 //	load --store wal --directory <path>                    raft-wal, in this process
 //	load --store boltdb --directory <path>                 raft-boltdb, in this process
+//	load --store bare --socket <path>                      bench/host/bare-writer.ts
 //
 // It is told what to do by lines on its standard input, and answers each by a line of JSON:
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net"
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,8 +26,8 @@ type target struct {
 }
 
 func open() (*target, error) {
-	kind := flag.String("store", "", "host, wal or boltdb")
-	socket := flag.String("socket", "", "of the host")
+	kind := flag.String("store", "", "host, wal, boltdb or bare")
+	socket := flag.String("socket", "", "of the host, or of the bare writer")
 	member := flag.String("member", "", "of the cluster \"bench\"")
 	directory := flag.String("directory", "", "of raft-wal or raft-boltdb")
 	flag.Parse()
@@ -51,8 +52,11 @@ func open() (*target, error) {
 	case "boltdb":
 		store, err := raftboltdb.NewBoltStore(filepath.Join(*directory, "raft.db"))
 		return waiting(store), err
+	case "bare":
+		connection, err := net.Dial("unix", *socket)
+		return waiting(&bare{LogStore: raft.NewInmemStore(), connection: connection}), err
 	}
-	return nil, fmt.Errorf("--store must be host, wal or boltdb: it is %q", *kind)
+	return nil, fmt.Errorf("--store must be host, wal, boltdb or bare: it is %q", *kind)
 }
 
 // waiting makes a target of a store whose appends wait until they are durable.
@@ -60,6 +64,21 @@ func waiting(store raft.LogStore) *target {
 	return &target{LogStore: store, append: func(logs []*raft.Log) raft.Future {
 		return done{store.StoreLogs(logs)}
 	}}
+}
+
+// bare gives the payload of an append of one entry to bench/host/bare-writer.ts. Its log stays empty.
+type bare struct {
+	raft.LogStore
+	connection net.Conn
+	answer     [1]byte
+}
+
+func (b *bare) StoreLogs(logs []*raft.Log) error {
+	if _, err := b.connection.Write(logs[0].Data); err != nil {
+		return err
+	}
+	_, err := b.connection.Read(b.answer[:])
+	return err
 }
 
 type done struct{ err error }
