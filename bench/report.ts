@@ -2,7 +2,8 @@
 import { parseByteSize } from './byte-size.ts';
 import type { BenchmarkCase } from './cases.ts';
 import type { FleetResult, FleetRun } from './fleet.ts';
-import { machineText, median, type Measurement } from './measure.ts';
+import { median, type Measurement } from './measure.ts';
+import { longerBy, type MemoryResult } from './memory.ts';
 import {
   eventLoopP99Ms,
   medianCpuRatio,
@@ -16,6 +17,8 @@ import {
 /** The product's bounds on every case. */
 const maxPeakMegabytes = 140;
 const maxEventLoopMs = 20;
+/** With the longer log. */
+const maxMoreMegabytes = 16;
 
 /** A case with what it measured. */
 export interface ReportedCase {
@@ -149,9 +152,24 @@ function processorTime(
   ];
 }
 
+function memorySection(memory: readonly MemoryResult[]): string[] {
+  if (memory.length === 0) return [];
+  const rows = memory.map(({ name, kind, peak, longerPeak }) => {
+    const more = longerPeak - peak;
+    const figures = [peak, longerPeak, more].map((megabytes) => `${Math.round(megabytes)}`);
+    return [name, kind, ...figures, more <= maxMoreMegabytes ? 'met' : 'missed'];
+  });
+  return [
+    '## Memory with a longer log',
+    `A log that is ${longerBy} times as long should take at most ${maxMoreMegabytes} MB more. Each ` +
+      'figure is of one run, by `npm run bench -- --only memory`.',
+    table(['work', 'payload', 'peak MB', 'with the longer log', 'more', 'judgement'], 2, rows),
+  ];
+}
+
 export function benchmarkDocument(
   cases: readonly ReportedCase[],
-  { workload, fleet, units }: Omit<StoredResults, 'results'>,
+  { workload, fleet, units, memory, machine }: Omit<StoredResults, 'results'>,
 ): string {
   const aims = table(
     ['work', 'payload', 'ratio', 'CPU ratio', 'aim', 'judgement', 'peak MB', 'event loop p99 ms'],
@@ -171,18 +189,20 @@ export function benchmarkDocument(
       "divided by the tool's; below 1 Quorumshift is faster. The CPU ratio is the same of processor " +
       'time, which depends less on the machine.\n\n' +
       `Memory should stay below ${maxPeakMegabytes} MB and the event loop's delay below ` +
-      `${maxEventLoopMs} ms, whatever the size. Figures above that are bold.`,
+      `${maxEventLoopMs} ms. Figures above that are bold.`,
     aims,
     '## Why some miss their aim',
     ...diskAlone(units),
     limits(cases),
     ...processorTime(cases, { workload, units }),
+    ...memorySection(memory),
     '## Measured',
     'Seconds are medians, of Quorumshift / of the reference. CPU is user and system time together.',
     measured,
     ...(fleet === null ? [] : ['## Fleets', fleetSection(fleet)]),
     '## How',
     howMeasured(workload),
+    `Machine: ${machine}.`,
   ];
   return `${parts.join('\n\n')}\n`;
 }
@@ -231,8 +251,6 @@ function howMeasured({ size, entryBytes, seed }: Workload): string {
     'uncounted run of each. The page cache is warm for both. Every result is durable before the ' +
     "clock stops. A ratio is the median of its pairs'.\n" +
     "- **Memory** is the kernel's high-water mark of resident memory (VmHWM), program included. " +
-    "Memory and the event loop's delay are the largest of all pairs and all processes of a pipe." +
-    '\n\n' +
-    `Machine: ${machineText()}.`
+    "Memory and the event loop's delay are the largest of all pairs and all processes of a pipe."
   );
 }

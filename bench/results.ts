@@ -7,6 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 
 import type { FleetResult } from './fleet.ts';
 import { median, type Measurement } from './measure.ts';
+import type { MemoryResult } from './memory.ts';
 import type { PayloadKind } from './payload-source.ts';
 import type { UnitCosts } from './unit-costs.ts';
 
@@ -35,25 +36,36 @@ export interface StoredResults {
   readonly fleet: FleetResult | null;
   /** Of the machine and payload; absent: not measured yet. */
   readonly units?: Units | undefined;
+  readonly memory: readonly MemoryResult[];
+  /** Where cases were measured last. */
+  readonly machine: string;
 }
 
 /** The stored results of the same workload, with those of the same case and kind replaced. */
 export function mergedResults(
   path: string,
-  { workload, results, fleet, units }: StoredResults,
+  { workload, results, fleet, units, memory, machine }: StoredResults,
 ): StoredResults {
   const stored = readResults(path);
   const same = JSON.stringify(stored?.workload) === JSON.stringify(workload);
-  const kept = same ? (stored?.results ?? []) : [];
-  const isNew = (old: CaseResult) =>
-    results.some(({ name, kind }) => name === old.name && kind === old.kind);
-  const merged = [...kept.filter((old) => !isNew(old)), ...results];
+  const kept = same ? stored : null;
   return {
     workload,
-    results: merged,
+    results: replaced(kept?.results ?? [], results),
+    memory: replaced(kept?.memory ?? [], memory),
+    machine: results.length === 0 && kept !== null ? kept.machine : machine,
     fleet: fleet ?? stored?.fleet ?? null,
-    units: { ...(same && stored?.units), ...units },
+    units: { ...kept?.units, ...units },
   };
+}
+
+function replaced<Result extends Pick<CaseResult, 'name' | 'kind'>>(
+  before: readonly Result[],
+  measured: readonly Result[],
+): Result[] {
+  const isNew = (old: Result) =>
+    measured.some(({ name, kind }) => name === old.name && kind === old.kind);
+  return [...before.filter((old) => !isNew(old)), ...measured];
 }
 
 function readResults(path: string): StoredResults | null {

@@ -5,11 +5,13 @@
  *     npm run bench -- --only "import into" --kinds text
  *     npm run bench -- --bytes 64MiB --pairs 1 --only export --print
  *     npm run bench -- --only fleet --pairs 3
+ *     npm run bench -- --only memory
  *
  * A run of some cases replaces theirs in docs/benchmarks.md and keeps the others.
  * Pairs run as A B, B A, A B, … in one process, so that what the machine does besides hits both.
  * With Go, raft-wal's own way to copy a log is compared, too.
- * Needs three to five times `--bytes` of disk under `--work`.
+ * Needs three to five times `--bytes` of disk under `--work`; `memory`, which is measured only when
+ * it is named, 25 times.
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +24,8 @@ import { parseByteSize } from './byte-size.ts';
 import { findTemporalBinary } from '../worker/temporal-server-source.ts';
 import { benchmarkCases, quorumshift, type BenchmarkCase, type Workplace } from './cases.ts';
 import { measureFleet, type FleetResult } from './fleet.ts';
-import { bash, measure, type Measurement } from './measure.ts';
+import { bash, machineText, measure, type Measurement } from './measure.ts';
+import { measureMemory, type MemoryResult } from './memory.ts';
 import type { PayloadKind } from './payload-source.ts';
 import { benchmarkDocument, resultLine, type ReportedCase } from './report.ts';
 import { measureUnits, type UnitCosts } from './unit-costs.ts';
@@ -57,15 +60,20 @@ const cases = benchmarkCases.filter(
   ({ name, needsGo = false }) => isWanted(name) && (hasGo || !needsGo),
 );
 const units: Partial<Record<PayloadKind, UnitCosts>> = {};
+const memory: MemoryResult[] = [];
+const measured = { workload, units, memory, machine: machineText() };
 const work = mkdtempSync(join(values.work, 'quorumshift-bench-'));
 try {
   const results: CaseResult[] = [];
   // Without a case (`--only none`) the document is written anew from what is stored.
   const kinds = cases.length === 0 ? [] : kindsOf(values.kinds);
   for (const kind of kinds) results.push(...(await runKind(kind)));
+  for (const kind of wanted.includes('memory') ? kindsOf(values.kinds) : []) {
+    memory.push(...(await measureMemory({ ...workload, kind, work })));
+  }
   const fleet = isWanted('fleet') ? await runFleet() : null;
   if (!values.print) save([], fleet);
-  else console.log(benchmarkDocument(reported(results), { workload, fleet, units }));
+  else console.log(benchmarkDocument(reported(results), { ...measured, fleet }));
 } finally {
   rmSync(work, { recursive: true, force: true });
 }
@@ -74,7 +82,7 @@ try {
 function save(results: readonly CaseResult[], fleet: FleetResult | null): void {
   const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
   const stored = join(docs, 'benchmarks.json');
-  const merged = mergedResults(stored, { workload, results, fleet, units });
+  const merged = mergedResults(stored, { ...measured, results, fleet });
   writeResults(stored, merged);
   writeFileSync(join(docs, 'benchmarks.md'), benchmarkDocument(reported(merged.results), merged));
 }
@@ -157,17 +165,17 @@ async function runCase(options: {
   // Not counted: the page cache and the program's own pages become warm for both.
   await runOnce(runs.reference, at);
   await runOnce(runs.ours, at);
-  const measured: CaseResult['pairs'][number][] = [];
+  const done: CaseResult['pairs'][number][] = [];
   for (let round = 0; round < pairs; round++) {
     if (round % 2 === 0) {
       const ours = await runOnce(runs.ours, at);
-      measured.push({ ours, reference: await runOnce(runs.reference, at) });
+      done.push({ ours, reference: await runOnce(runs.reference, at) });
     } else {
       const reference = await runOnce(runs.reference, at);
-      measured.push({ ours: await runOnce(runs.ours, at), reference });
+      done.push({ ours: await runOnce(runs.ours, at), reference });
     }
   }
-  return { name: benchmark.name, kind, pairs: measured };
+  return { name: benchmark.name, kind, pairs: done };
 }
 
 /** What the run before left to be written must not be paid for by the next. */
