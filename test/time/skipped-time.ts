@@ -73,12 +73,7 @@ export class SkippedTime {
     const root = await mkdtemp(join(tmpdir(), 'quorumshift-time-'));
     installRuntime(quiet);
     const port = await freePort();
-    const environment = await TestWorkflowEnvironment.createTimeSkipping({
-      server: {
-        port,
-        executable: { type: 'existing-path', path: process.env['QUORUMSHIFT_TIME_SKIPPING'] ?? '' },
-      },
-    });
+    const environment = await startServer(port);
     const { nativeConnection: connection, namespace = 'default' } = environment;
     const agents = new SimulatedAgents({
       logFile: join(root, 'activities.jsonl'),
@@ -206,6 +201,18 @@ export class SkippedTime {
     this.#agents.close();
     await this.environment.teardown();
     await rm(this.#root, { recursive: true, force: true });
+  }
+}
+
+/** The SDK ends a server that is not up in 5 s, and on a busy machine Java may take longer. */
+async function startServer(port: number, tries = 20): Promise<TestWorkflowEnvironment> {
+  const path = process.env['QUORUMSHIFT_TIME_SKIPPING'] ?? '';
+  try {
+    const server = { port, executable: { type: 'existing-path', path } } as const;
+    return await TestWorkflowEnvironment.createTimeSkipping({ server });
+  } catch (error) {
+    if (tries === 1 || !String(error).includes('did not start within')) throw error;
+    return startServer(port, tries - 1);
   }
 }
 
