@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import { assert, fail } from '../../../core/errors.ts';
 import type { CallName, Calls, Reply } from './engine-messages.ts';
 
-/** One that waits has some 10 MB. Two sides of a comparison are closed together. */
+/** One that waits keeps its memory. The two sides of a comparison are closed together. */
 const mostIdle = 2;
 const idleMs = 5000;
 
