@@ -1,9 +1,13 @@
 /** Which machine a replica lies on. */
+import { queryTimeoutMs } from '../client/workflow-calls.ts';
 import { fail, hasCode } from '../core/errors.ts';
 import { replicaText, type ReplicaName } from '../core/ids.ts';
 import { reader, type ApiContext } from './context.ts';
 
-/** As its migration says, or else the inventory. @throws `migration.not-found` */
+/**
+ * As its migration says, or else the inventory.
+ * @throws `migration.not-found`; `control.no-worker` where there is one, and it does not answer
+ */
 export async function hostOf(
   { clients, store }: Pick<ApiContext, 'clients' | 'store'>,
   replica: ReplicaName,
@@ -19,5 +23,8 @@ export async function hostOf(
   const cluster = found?.inventory.clusters.find((one) => one.cluster === replica.cluster);
   const declared = cluster?.members.find(({ member }) => member === replica.member);
   if (declared !== undefined) return declared.host;
-  throw fail('migration.not-found', { replica: replicaText(replica) });
+  const name = replicaText(replica);
+  if (report === null) throw fail('migration.not-found', { replica: name });
+  const action = `find the machine of ${name}`;
+  throw fail('control.no-worker', { action, waitedMs: queryTimeoutMs });
 }

@@ -22,7 +22,7 @@ import { ownIdentity } from './own-identity.ts';
 export { runState, type RunState } from '../core/run-state.ts';
 
 /** A workflow that does not answer within this is reported as such, with what else is known. */
-const queryTimeoutMs = 2_000;
+export const queryTimeoutMs = 2_000;
 
 /**
  * How long a control worker may take to accept a request or a plan. A restarted worker replays

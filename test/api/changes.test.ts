@@ -153,8 +153,15 @@ describe.skipIf(missing('temporal'))('changes through the API', () => {
     });
   });
 
-  test('while no control worker answers: in progress, then to be tried again with the same key; an API killed in between counts it once', async () => {
+  test('while no control worker answers: its journal and proofs are to be asked for again, not unknown', async () => {
     await environment.kill('control');
+    const asked = ['journal', 'proofs', 'latency'].map((what) => api.get(`${place()}/${what}`));
+    for (const { status, body } of await Promise.all(asked)) {
+      expect(`${status} ${String(body['code'])}`).toBe('503 control.no-worker');
+    }
+  });
+
+  test('while no control worker answers: in progress, then to be tried again with the same key; an API killed in between counts it once', async () => {
     const key = randomUUID();
     const path = `${place()}/pause`;
     const taken = await api.change('POST', path, { key });

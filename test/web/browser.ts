@@ -45,7 +45,8 @@ export class TestBrowser {
     onTestFinished(() => context.close());
     const page = await context.newPage();
     page.on('console', (message) => {
-      if (!tooLate.test(message.text())) this.complaints.push(message.text());
+      if (tooLate.test(message.text())) return;
+      this.complaints.push(`${message.text()} (${message.location().url})`);
     });
     page.on('pageerror', (error) => this.complaints.push(String(error.stack)));
     await page.goto(address);
