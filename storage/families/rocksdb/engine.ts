@@ -54,6 +54,11 @@ const blockBytes = 64 * 1024;
  */
 const writeBufferBytes = 8 * 1024 * 1024;
 const cacheBytes = 8 * 1024 * 1024;
+/**
+ * An import makes 128 table files for each GiB, and each that is open takes memory and a
+ * descriptor. The package would keep 1,000 open. A log is read in order, so few are needed.
+ */
+const maxOpenFiles = 64;
 
 /** Changes whenever a new log has begun, and a few times besides; half a microsecond to ask for. */
 const versionProperty = 'rocksdb.current-super-version-number';
@@ -113,6 +118,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
         blockSize: blockBytes,
         writeBufferSize: writeBufferBytes,
         cacheSize: cacheBytes,
+        maxOpenFiles,
       },
       (error) => (error ? reject(storeError(error, 'open', options.path)) : resolve()),
     );
