@@ -49,8 +49,9 @@ async function madeBefore(madeOf: string): Promise<Bundle | null> {
 
 async function bundle(): Promise<string> {
   const workflowsPath = join(program, 'workflows', 'index.js');
+  const preloadModules = [join(program, 'workflows', 'shared', 'no-promise-stacks.js')];
   const logger = sdkLogger(processLog('build', 'text'));
-  return (await bundleWorkflowCode({ workflowsPath, logger })).code;
+  return (await bundleWorkflowCode({ workflowsPath, preloadModules, logger })).code;
 }
 
 async function sourceDigest(): Promise<string> {

@@ -1,0 +1,29 @@
+import { expect, onTestFinished, test } from 'vitest';
+
+import { replicaWorkflowId } from '../../core/ids.ts';
+import { MigrationEnvironment, statusOf } from '../e2e/migration-environment.ts';
+import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
+
+test.skipIf(missing('temporal'))(
+  'errors of a workflow have stacks, promises have none',
+  async () => {
+    const environment = await MigrationEnvironment.create(await sharedTemporal());
+    onTestFinished(() => environment.close());
+    const { client, replica } = environment;
+    const [source, target] = [environment.uri('local', 'a'), environment.uri('sqlite', 'b')];
+    // No agent runs: it waits for one.
+    await client.start(environment.input({ source, target }));
+    await statusOf(client, replica);
+    const handle = environment.temporal.workflow.getHandle(replicaWorkflowId(replica));
+    const tooEarly = handle.executeUpdate('complete', { args: [{ operationId: '1', by: 'test' }] });
+    await expect(tooEarly).rejects.toMatchObject({
+      cause: {
+        type: 'migration.illegal-action',
+        stack: expect.stringContaining('replica/requests'),
+      },
+    });
+    expect(await handle.query('__stack_trace')).toBe('');
+    await handle.terminate();
+  },
+);
