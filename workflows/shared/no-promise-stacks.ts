@@ -9,8 +9,9 @@
  */
 const withoutBareStacks: ErrorConstructor = new Proxy(Error, {
   construct(Plain, given: unknown[], Made): Error {
-    if (Made !== withoutBareStacks) return Reflect.construct(Plain, given, Made);
-    return given.length === 0 ? Object.create(Plain.prototype) : Reflect.construct(Plain, given);
+    if (Made !== withoutBareStacks) return Reflect.construct(Plain, given, Made) as Error;
+    if (given.length > 0) return Reflect.construct(Plain, given) as Error;
+    return Object.create(Plain.prototype) as Error;
   },
 });
 
