@@ -1,5 +1,5 @@
 /** Carries out what a rollout does next. */
-import { workflowInfo } from '@temporalio/workflow';
+import { patched, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -102,6 +102,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       if (earlier !== null) {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
+        // A report that came before the record was read has not been kept: it is asked at once.
+        if (contact.sinceMs > 0 && patched('found-member-is-asked')) contact.sinceMs = 0;
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
         await migrations.ask(member, first);
