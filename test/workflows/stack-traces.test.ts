@@ -27,3 +27,16 @@ test.skipIf(missing('temporal'))(
     await handle.terminate();
   },
 );
+
+// The SDK's own classes are older than that module: the test above does not pass through it.
+test('an error with a message keeps its stack, and so does one of a class of ours', async () => {
+  const Plain = Error;
+  await import('../../workflows/shared/no-promise-stacks.ts');
+  const InWorkflows = Error;
+  globalThis.Error = Plain;
+  expect(InWorkflows).not.toBe(Plain);
+  class Ours extends InWorkflows {}
+  expect(new InWorkflows('why').stack).toContain('stack-traces.test');
+  expect(new Ours().stack).toContain('stack-traces.test');
+  expect(new Ours()).toBeInstanceOf(Ours);
+});
