@@ -421,7 +421,7 @@ export const errorRegistry = {
     ...refused,
     message: 'Cannot {action} replica {replica}: {required}: {actual}',
     remedy:
-      'See "quorumshift status --local". A migration that owns the replica must end first: resume it, then finalize it or roll it back.',
+      'See "quorumshift status --local <replica>". A migration that owns the replica must end first: resume it, then finalize it or roll it back.',
   },
   'replica.elsewhere': {
     ...refused,
@@ -547,7 +547,7 @@ export const errorRegistry = {
     httpStatus: 404,
     exitCode: exitCodes.refused,
     message: 'Cannot find migration of replica {replica}',
-    remedy: 'List migrations, or look at "quorumshift status --local" on the machine.',
+    remedy: 'List migrations, or look at "quorumshift status --local <replica>" on the machine.',
   },
   'watch.timed-out': {
     retryable: true,
@@ -646,7 +646,7 @@ export const errorRegistry = {
     ...away,
     message: 'Cannot reach Temporal at {address}: {reason}',
     remedy:
-      'Start it ("quorumshift dev"), or set TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE. "status --local" works without.',
+      'Start it ("quorumshift dev"), or set TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE. "status --local <replica>" works without.',
   },
   'dev.running': {
     ...busy,
