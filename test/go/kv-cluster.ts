@@ -119,8 +119,11 @@ export class KvCluster {
   }
 
   async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-    const deadline = Date.now() + patienceMs;
+    let deadline = Date.now() + patienceMs;
     while (!(await isSo().catch(() => false))) {
+      // With empty caches, Go takes minutes on a busy machine.
+      const isBuilding = this.#pids.size === 0 && this.#launcher.exitCode === null;
+      if (isBuilding) deadline = Date.now() + patienceMs;
       if (Date.now() > deadline)
         throw new Error(`not within ${patienceMs} ms: ${what}\n${this.log}`);
       await new Promise((next) => setTimeout(next, 50));
