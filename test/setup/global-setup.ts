@@ -37,6 +37,8 @@ const processes = new ReadyProcesses();
 let starter: Server | undefined;
 let hung: HungTests | undefined;
 let looking: NodeJS.Timeout | undefined;
+/** Tests whose process hung or died. Said again at the end, which is all that some logs keep. */
+const lost: string[] = [];
 
 export async function setup(project: TestProject): Promise<void> {
   // A Temporal server would ask its makers for news.
@@ -54,6 +56,7 @@ export async function setup(project: TestProject): Promise<void> {
 
 export async function teardown(): Promise<void> {
   clearInterval(looking);
+  for (const test of lost) console.error(test);
   await hung?.close();
   starter?.close();
   await starting?.catch(() => {});
@@ -63,14 +66,12 @@ export async function teardown(): Promise<void> {
 }
 
 async function watchForHungTests(): Promise<string> {
-  const tests = await makeHungTests();
-  const look = async () => {
-    for (const test of await tests.end(blockedMs)) {
-      console.error(`hung, and killed after ${blockedMs / 1000} s without a sign of life: ${test}`);
-    }
-  };
+  const tests = await makeHungTests((test) => {
+    console.error(test);
+    lost.push(test);
+  });
   hung = tests;
-  looking = setInterval(() => void look(), lookMs);
+  looking = setInterval(() => tests.end(blockedMs), lookMs);
   return tests.directory;
 }
 

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { utimes, writeFile } from 'node:fs/promises';
+import { readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 
 import { makeHungTests, type HungTests } from './hung-tests.ts';
 
@@ -11,33 +11,62 @@ const blockedMs = 60_000;
 const longAgo = new Date(Date.now() - 2 * blockedMs);
 
 let hung: HungTests;
+let reported: string[];
 
 beforeEach(async () => {
-  hung = await makeHungTests();
+  reported = [];
+  hung = await makeHungTests((lost) => reported.push(lost));
 });
 
 afterEach(() => hung.close());
 
+/** It has its threads by then, and ends with code 3 when its input does. */
+async function testProcess(name: string) {
+  const script = 'console.log(); process.stdin.resume().on("end", () => process.exit(3))';
+  const child = spawn(process.execPath, ['-e', script]);
+  const ended = once(child, 'exit');
+  onTestFinished(() => void child.kill());
+  await once(child.stdout, 'data');
+  const note = join(hung.directory, `${child.pid}`);
+  await writeFile(note, name);
+  return { child, ended, note };
+}
+
 test('a test process that no longer answers is named and killed; one that answers goes on', async () => {
-  const [blocked, answering] = ['blocked', 'answering'].map((name) => {
-    const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
-    return { name, child, ended: once(child, 'exit'), note: join(hung.directory, `${child.pid}`) };
-  });
-  if (blocked === undefined || answering === undefined) throw new Error('two were started');
-  for (const { name, note } of [blocked, answering]) await writeFile(note, name);
+  const blocked = await testProcess('blocked');
+  const answering = await testProcess('answering');
   await utimes(blocked.note, longAgo, longAgo);
 
-  expect(await hung.end(blockedMs)).toEqual(['blocked']);
+  hung.end(blockedMs);
   expect(await blocked.ended).toEqual([null, 'SIGKILL']);
-  expect(answering.child.exitCode ?? answering.child.signalCode).toBeNull();
-  expect(await hung.end(blockedMs)).toEqual([]);
+  hung.end(blockedMs);
   answering.child.kill();
-  await answering.ended;
+  expect(await answering.ended).toEqual([null, 'SIGTERM']);
+  expect(reported).toEqual(['hung, and killed after 60 s without a sign of life: blocked']);
+  expect(await readdir(hung.directory)).toEqual([]);
 });
 
-test('the id of a process that is no child of the run is left alone', async () => {
-  const note = join(hung.directory, `${process.pid}`);
+test('a test process is left alone when one of its threads has the id of an old note', async () => {
+  const { child, ended } = await testProcess('answering');
+  const threads = await readdir(`/proc/${child.pid}/task`);
+  const note = join(hung.directory, threads.find((id) => id !== `${child.pid}`) ?? '');
   await writeFile(note, 'ended long ago');
   await utimes(note, longAgo, longAgo);
-  expect(await hung.end(blockedMs)).toEqual([]);
+
+  hung.end(blockedMs);
+  child.stdin.end();
+  expect(await ended).toEqual([3, null]);
+});
+
+test('a test process that dies is named, with its signal or its exit code', async () => {
+  const crashed = await testProcess('crashed');
+  const left = await testProcess('left');
+  process.kill(crashed.child.pid ?? NaN, 'SIGKILL');
+  await crashed.ended;
+  left.child.stdin.end();
+  await left.ended;
+  expect(reported).toEqual([
+    'its process ended by SIGKILL: crashed',
+    'its process ended by exit 3: left',
+  ]);
 });
