@@ -19,9 +19,10 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-import Database from 'libsql';
+import type Database from 'libsql';
 
 import { assert, fail } from '../core/errors.ts';
+import { connect } from '../storage/sqlite-connection.ts';
 
 /** A change takes a millisecond, and some more where its disk is slow. */
 const busyMs = 10_000;
@@ -114,21 +115,23 @@ export class ControlTables {
       mkdirSync(controlDir, { recursive: true, mode: ownerOnlyDirectory });
       makeFile(file);
       chmodSync(file, ownerOnlyFile);
-      const tables = new ControlTables(file);
-      tables.#migrate();
-      // What another process committed and had not synced yet may be read, and acted on, here.
-      tables.syncLog();
-      syncPath(controlDir);
-      syncPath(dirname(controlDir));
-      return tables;
+      return connect(file, (db) => {
+        const tables = new ControlTables(file, db);
+        tables.#migrate();
+        // What another process committed and had not synced yet may be read, and acted on, here.
+        tables.syncLog();
+        syncPath(controlDir);
+        syncPath(dirname(controlDir));
+        return tables;
+      });
     } catch (error) {
       throw unusable(file, error);
     }
   }
 
-  private constructor(file: string) {
+  private constructor(file: string, db: Database.Database) {
     this.file = file;
-    this.#db = new Database(file);
+    this.#db = db;
     this.#db.exec(`PRAGMA busy_timeout=${busyMs}`);
     const [mode] = this.#db.prepare('PRAGMA journal_mode=WAL').raw().all() as string[][];
     if (mode?.[0] !== 'wal') throw new Error(`its journal mode must be wal: it is ${mode?.[0]}`);

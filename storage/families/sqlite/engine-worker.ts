@@ -13,11 +13,12 @@ import { statSync, type BigIntStats } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort } from 'node:worker_threads';
 
-import Database from 'libsql';
+import type Database from 'libsql';
 
 import { crc32 } from '../../native-packages.ts';
 import { descriptorsOf } from '../../own-descriptors.ts';
 import { buffersSpent, collectEverything } from '../../spent-buffers.ts';
+import { connect } from '../../sqlite-connection.ts';
 import { assert, InvariantError, messageOf } from '../../../core/errors.ts';
 import type { Calls, DatabaseOptions, PackedChunks, Reply, Request } from './engine-messages.ts';
 
@@ -61,13 +62,20 @@ function readOnlyMode(file: string): string {
   return holds(`${file}-wal`) ? 'ro&vfs=unix-none' : 'ro&immutable=1';
 }
 
-function openDatabase({ file, mode, bulk }: DatabaseOptions): Database.Database {
+function openDatabase(options: DatabaseOptions): OpenDatabase {
+  const { file, mode } = options;
   const how = { 'read-only': readOnlyMode(file), 'read-write': 'rw', create: 'rwc' }[mode];
-  const db = new Database(fileUri(file, how));
+  return connect(fileUri(file, how), (db) => {
+    setUp(db, options);
+    return new OpenDatabase(db);
+  });
+}
+
+function setUp(db: Database.Database, { mode, bulk }: DatabaseOptions): void {
   // First of all: any other statement would look for the shared index.
   if (mode === 'read-only') db.exec('PRAGMA locking_mode=EXCLUSIVE');
   db.exec(`PRAGMA cache_size=-${cacheKib}`);
-  if (mode === 'read-only') return db;
+  if (mode === 'read-only') return;
   if (mode === 'create') db.exec(`PRAGMA page_size=${pageBytes}`);
   db.exec('PRAGMA synchronous=FULL');
   const wanted = bulk ? 'truncate' : 'wal';
@@ -81,7 +89,6 @@ function openDatabase({ file, mode, bulk }: DatabaseOptions): Database.Database 
       CREATE TABLE record(name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
     `);
   }
-  return db;
 }
 
 class OpenDatabase {
@@ -90,8 +97,8 @@ class OpenDatabase {
   #groupRows = 8;
   #hasPieces: boolean;
 
-  constructor(options: DatabaseOptions) {
-    this.#db = openDatabase(options);
+  constructor(db: Database.Database) {
+    this.#db = db;
     const sql = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name = 'piece'`;
     this.#hasPieces = this.#prepare(sql).all().length > 0;
   }
@@ -196,8 +203,11 @@ class OpenDatabase {
 
   close(): void {
     this.#statements.clear();
-    if (this.#db.inTransaction) this.#db.exec('ROLLBACK');
-    this.#db.close();
+    try {
+      if (this.#db.inTransaction) this.#db.exec('ROLLBACK');
+    } finally {
+      this.#db.close();
+    }
   }
 
   /** Prepared once; rows as arrays, integers as bigint. */
@@ -261,7 +271,7 @@ function openOne(options: DatabaseOptions): null {
   assert(opened === null, 'a thread has one database open at a time');
   lastFile = undefined;
   try {
-    opened = new OpenDatabase(options);
+    opened = openDatabase(options);
   } finally {
     lastFile = statSync(options.file, { bigint: true, throwIfNoEntry: false });
   }
@@ -270,7 +280,7 @@ function openOne(options: DatabaseOptions): null {
 
 /** libsql closes a database only when the last of its statements is collected. */
 async function forget({ except }: Calls['forget']['argument']): Promise<boolean> {
-  opened = null;
+  closeOne();
   collectEverything();
   // Node frees what native code holds in the next turn of the event loop.
   await setImmediate();

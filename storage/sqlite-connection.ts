@@ -1,0 +1,25 @@
+/**
+ * Connections of libsql that are closed once. Where a connection outlives its statements, libsql
+ * 0.5.29 closes it twice. The second time it reads freed memory, which can end the process
+ * (https://github.com/tursodatabase/libsql/issues/2251). Where a statement is the last to go, it is
+ * closed once. So each connection has one that stays until it has been closed.
+ */
+import Database from 'libsql';
+
+const lastStatements = new WeakMap<Database.Database, Database.Statement>();
+
+/**
+ * Whoever keeps the connection must `close()` it, and not leave that to the collector.
+ * @param begin its first use; if that throws, the connection is closed
+ */
+export function connect<Result>(name: string, begin: (db: Database.Database) => Result): Result {
+  const db = new Database(name);
+  try {
+    // It reads nothing, so it can be prepared whatever the file holds.
+    lastStatements.set(db, db.prepare('SELECT 1'));
+    return begin(db);
+  } catch (error) {
+    db.close();
+    throw error;
+  }
+}
