@@ -2,7 +2,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import Database from 'libsql';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { readLedger } from '../../activities/hook-ledger.ts';
@@ -15,6 +14,7 @@ import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { readSealed, writeSealed } from '../../storage/sealed-json.ts';
 import { readStagingMarker } from '../../storage/staging-marker.ts';
 import { Watermark } from '../../storage/replication/watermark.ts';
+import { connect } from '../../storage/sqlite-connection.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { recordStoreOf } from '../steps/machine-invariants.ts';
 
@@ -86,7 +86,7 @@ describe('a file that a newer release wrote', () => {
     onTestFinished(() => rm(directory, { recursive: true }));
     const uris = families.expand(`sqlite://${directory}/a`);
     await (await families.open(uris, 'create', { files: nodeFileLayer })).close();
-    const database = new Database(join(directory, 'a/db/state.sqlite'));
+    const database = connect(join(directory, 'a/db/state.sqlite'), (db) => db);
     const format = Buffer.from('quorumshift-sqlite/9').toString('hex');
     database.exec(`UPDATE record SET value = x'${format}' WHERE name = 'format'`);
     database.close();

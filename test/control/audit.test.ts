@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-import Database from 'libsql';
 import { describe, expect, test } from 'vitest';
 
 import { lineAfter, type AuditHead } from '../../control/audit-chain.ts';
 import { auditLines, verifyExport, verifyStore } from '../../control/audit-verification.ts';
 import { openControlStore, type ControlStore } from '../../control/control-store.ts';
+import { connect } from '../../storage/sqlite-connection.ts';
 import { withStore } from './open-store.ts';
 
 const entry = (id: string, more: object = {}) => ({
@@ -26,7 +26,7 @@ async function appendMany(store: ControlStore, count: number, from = 0): Promise
 
 /** Runs SQL as somebody does who has the database's file. */
 function alter(controlDir: string, sql: string): void {
-  const database = new Database(join(controlDir, 'control.db'));
+  const database = connect(join(controlDir, 'control.db'), (db) => db);
   database.exec(sql);
   database.close();
 }
@@ -133,7 +133,7 @@ describe('the audit log', () => {
     const line = lineAfter(head, fact, new Date());
     const values = Object.entries({ ...line, digests: JSON.stringify(line.digests) });
     const names = values.map(([name]) => name).join(', ');
-    const database = new Database(join(controlDir, 'control.db'));
+    const database = connect(join(controlDir, 'control.db'), (db) => db);
     database
       .prepare(`INSERT INTO audit(${names}) VALUES (${values.map(() => '?').join(', ')})`)
       .run(...values.map(([, value]) => value));

@@ -4,11 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
-import Database from 'libsql';
 import { describe, expect, test } from 'vitest';
 
 import { openControlStore } from '../../control/control-store.ts';
 import { parseInventory } from '../../control/inventory-file.ts';
+import { connect } from '../../storage/sqlite-connection.ts';
 import { families, manyRollouts, withStore } from './open-store.ts';
 
 describe('the control store', () => {
@@ -31,7 +31,7 @@ describe('the control store', () => {
     withStore(async (store, controlDir) => {
       await store.close();
       const file = join(controlDir, 'control.db');
-      const newer = new Database(file);
+      const newer = connect(file, (db) => db);
       newer.exec('PRAGMA user_version=999');
       newer.close();
       await expect(openControlStore({ controlDir })).rejects.toMatchObject({
@@ -184,7 +184,7 @@ describe('operations of idempotent requests', () => {
     withStore(async (store, controlDir) => {
       await store.operations.begin({ ...name, payload: 'x' });
       await store.operations.finish(name, { status: 200, body: '' });
-      const database = new Database(join(controlDir, 'control.db'));
+      const database = connect(join(controlDir, 'control.db'), (db) => db);
       database.exec('UPDATE operation SET begun_at = begun_at - 86400001');
       database.close();
       expect(await store.operations.begin({ ...name, payload: 'y' })).toEqual({ kind: 'fresh' });

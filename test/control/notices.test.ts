@@ -2,12 +2,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
 
-import Database from 'libsql';
 import { describe, expect, test } from 'vitest';
 
 import type { ControlStore } from '../../control/control-store.ts';
 import { NoticeSender } from '../../control/notice-sender.ts';
 import { controlConfigSchema, type NotifyConfig } from '../../schemas/control-config.ts';
+import { connect } from '../../storage/sqlite-connection.ts';
 import { eventually } from '../e2e/migration-environment.ts';
 import { withStore } from './open-store.ts';
 
@@ -117,7 +117,7 @@ describe('notices', () => {
       for (let i = 0; i < 9; i += 1) {
         expect(await store.notices.take()).toMatchObject({ id: 'a' });
         waits.push(await store.notices.failed('a', 'no'));
-        const database = new Database(join(controlDir, 'control.db'));
+        const database = connect(join(controlDir, 'control.db'), (db) => db);
         database.exec('UPDATE notice SET due_at = 0 WHERE due_at IS NOT NULL');
         database.close();
       }

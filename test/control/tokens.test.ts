@@ -1,10 +1,10 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-import Database from 'libsql';
 import { describe, expect, test } from 'vitest';
 
 import { openControlStore } from '../../control/control-store.ts';
+import { connect } from '../../storage/sqlite-connection.ts';
 import { withStore } from './open-store.ts';
 
 const given = { name: 'ci', role: 'operate', createdBy: 'alice', expiresAt: null } as const;
@@ -42,7 +42,7 @@ describe('API tokens', () => {
       const expiresAt = Date.now() + 3_600_000;
       const { secret } = await store.tokens.create({ ...given, expiresAt });
       expect(await store.tokens.verify(secret)).toMatchObject({ expiresAt });
-      const database = new Database(join(controlDir, 'control.db'));
+      const database = connect(join(controlDir, 'control.db'), (db) => db);
       database.exec(`UPDATE token SET expires_at = ${Date.now() - 1}`);
       database.close();
       expect(await store.tokens.verify(secret)).toBeNull();
