@@ -196,7 +196,14 @@ export const memberReportSignal = defineSignal<[MemberReport]>('memberReport');
 export const coordinateClusterSignal =
   defineSignal<[{ readonly coordinator: string }]>('coordinateCluster');
 
+/** Orders and reports cross: by this a fleet knows a report that is older than its last slot. */
+interface OfSlot {
+  /** When the fleet last gave the cluster a slot; 0: never. Absent: not told. */
+  readonly slotMs?: number;
+}
+
 export type ClusterOrder = Operation &
+  OfSlot &
   (
     | { readonly order: 'pause' | 'resume' | 'approve' | 'complete' }
     /** It has a slot for its second step. */
@@ -211,7 +218,7 @@ export const clusterOrderSignal = defineSignal<[ClusterOrder]>('clusterOrder');
 
 export type ClusterReport = FleetStatus['clusters'][number];
 
-export interface SentClusterReport extends ClusterReport {
+export interface SentClusterReport extends ClusterReport, OfSlot {
   /** Of its members; only where it waits for a slot. */
   readonly hosts?: readonly string[];
 }

@@ -75,6 +75,18 @@ describe.skipIf(missing('temporal'))('where every step takes milliseconds', () =
     expect(turnsOf((await fleet.activities()).slice(before))).toEqual(['a', 'b']);
   });
 
+  test('also when reports of the failure are still on their way [ROLL-6]', async () => {
+    const fleet = await rollOut(failing, haveFailed);
+    const before = (await fleet.activities()).length;
+    await fleet.mend();
+    // A cluster gets its orders one by one, and answers each that is before the resume: "failed".
+    const rates = Array.from({ length: 8 }, (_, n) => 1e9 + n);
+    const throttled = rates.map((rate) => fleet.client.throttle('f', rate));
+    await Promise.all([...throttled, fleet.client.resume('f')]);
+    await until(fleet, haveMoved);
+    expect(turnsOf((await fleet.activities()).slice(before))).toEqual(['a', 'b']);
+  });
+
   test('they go back within that limit too, and without another step forward [ROLL-6]', async () => {
     const fleet = await rollOut(failing, haveFailed);
     const before = (await fleet.activities()).length;

@@ -14,7 +14,7 @@ import {
   unpackFleet,
 } from '../../workflows/fleet/state.ts';
 import { waitingOf } from '../../workflows/fleet/status.ts';
-import type { ClusterReport } from '../../workflows/messages.ts';
+import type { SentClusterReport } from '../../workflows/messages.ts';
 
 const nowMs = 1_000_000;
 const total = 10;
@@ -52,7 +52,7 @@ function begin(state: FleetState, ...standings: FleetCluster['standing'][]): Fle
   return members;
 }
 
-function report(position: number, more: Partial<ClusterReport>): ClusterReport {
+function report(position: number, more: Partial<SentClusterReport>): SentClusterReport {
   return {
     cluster: `c${position}`,
     rolloutId: 'r',
@@ -246,6 +246,22 @@ describe('a rollout of a fleet', () => {
     const action = nextAction(state, nowMs);
     expect(action).toEqual(expect.objectContaining(expected));
     if (action.do === 'wait') expect(waitingOf(state, nowMs)?.kind ?? null).toBe(kind);
+  });
+
+  const forSlot = { kind: 'slot', reason: '', remedy: '', sinceMs: 0 } as const;
+  test.each([
+    ['failed before it heard of its slot', { stage: 'failed', slotMs: 0 }, 1, 'under-way'],
+    ['waited before it did', { waiting: forSlot, slotMs: 0 }, 60_000, 'under-way'],
+    ['failed since', { stage: 'failed', slotMs: nowMs }, 1, 'failed'],
+    ['failed, by an earlier release', { stage: 'failed' }, 1, 'failed'],
+    ['failed, and will never hear of it', { stage: 'failed', slotMs: 0 }, 600_000, 'failed'],
+  ] as const)('of a cluster that %s', (_, said, afterMs, standing) => {
+    const state = fleet({}, () => {});
+    const [member = fail()] = begin(state, 'under-way');
+    member.namedSlotMs = nowMs;
+    receiveReport(state, report(0, said), nowMs + afterMs);
+    expect(member.standing).toBe(standing);
+    expect(member.report).not.toHaveProperty('slotMs');
   });
 
   test('is handed to the next run whole: what soaks in a few letters', () => {

@@ -59,6 +59,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     cluster,
     rolloutId,
     seq,
+    slotMs: state.fleet.slotMs ?? 0,
     stage: stageOf(state, nowMs),
     waiting: waitingOf(state),
     moved: movedCount(state),

@@ -204,6 +204,7 @@ function accept(
 
 /** A fleet's order that is not possible now changes nothing; the report that follows says why. */
 function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
+  if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;
   if (state.isOver || !isNew(state, order)) return;

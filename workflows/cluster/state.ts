@@ -143,6 +143,8 @@ export interface FleetLink {
   /** Raised whenever it asks for a report, or gives an order. */
   asked: number;
   reports: number;
+  /** Of the last order that named a slot; absent: none has. */
+  slotMs?: number;
 }
 
 export function takeRollout(state: ClusterState, rollout: ClusterRollout): void {

@@ -1,4 +1,6 @@
 /** Carries out what a fleet's rollout does next. */
+import { patched } from '@temporalio/workflow';
+
 import type { ClusterResult } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { untilStored } from '../shared/audit-log.ts';
@@ -108,8 +110,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   async retry({ state, rollouts }, { clusters }) {
     const retryOne = async (member: FleetCluster) => {
       Object.assign(member, { retry: false, standing: 'under-way' });
-      if (member.absent) await rollouts.start(member);
-      else sendOrder(state, member, { order: 'resume' });
+      if (member.absent) return rollouts.start(member);
+      nameSlot(member);
+      sendOrder(state, member, { order: 'resume' });
     };
     await Promise.all(named(state, clusters).map(retryOne));
   },
@@ -117,6 +120,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   async 'begin-second-step'({ state }, { clusters }) {
     for (const member of named(state, clusters)) {
       Object.assign(member, { standing: 'under-way', slotMs: Date.now() });
+      nameSlot(member);
       sendOrder(state, member, { order: 'next-step' });
     }
   },
@@ -142,6 +146,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         const changes = { rollingBack: true, retry: false, counts: false, standing: 'under-way' };
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
+        nameSlot(member);
         // A run that is started anew knows of no rollback.
         if (!isAgain || absent) sendOrder(state, member, { order: 'rollback', reason });
         // It stood still before its turn.
@@ -150,6 +155,11 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     );
   },
 };
+
+/** It keeps the slot that it is given now, whatever it has reported before it hears of that. */
+function nameSlot(member: FleetCluster): void {
+  if (patched('slot-is-named')) member.namedSlotMs = Date.now();
+}
 
 function named(state: FleetState, names: readonly string[]): FleetCluster[] {
   return names.flatMap((name) => clusterNamed(state, name) ?? []);

@@ -41,6 +41,8 @@ export class FleetCluster {
   finalizes = false;
   /** When it was given a slot for its second step; null: not by this run. */
   slotMs: number | null = null;
+  /** The slot that its orders name, and its reports once they have arrived; absent: none. */
+  namedSlotMs: number | undefined;
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
@@ -97,8 +99,26 @@ const standings: Readonly<Record<ClusterStage, Standing>> = {
   ended: 'ended',
 };
 
-/** A report that was on its way when a slot was given arrives within this. */
+/** Clusters under way that say nothing are asked after this. */
+export const silenceMs = 10 * 60_000;
+
+/** A report that was on its way when a slot was given is taken to arrive within this. */
 const crossingMs = 15_000;
+
+/** It says that the cluster stands still, and was sent before the cluster heard of its slot. */
+function hasCrossed(
+  { standing, slotMs, namedSlotMs }: FleetCluster,
+  report: SentClusterReport,
+  nowMs: number,
+): boolean {
+  const said = standingOf(report);
+  if (report.slotMs === undefined || namedSlotMs === undefined) {
+    return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < crossingMs;
+  }
+  // A run that somebody else has started since never hears of it: it is believed when it is asked.
+  const isOlder = report.slotMs < namedSlotMs && nowMs < namedSlotMs + silenceMs;
+  return isOlder && standing === 'under-way' && (said === 'between-steps' || said === 'failed');
+}
 
 function standingOf({ stage, waiting }: ClusterReport): Standing {
   // Refused before it began, or not to be rolled back: it waits for an operator, too.
@@ -112,16 +132,11 @@ function standingOf({ stage, waiting }: ClusterReport): Standing {
  * Takes a report in; false when it says nothing new: two reports may overtake each other, and the
  * newest counts.
  */
-export function takeReport(
-  member: FleetCluster,
-  { hosts = member.hosts, ...report }: SentClusterReport,
-  nowMs: number,
-): boolean {
+export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs: number): boolean {
+  const { hosts = member.hosts, slotMs: _, ...report } = sent;
   const { seq } = report;
   if (member.standing === 'ended' || (seq <= (member.report?.seq ?? 0) && seq !== 1)) return false;
-  const said = standingOf(report);
-  const hasSlot = nowMs - (member.slotMs ?? -Infinity) < crossingMs;
-  const standing = said === 'between-steps' && hasSlot ? 'under-way' : said;
+  const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
   // Its second step is finalized by another word.

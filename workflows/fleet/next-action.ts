@@ -10,7 +10,7 @@
 import { Slots, whoBegins, type PlannedWave } from '../../core/fleet-plan.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
-import type { FleetCluster } from './clusters.ts';
+import { silenceMs, type FleetCluster } from './clusters.ts';
 import {
   clustersAt,
   countsOf,
@@ -50,8 +50,7 @@ export type FleetAction =
   | ActionOf<FleetActions>
   | { readonly do: 'end'; readonly outcome: RolloutOutcome };
 
-/** Clusters under way that say nothing are asked after this; those that soak later. */
-const silenceMs = 10 * 60_000;
+/** Clusters that soak, and say nothing, are asked after this. */
 const soakingSilenceMs = 60 * 60_000;
 
 /** Between two looks at a cluster that another rollout has. */

@@ -35,7 +35,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const paused = isHeld(state);
     const deadlineMs = deadlineMsOf(state);
     const wave = wavesOf(state).find(({ to }) => position < to)?.name ?? '';
-    Object.assign(member, { absent: false, reason: null, heardMs: Date.now() });
+    const anew = { absent: false, reason: null, heardMs: Date.now(), namedSlotMs: undefined };
+    Object.assign(member, anew);
     const workflowId = clusterWorkflowId(cluster);
     const start = () =>
       startChild<typeof migrateCluster>('migrateCluster', {

@@ -190,8 +190,10 @@ export function passPosition(state: FleetState, position: number): void {
 
 /** Sends an order after those before it. A rollout that is not this fleet's gets none. */
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
-  const { cluster: to, standing } = member;
-  if (standing !== 'foreign') state.orders = [...state.orders, { to, order }];
+  const { cluster: to, standing, namedSlotMs: slotMs } = member;
+  if (standing === 'foreign') return;
+  const named = slotMs === undefined ? order : { ...order, slotMs };
+  state.orders = [...state.orders, { to, order: named }];
 }
 
 /** Clusters that an operator has left out before they began. */
