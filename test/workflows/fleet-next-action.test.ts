@@ -279,6 +279,22 @@ describe('a rollout of a fleet', () => {
     expect(packed).toContain('[0,"c0",1,"soaking"]');
   });
 
+  test('with a thousand failures of many words it still fits a message; few keep every word', () => {
+    const reason = 'x'.repeat(4000);
+    const waiting = { kind: 'stopped', reason, remedy: 'resume', sinceMs: nowMs } as const;
+    const handedOver = (count: number) => {
+      const state = fleet({}, (one) =>
+        begin(one, ...Array.from({ length: count }, () => 'failed' as const)),
+      );
+      for (const one of state.clusters) one.report = report(one.position, { waiting, reason });
+      return JSON.stringify(packFleet(state));
+    };
+    expect(handedOver(1000).length).toBeLessThan(1_000_000);
+    const [first] = unpackFleet(JSON.parse(handedOver(20)), nowMs + 1).clusters;
+    // Or a cluster that is gone would never be silent for long enough to be asked.
+    expect(first).toMatchObject({ report: { waiting, reason }, heardMs: nowMs });
+  });
+
   test('knows which clusters have begun, in whatever order', () => {
     const order = fc.shuffledSubarray(Array.from({ length: 40 }, (_, n) => n));
     fc.assert(

@@ -70,19 +70,39 @@ export class FleetCluster {
 /** What soaks is by far the most, and needs no more than its place. */
 export type PackedCluster =
   | readonly [position: number, cluster: string, begun: number, standing: Standing]
-  | Omit<FleetCluster, 'report'>;
+  | (Omit<FleetCluster, 'report'> & Partial<Pick<FleetCluster, 'report'>>);
 
-export function pack(member: FleetCluster): PackedCluster {
-  const { report: _again, ...kept } = member;
+/**
+ * Those that move or have failed keep their reports. Asked again instead, some hundred that have
+ * failed would fill each new run with their answers.
+ * @param letters of each reason in a report, at most
+ */
+export function pack(member: FleetCluster, letters: number): PackedCluster {
+  const { report, ...kept } = member;
   const { position, cluster, begun, standing, rollingBack, finalizes, counts } = member;
+  if (report !== null && (standing === 'under-way' || standing === 'failed')) {
+    return { ...kept, report: shortened(report, letters) };
+  }
   const isIdle = standing === 'soaking' || standing === 'soaked';
   return isIdle && !rollingBack && !finalizes && !counts
     ? [position, cluster, begun, standing]
     : kept;
 }
 
-export function unpack(packed: PackedCluster, nowMs: number): FleetCluster {
-  if (!('length' in packed)) return { ...packed, report: null, heardMs: nowMs };
+function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number): ClusterReport {
+  const cut = (text: string) =>
+    text.length <= letters ? text : `${Array.from(text).slice(0, letters).join('')}…`;
+  const waits = waiting && { ...waiting, reason: cut(waiting.reason) };
+  return { ...rest, waiting: waits, reason: reason && cut(reason) };
+}
+
+/** @param takesReports false: as a release that knew of none, and asked for them again */
+export function unpack(packed: PackedCluster, nowMs: number, takesReports: boolean): FleetCluster {
+  if (!('length' in packed)) {
+    const { report = null } = packed;
+    if (report !== null && takesReports) return { ...packed, report };
+    return { ...packed, report: null, heardMs: nowMs };
+  }
   const [position, cluster, begun, standing] = packed;
   return Object.assign(new FleetCluster({ position, cluster, begun, hosts: [] }, nowMs), {
     standing,

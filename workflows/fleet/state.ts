@@ -113,12 +113,17 @@ export interface PackedFleet extends Omit<FleetState, 'clusters' | 'candidates'>
   readonly clusters: readonly PackedCluster[];
 }
 
-export function packFleet({ candidates: _again, clusters, ...kept }: FleetState): PackedFleet {
-  return { ...kept, nextPage: kept.cursor, clusters: clusters.map(pack) };
+/** Shared among the reports that are handed over: Temporal takes 2 MB for all of the state. */
+const reasonLetters = 100_000;
+
+export function packFleet(state: FleetState): PackedFleet {
+  const { candidates: _again, clusters, ...kept } = state;
+  const letters = Math.ceil(reasonLetters / clustersAt(state, 'under-way', 'failed').length);
+  return { ...kept, nextPage: kept.cursor, clusters: clusters.map((one) => pack(one, letters)) };
 }
 
-export function unpackFleet(packed: PackedFleet, nowMs: number): FleetState {
-  const clusters = packed.clusters.map((one) => unpack(one, nowMs));
+export function unpackFleet(packed: PackedFleet, nowMs: number, takesReports = true): FleetState {
+  const clusters = packed.clusters.map((one) => unpack(one, nowMs, takesReports));
   return { ...packed, clusters, candidates: [] };
 }
 

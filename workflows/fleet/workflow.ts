@@ -4,7 +4,13 @@
  * Nothing is lost with this run: clusters go on by themselves and report to whichever run there
  * is, and what has ended is in the store; a new start with the same rollout id goes on.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  continueAsNew,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { fleetWorkflowId } from '../../core/ids.ts';
 import type { MigrateFleetRequest, MigrateFleetResult, RolloutOutcome } from '../messages.ts';
@@ -46,7 +52,9 @@ export async function migrateFleet(
 ): Promise<MigrateFleetResult> {
   const nowMs = Date.now();
   const state =
-    'state' in request ? unpackFleet(request.state, nowMs) : new FleetState(request, nowMs);
+    'state' in request
+      ? unpackFleet(request.state, nowMs, patched('reports-handed-over'))
+      : new FleetState(request, nowMs);
   const log: FleetLog = new AuditLog(state, (asked) => applyRequest(state, fleetRequests, asked));
   serveFleet(state, log);
   CancellationScope.current().cancelRequested.catch(() => cancelFleet(state));
@@ -58,8 +66,9 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   const run = { state, rollouts, log };
   const isShown = showFleet(state);
   void sendNotices(state);
-  // Of a run before: they report to this one when they are asked.
-  void rollouts.coordinate(clustersAt(state, 'under-way', 'failed').filter((one) => !one.absent));
+  // Of a run before, which had not heard from them: they report to this one when they are asked.
+  const open = clustersAt(state, 'under-way', 'failed');
+  void rollouts.coordinate(open.filter(({ absent, report }) => !absent && report === null));
 
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
