@@ -72,7 +72,7 @@ function openDatabase(options: DatabaseOptions): OpenDatabase {
 }
 
 function setUp(db: Database.Database, { mode, bulk }: DatabaseOptions): void {
-  // First of all: any other statement would look for the shared index.
+  // Before any statement that reads the file: it would look for the shared index.
   if (mode === 'read-only') db.exec('PRAGMA locking_mode=EXCLUSIVE');
   db.exec(`PRAGMA cache_size=-${cacheKib}`);
   if (mode === 'read-only') return;
