@@ -1,47 +1,8 @@
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 
-import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import type { FleetStatus } from '../../workflows/messages.ts';
-import { eventually, statusOf } from '../e2e/eventually.ts';
 import { missing } from '../setup/toolchain.ts';
 import type { LoggedActivity } from '../soak/simulated-agents.ts';
-import { placed, SimulatedFleet, simulatedRollouts } from '../soak/simulated-fleet.ts';
-
-/** Fleet `f`, one cluster at a time, once it is as `holds` says. The disks of `doomed` are full. */
-async function rollOut(
-  { names, doomed }: Readonly<Record<'names' | 'doomed', readonly string[]>>,
-  holds: (status: FleetStatus) => boolean,
-): Promise<SimulatedFleet> {
-  const policy = rolloutPolicySchema.parse({
-    target: 'memory://new-{cluster}-{member}',
-    waves: [{ clusters: '100%' }],
-    concurrency: { clusters: 1 },
-    failureBudget: doomed.length,
-    soakSeconds: 0,
-    finalize: 'manual',
-  });
-  const rollouts = simulatedRollouts({ names, members: 3, machines: 3, rolloutId: 'r', policy });
-  const fleet = await SimulatedFleet.start({
-    bin: process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '',
-    machines: { failingShare: 0, seed: 1, entries: 5, machines: placed(rollouts) },
-    doomed,
-    log: () => {},
-  });
-  onTestFinished(() => fleet.close());
-  const snapshot = await fleet.snapshot(rollouts);
-  await fleet.client.start({ fleet: 'f', rolloutId: 'r', snapshot, policy, requestedBy: 'test' });
-  await until(fleet, holds);
-  return fleet;
-}
-
-async function until({ client }: SimulatedFleet, holds: (status: FleetStatus) => boolean) {
-  await eventually(holds.name, async () => holds(await statusOf(client, 'f')));
-}
-
-const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';
-const haveFailed = ({ counts, clusters }: FleetStatus) =>
-  counts.failed === 2 && clusters.every(({ waiting }) => waiting?.kind === 'stopped');
-const failing = { names: ['a', 'b'], doomed: ['a', 'b'] };
+import { failing, haveFailed, haveMoved, rollOut, until } from './small-fleet.ts';
 
 /** The clusters in the order in which they were worked on. */
 function turnsOf(lines: readonly LoggedActivity[]): string[] {

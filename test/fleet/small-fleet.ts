@@ -1,0 +1,51 @@
+/** A fleet of a few simulated clusters that ends with its test. */
+import { onTestFinished } from 'vitest';
+
+import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import type { FleetStatus } from '../../workflows/messages.ts';
+import { eventually, statusOf } from '../e2e/eventually.ts';
+import { placed, SimulatedFleet, simulatedRollouts } from '../soak/simulated-fleet.ts';
+
+interface SmallFleet {
+  readonly names: readonly string[];
+  readonly doomed: readonly string[];
+  /** Of the Temporal server. */
+  readonly settings?: Readonly<Record<string, number>>;
+}
+
+/** Fleet `f`, one cluster at a time, once it is as `holds` says. The disks of `doomed` are full. */
+export async function rollOut(
+  { names, doomed, settings = {} }: SmallFleet,
+  holds: (status: FleetStatus) => boolean,
+): Promise<SimulatedFleet> {
+  const policy = rolloutPolicySchema.parse({
+    target: 'memory://new-{cluster}-{member}',
+    waves: [{ clusters: '100%' }],
+    concurrency: { clusters: 1 },
+    failureBudget: doomed.length,
+    soakSeconds: 0,
+    finalize: 'manual',
+  });
+  const rollouts = simulatedRollouts({ names, members: 3, machines: 3, rolloutId: 'r', policy });
+  const fleet = await SimulatedFleet.start({
+    bin: process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '',
+    machines: { failingShare: 0, seed: 1, entries: 5, machines: placed(rollouts) },
+    doomed,
+    settings,
+    log: () => {},
+  });
+  onTestFinished(() => fleet.close());
+  const snapshot = await fleet.snapshot(rollouts);
+  await fleet.client.start({ fleet: 'f', rolloutId: 'r', snapshot, policy, requestedBy: 'test' });
+  await until(fleet, holds);
+  return fleet;
+}
+
+export async function until({ client }: SimulatedFleet, holds: (status: FleetStatus) => boolean) {
+  await eventually(holds.name, async () => holds(await statusOf(client, 'f')));
+}
+
+export const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';
+export const haveFailed = ({ counts, clusters }: FleetStatus) =>
+  counts.failed === 2 && clusters.every(({ waiting }) => waiting?.kind === 'stopped');
+export const failing = { names: ['a', 'b'], doomed: ['a', 'b'] };
