@@ -57,8 +57,11 @@ const noopChildren = 20;
 
 const entries = 20;
 
-/** After a stop nothing may begin for so long. */
+/** Once the budget is spent, no cluster may begin for so long. */
 const quietMs = 5_000;
+
+/** A fleet that has begun no step for so long has stopped. */
+const stillMs = 10_000;
 
 export class FleetCampaign {
   readonly #options: CampaignOptions;
@@ -163,15 +166,24 @@ export class FleetCampaign {
     const calledMs = Date.now();
     await client.stop('sim', 'a drill');
     const acceptedMs = Date.now() - calledMs;
-    await delay(2 * quietMs);
-    const { stepsAtMs } = await readActivityLog(this.#fleet.logFile, new Map());
-    const stopDelayMs = Math.max(0, (stepsAtMs.at(-1) ?? 0) - calledMs);
+    const stopDelayMs = (await this.#untilStill(calledMs)) - calledMs;
     log(
       `emergency stop: accepted after ${acceptedMs} ms, the last step began after ${stopDelayMs} ms`,
     );
     const resumedAtMs = Date.now();
     await client.resume('sim');
     return { stopDelayMs, resumedAtMs };
+  }
+
+  /** However long that takes. @returns when the last step began; `sinceMs` if none has since */
+  async #untilStill(sinceMs: number): Promise<number> {
+    let lastMs = sinceMs;
+    do {
+      await delay(Math.max(0, lastMs + stillMs - Date.now()));
+      const { stepsAtMs } = await readActivityLog(this.#fleet.logFile, new Map());
+      lastMs = Math.max(lastMs, stepsAtMs.at(-1) ?? 0);
+    } while (Date.now() < lastMs + stillMs);
+    return lastMs;
   }
 
   async #untilEnded(client: FleetClient): Promise<void> {
