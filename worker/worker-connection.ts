@@ -7,6 +7,9 @@ import { requireListening } from './require-listening.ts';
 import { connectClient, unavailable, type TemporalTarget } from './temporal-connection.ts';
 import { installRuntime } from './temporal-runtime.ts';
 
+/** Addresses of this machine. There gzip, the SDK's default, only costs both sides time. */
+const nearby = /^(localhost|127\.[\d.]+|\[::1\]):\d+$/;
+
 /**
  * @param metricsPort of 127.0.0.1, where Prometheus finds the metrics of the process's workers
  * @throws `temporal.unavailable`, `metrics.not-served`
@@ -26,6 +29,7 @@ export async function connectWorker(
   try {
     connection = await NativeConnection.connect({
       address: target.address,
+      ...(nearby.test(target.address) && { grpcCompression: { codec: 'none' } }),
       ...(tls !== undefined && tls !== null && { tls }),
       ...(typeof apiKey === 'string' && { apiKey }),
       ...(metadata !== undefined && { metadata }),
