@@ -3,8 +3,10 @@
  * two task queues: new runs have the code in `workflows/`, and runs that an earlier release began
  * have the code that they began with.
  */
+import { Client } from '@temporalio/client';
 import { Worker, type NativeConnection } from '@temporalio/worker';
 
+import { createSignalActivities } from '../activities/send-signals.ts';
 import { controlTaskQueue, releasedTaskQueue } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import { drain } from './drain.ts';
@@ -31,6 +33,12 @@ const maxCachedReleased = 100;
 /** The fewest that the SDK allows: one for new tasks, one for those of cached workflows. */
 const releasedPollers = { type: 'simple-maximum', maximum: 2 } as const;
 
+/** Batches of signals that are sent at once: more would only wait in the server. */
+const signalBatches = 8;
+
+/** Each keeps a place for a batch. The other places are for those that come without a poll. */
+const signalPollers = { type: 'simple-maximum', maximum: 2 } as const;
+
 export interface ControlWorker {
   /** Resolves when it has drained; rejects when it failed. */
   run(): Promise<void>;
@@ -55,6 +63,9 @@ export async function createControlWorker(options: {
       taskQueue: controlTaskQueue,
       workflowBundle: await workflowBundle(),
       maxCachedWorkflows,
+      activities: createSignalActivities(new Client({ connection, namespace })),
+      activityTaskPollerBehavior: signalPollers,
+      maxConcurrentActivityTaskExecutions: signalBatches,
     }),
     Worker.create({
       ...shared,

@@ -37,6 +37,9 @@ const stopTimeoutMs = 15_000;
  */
 const oneShardSettings = { 'history.transferProcessorMaxPollRPS': 1_000 };
 
+/** A fleet's orders then do not wait for its clusters' reports (docs/rollouts.md). */
+const eagerSettings = { 'system.enableActivityEagerExecution': true };
+
 export interface TemporalServerOptions {
   /** The `temporal` program, from {@link findTemporalBinary}. */
   readonly bin: string;
@@ -51,7 +54,7 @@ export interface TemporalServerOptions {
   readonly uiPort?: number;
   readonly namespace?: string;
   /** The server's own settings, by the names of its dynamic configuration. */
-  readonly settings?: Readonly<Record<string, number>>;
+  readonly settings?: Readonly<Record<string, number | boolean>>;
 }
 
 export interface TemporalServer {
@@ -169,6 +172,7 @@ function serverArguments(
     '--namespace': options.namespace,
     '--log-level': 'warn',
   };
+  const settings = { ...oneShardSettings, ...eagerSettings, ...options.settings };
   return [
     'server',
     'start-dev',
@@ -176,7 +180,7 @@ function serverArguments(
     ...(options.uiPort === undefined ? ['--headless'] : ['--ui-port', `${options.uiPort}`]),
     // Without a write-ahead log each workflow step costs 4 times as much.
     ...['journal_mode=WAL', 'synchronous=FULL'].flatMap((pragma) => ['--sqlite-pragma', pragma]),
-    ...Object.entries({ ...oneShardSettings, ...options.settings }).flatMap(([name, value]) => [
+    ...Object.entries(settings).flatMap(([name, value]) => [
       '--dynamic-config-value',
       `${name}=${value}`,
     ]),

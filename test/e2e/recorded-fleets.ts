@@ -171,6 +171,12 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
     runs: { 'cluster-rolled-back': clusterWorkflowId('a') },
   },
   'a fleet': { clusters: ['a', 'b', 'c'], withPrograms: [], record: recordFleet, runs: fleetRuns },
+  'orders in batches': {
+    clusters: ['a', 'b', 'c'],
+    withPrograms: [],
+    record: recordFleet,
+    runs: { 'fleet-in-batches': fleetWorkflowId('recorded') },
+  },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: [], record: recordGone, runs: goneRuns },
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { eventually, statusOf } from '../e2e/eventually.ts';
 import { missing } from '../setup/toolchain.ts';
-import { failing, haveFailed, haveMoved, rollOut, until } from './small-fleet.ts';
+import { batchesOf, failing, haveFailed, haveMoved, rollOut, until } from './small-fleet.ts';
 
 test.skipIf(missing('temporal'))(
   'a fleet that continues as new knows why its clusters failed without asking them, and they go on',
@@ -22,11 +22,7 @@ test.skipIf(missing('temporal'))(
     });
     const { clusters } = await statusOf(client, 'f');
     expect(clusters.map(({ reason }) => reason)).toEqual(failed.map(({ reason }) => reason));
-    const { events } = await newest.fetchHistory();
-    const sent = events?.filter(
-      (one) => one.signalExternalWorkflowExecutionInitiatedEventAttributes,
-    );
-    expect(sent).toEqual([]);
+    expect(await batchesOf(newest)).toEqual([]);
 
     await fleet.mend();
     await client.resume('f');

@@ -1,6 +1,9 @@
 /** A fleet of a few simulated clusters that ends with its test. */
+import type { WorkflowHandle } from '@temporalio/client';
+import { defaultPayloadConverter } from '@temporalio/common';
 import { onTestFinished } from 'vitest';
 
+import type { SignalToSend } from '../../activities/send-signals.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import type { FleetStatus } from '../../workflows/messages.ts';
 import { eventually, statusOf } from '../e2e/eventually.ts';
@@ -10,7 +13,7 @@ interface SmallFleet {
   readonly names: readonly string[];
   readonly doomed: readonly string[];
   /** Of the Temporal server. */
-  readonly settings?: Readonly<Record<string, number>>;
+  readonly settings?: Readonly<Record<string, number | boolean>>;
 }
 
 /** Fleet `f`, one cluster at a time, once it is as `holds` says. The disks of `doomed` are full. */
@@ -43,6 +46,17 @@ export async function rollOut(
 
 export async function until({ client }: SimulatedFleet, holds: (status: FleetStatus) => boolean) {
   await eventually(holds.name, async () => holds(await statusOf(client, 'f')));
+}
+
+/** Whom this run of a fleet has sent signals, batch by batch. */
+export async function batchesOf(run: WorkflowHandle): Promise<string[][]> {
+  const { events } = await run.fetchHistory();
+  return (events ?? []).flatMap(({ activityTaskScheduledEventAttributes: call }) => {
+    const [input] = call?.input?.payloads ?? [];
+    if (call?.activityType?.name !== 'sendSignals' || input === undefined) return [];
+    const { signals } = defaultPayloadConverter.fromPayload<{ signals: SignalToSend[] }>(input);
+    return [signals.map(({ workflowId }) => workflowId)];
+  });
 }
 
 export const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';

@@ -94,7 +94,7 @@ export class SimulatedFleet {
     /** Clusters whose disks are full until {@link mend}. */
     readonly doomed: readonly string[];
     /** Of the server, besides those of many machines. */
-    readonly settings?: Readonly<Record<string, number>>;
+    readonly settings?: Readonly<Record<string, number | boolean>>;
     readonly log: (line: string) => void;
   }): Promise<SimulatedFleet> {
     const { bin, log } = given;

@@ -9,7 +9,6 @@ import { clusterOrderSignal, coordinateClusterSignal } from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { Children } from '../shared/children.ts';
-import { signalTo } from '../shared/outbox.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
 import { loseCluster, startAgain } from './results.ts';
@@ -135,7 +134,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const isThere = await this.outbox.inTurn(workflowId, async () => {
       // It has turned out meanwhile that another rollout has the cluster.
       if (clusterNamed(state, to)?.standing === 'foreign') return true;
-      return signalTo(workflowId, clusterOrderSignal, sent);
+      return this.outbox.deliver(workflowId, clusterOrderSignal, sent);
     });
     const member = clusterNamed(state, to);
     if (!isThere && member !== undefined) loseCluster(state, member, 'its workflow is gone');

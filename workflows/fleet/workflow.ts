@@ -25,6 +25,7 @@ import { fleetLine } from './audit-lines.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
+import { signalInBatches } from './signal-batches.ts';
 import {
   FleetState,
   clustersAt,
@@ -62,7 +63,7 @@ export async function migrateFleet(
 }
 
 async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetResult> {
-  const rollouts = new ClusterRollouts(state, new Outbox());
+  const rollouts = new ClusterRollouts(state, new Outbox(signalInBatches()));
   const run = { state, rollouts, log };
   const isShown = showFleet(state);
   void sendNotices(state);

@@ -9,10 +9,19 @@ import { condition, getExternalWorkflowHandle } from '@temporalio/workflow';
 /** The server allows 2,000 pending signals of one workflow. */
 const atOnce = 500;
 
+/** Delivers a signal at once. @returns false when no workflow runs under the id */
+export type Deliver = typeof signalTo;
+
 export class Outbox {
+  /** For work in its turn; anybody else calls {@link send}. */
+  readonly deliver: Deliver;
   /** By workflow id: resolves when all that was given for it is delivered. */
   readonly #last = new Map<string, Promise<unknown>>();
   #underWay = 0;
+
+  constructor(deliver: Deliver = signalTo) {
+    this.deliver = deliver;
+  }
 
   /** Nothing is on its way. */
   get isEmpty(): boolean {
@@ -25,7 +34,7 @@ export class Outbox {
     signal: SignalDefinition<Args>,
     ...args: Args
   ): Promise<boolean> {
-    return this.inTurn(workflowId, () => signalTo(workflowId, signal, ...args));
+    return this.inTurn(workflowId, () => this.deliver(workflowId, signal, ...args));
   }
 
   /** Runs `work`, such as the start of the workflow, after everything given for the id before. */
@@ -53,7 +62,7 @@ export class Outbox {
   }
 }
 
-/** Delivers a signal at once. @returns false when no workflow runs under the id */
+/** The workflow's own way to {@link Deliver}. */
 export async function signalTo<Args extends unknown[]>(
   workflowId: string,
   signal: SignalDefinition<Args>,

@@ -1,0 +1,60 @@
+/**
+ * The control worker's one activity: it delivers a fleet's signals to its clusters, as any client
+ * would. `workflows/fleet/signal-batches.ts` says why the fleet does not send them itself.
+ */
+import { status } from '@grpc/grpc-js';
+import { Context } from '@temporalio/activity';
+import { isGrpcServiceError, type Client } from '@temporalio/client';
+import { defaultPayloadConverter } from '@temporalio/common';
+
+export interface SignalToSend {
+  readonly workflowId: string;
+  readonly name: string;
+  readonly args: readonly unknown[];
+  /** A uuid. The server takes a signal once, however often an attempt repeats it. */
+  readonly requestId: string;
+}
+
+export interface SignalActivities {
+  /** All at once, so one for each workflow. @returns for each, whether a workflow took it */
+  sendSignals(request: { readonly signals: readonly SignalToSend[] }): Promise<boolean[]>;
+}
+
+/** Of an attempt's time. What it sent later could arrive after the order that follows. */
+const sendingShare = 0.8;
+
+/** No workflow runs under the id, or it has had as many signals as the server allows. */
+const refusals: readonly status[] = [status.NOT_FOUND, status.INVALID_ARGUMENT];
+
+export function createSignalActivities(client: Client): SignalActivities {
+  return {
+    async sendSignals({ signals }) {
+      const deadlineMs = Date.now() + sendingShare * Context.current().info.startToCloseTimeoutMs;
+      return client.withDeadline(deadlineMs, async () => {
+        const answers = signals.map((signal) => send(client, signal));
+        // Nothing is left on its way when an attempt fails.
+        await Promise.allSettled(answers);
+        return Promise.all(answers);
+      });
+    },
+  };
+}
+
+async function send(client: Client, signal: SignalToSend): Promise<boolean> {
+  const { namespace, identity } = client.options;
+  const { workflowId, name, args, requestId } = signal;
+  try {
+    await client.workflowService.signalWorkflowExecution({
+      namespace,
+      identity,
+      requestId,
+      workflowExecution: { workflowId },
+      signalName: name,
+      input: { payloads: args.map((arg) => defaultPayloadConverter.toPayload(arg)) },
+    });
+    return true;
+  } catch (error) {
+    if (isGrpcServiceError(error) && refusals.includes(error.code)) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * A fleet's signals to its clusters go in batches, through an activity of the control worker.
+ *
+ * Signals that a workflow sends itself, the server delivers one after another, each while it holds
+ * the sender's lock, and it gives that lock to every incoming report first. So the more clusters
+ * were under way, the longer an emergency stop waited. An activity's signals need no lock of the
+ * fleet. Nor does its start, on a server that hands it to the worker that asked for it ("eager").
+ */
+import { condition, patched, proxyActivities, uuid4 } from '@temporalio/workflow';
+
+import type { SignalActivities, SignalToSend } from '../../activities/send-signals.ts';
+import { signalTo, type Deliver } from '../shared/outbox.ts';
+
+/** Sent at once. The first ones of a stop are for the clusters that are under way. */
+const batchSignals = 25;
+
+/** Retried until a control worker is there: without one the fleet stands still, too. */
+const { sendSignals } = proxyActivities<SignalActivities>({
+  // An attempt that takes longer has lost its process.
+  startToCloseTimeout: 10_000,
+  retry: { initialInterval: 200, maximumInterval: 5_000 },
+});
+
+interface Waiting {
+  readonly signal: SignalToSend;
+  readonly answer: (isThere: boolean) => void;
+}
+
+/** Runs beside the workflow, to its end. */
+export function signalInBatches(): Deliver {
+  const waiting: Waiting[] = [];
+  const run = async () => {
+    for (;;) {
+      await condition(() => waiting.length > 0);
+      while (waiting.length > 0) void sendBatch(waiting.splice(0, batchSignals));
+    }
+  };
+  void run();
+  return async (workflowId, signal, ...args) => {
+    if (!patched('signals-in-batches')) return signalTo(workflowId, signal, ...args);
+    return new Promise((answer) => {
+      waiting.push({ signal: { workflowId, name: signal.name, args, requestId: uuid4() }, answer });
+    });
+  };
+}
+
+async function sendBatch(batch: readonly Waiting[]): Promise<void> {
+  const answers = await sendSignals({ signals: batch.map(({ signal }) => signal) });
+  batch.forEach(({ answer }, n) => answer(answers[n] === true));
+}
