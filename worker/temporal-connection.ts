@@ -14,6 +14,12 @@ export { temporalTarget, unavailable, type TemporalTarget };
 const connectTimeoutMs = 5_000;
 
 /**
+ * By itself gRPC waits the longer the longer a server has been away, up to two minutes, and fails
+ * every call until then, though the server is back.
+ */
+const channelArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
+
+/**
  * @param withinMs a server that does not answer until then is reported, not waited for
  * @throws `temporal.unavailable`
  */
@@ -25,7 +31,7 @@ export async function connectClient(
   const { address, namespace } = target;
   const begunMs = performance.now();
   try {
-    const options = { ...connectionOptions, address, connectTimeout: withinMs };
+    const options = { ...connectionOptions, address, channelArgs, connectTimeout: withinMs };
     const connection = await Connection.connect(options);
     return new Client({ connection, namespace });
   } catch (cause) {

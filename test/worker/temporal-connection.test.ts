@@ -1,0 +1,36 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+
+import { expect, onTestFinished, test } from 'vitest';
+
+import { connectClient } from '../../worker/temporal-connection.ts';
+import { startTestServer } from '../setup/test-server.ts';
+import { missing } from '../setup/toolchain.ts';
+
+/** gRPC by itself needs three minutes for so many, and longer for each further one. */
+const tries = 11;
+
+test.skipIf(missing('temporal'))(
+  'a client whose server stays away goes on trying it, so that it is there soon after the server',
+  async () => {
+    const server = await startTestServer();
+    const client = await connectClient(server);
+    onTestFinished(() => client.connection.close());
+    await server.kill();
+    let tried = 0;
+    const balancer = createServer((socket) => {
+      tried += 1;
+      socket.resetAndDestroy();
+    });
+    await once(balancer.listen(Number(server.address.split(':')[1]), '127.0.0.1'), 'listening');
+    onTestFinished(() => void balancer.close());
+
+    const ask = () => client.workflowService.getSystemInfo({});
+    const triedByNow = async () => {
+      await expect(client.withDeadline(Date.now() + 100, ask)).rejects.toThrow(/./);
+      return tried;
+    };
+
+    await expect.poll(triedByNow).toBeGreaterThanOrEqual(tries);
+  },
+);
