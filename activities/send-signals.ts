@@ -16,12 +16,18 @@ export interface SignalToSend {
 }
 
 export interface SignalActivities {
-  /** All at once, so one for each workflow. @returns for each, whether a workflow took it */
-  sendSignals(request: { readonly signals: readonly SignalToSend[] }): Promise<boolean[]>;
+  /**
+   * All at once, so one for each workflow. It fails only if it knows of none how it has fared.
+   * @returns for each, whether a workflow took it; null: not known, it is to be sent again
+   */
+  sendSignals(request: { readonly signals: readonly SignalToSend[] }): Promise<(boolean | null)[]>;
 }
 
-/** Of an attempt's time. What it sent later could arrive after the order that follows. */
-const sendingShare = 0.8;
+/**
+ * Of an attempt's time: for so long one workflow that is not reached holds up the answers of all.
+ * What is sent after the attempt's end could arrive after the order that follows.
+ */
+const sendingShare = 0.3;
 
 /** No workflow runs under the id, or it has had as many signals as the server allows. */
 const refusals: readonly status[] = [status.NOT_FOUND, status.INVALID_ARGUMENT];
@@ -30,12 +36,12 @@ export function createSignalActivities(client: Client): SignalActivities {
   return {
     async sendSignals({ signals }) {
       const deadlineMs = Date.now() + sendingShare * Context.current().info.startToCloseTimeoutMs;
-      return client.withDeadline(deadlineMs, async () => {
-        const answers = signals.map((signal) => send(client, signal));
-        // Nothing is left on its way when an attempt fails.
-        await Promise.allSettled(answers);
-        return Promise.all(answers);
-      });
+      const results = await client.withDeadline(deadlineMs, () =>
+        Promise.allSettled(signals.map((signal) => send(client, signal))),
+      );
+      const failures = results.filter((result) => result.status === 'rejected');
+      if (failures.length === signals.length) throw failures[0]?.reason;
+      return results.map((result) => (result.status === 'fulfilled' ? result.value : null));
     },
   };
 }

@@ -12,6 +12,7 @@ import type { Log } from '../core/log.ts';
 import { drain } from './drain.ts';
 import { moveSchedules } from './move-schedules.ts';
 import { releasedWorkflows } from './released-workflows.ts';
+import { connectClient } from './temporal-connection.ts';
 import { workflowBundle } from './workflow-bundle.ts';
 
 /**
@@ -49,8 +50,11 @@ export async function createControlWorker(options: {
   readonly connection: NativeConnection;
   readonly namespace: string;
   readonly log: Log;
+  /** Of the server. Without it signals share the workers' connection, which retries too long. */
+  readonly address?: string;
 }): Promise<ControlWorker> {
-  const { connection, namespace } = options;
+  const { connection, namespace, address } = options;
+  const client = address === undefined ? null : await connectClient({ address, namespace });
   const shared = {
     connection,
     namespace,
@@ -63,7 +67,7 @@ export async function createControlWorker(options: {
       taskQueue: controlTaskQueue,
       workflowBundle: await workflowBundle(),
       maxCachedWorkflows,
-      activities: createSignalActivities(new Client({ connection, namespace })),
+      activities: createSignalActivities(client ?? new Client({ connection, namespace })),
       activityTaskPollerBehavior: signalPollers,
       maxConcurrentActivityTaskExecutions: signalBatches,
     }),
@@ -87,6 +91,7 @@ export async function createControlWorker(options: {
         shutdown();
         stopMoving();
         await Promise.allSettled(runs);
+        await client?.connection.close();
       }
     },
     shutdown,

@@ -202,8 +202,12 @@ interface OfSlot {
   readonly slotMs?: number;
 }
 
-export type ClusterOrder = Operation &
-  OfSlot &
+interface OfFleet extends Operation, OfSlot {
+  /** Another rollout of the cluster, begun while the order was on its way, passes it over. */
+  readonly rolloutId?: string;
+}
+
+export type ClusterOrder = OfFleet &
   (
     | { readonly order: 'pause' | 'resume' | 'approve' | 'complete' }
     /** It has a slot for its second step. */

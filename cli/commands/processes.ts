@@ -98,7 +98,7 @@ export async function control(options: ControlOptions): Promise<void> {
   const target = targetOf(options);
   const config = options.config === undefined ? null : await readControlConfig(options.config);
   const connection = await connectWorker(target, log, options.metricsPort);
-  const worker = await createControlWorker({ connection, namespace: target.namespace, log });
+  const worker = await createControlWorker({ ...target, connection, log });
   const store =
     config === null ? null : await createStoreWorker({ ...target, connection, config, log });
   log(config === null ? 'control worker is ready' : `control worker is ready, with the store`);

@@ -48,15 +48,20 @@ export async function until({ client }: SimulatedFleet, holds: (status: FleetSta
   await eventually(holds.name, async () => holds(await statusOf(client, 'f')));
 }
 
-/** Whom this run of a fleet has sent signals, batch by batch. */
-export async function batchesOf(run: WorkflowHandle): Promise<string[][]> {
+/** What a run has given to the activity of this name, call by call. */
+export async function callsOf<Request>(run: WorkflowHandle, name: string): Promise<Request[]> {
   const { events } = await run.fetchHistory();
   return (events ?? []).flatMap(({ activityTaskScheduledEventAttributes: call }) => {
     const [input] = call?.input?.payloads ?? [];
-    if (call?.activityType?.name !== 'sendSignals' || input === undefined) return [];
-    const { signals } = defaultPayloadConverter.fromPayload<{ signals: SignalToSend[] }>(input);
-    return [signals.map(({ workflowId }) => workflowId)];
+    if (call?.activityType?.name !== name || input === undefined) return [];
+    return [defaultPayloadConverter.fromPayload<Request>(input)];
   });
+}
+
+/** Whom this run of a fleet has sent signals, batch by batch. */
+export async function batchesOf(run: WorkflowHandle): Promise<string[][]> {
+  const calls = await callsOf<{ signals: SignalToSend[] }>(run, 'sendSignals');
+  return calls.map(({ signals }) => signals.map(({ workflowId }) => workflowId));
 }
 
 export const haveMoved = ({ waiting }: FleetStatus) => waiting?.kind === 'finalize';

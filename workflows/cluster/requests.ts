@@ -34,6 +34,7 @@ import {
   memberNamed,
   membersAt,
   rollBack,
+  rolloutOf,
   sendOrder,
   type ClusterRequests,
   type ClusterState,
@@ -204,6 +205,7 @@ function accept(
 
 /** A fleet's order that is not possible now changes nothing; the report that follows says why. */
 function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
+  if (order.rolloutId !== undefined && order.rolloutId !== rolloutOf(state).rolloutId) return;
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;

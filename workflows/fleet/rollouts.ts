@@ -1,5 +1,5 @@
 /** The rollouts of a fleet's clusters, as its children (see shared/children.ts). */
-import { startChild, uuid4, workflowInfo } from '@temporalio/workflow';
+import { patched, startChild, uuid4, workflowInfo } from '@temporalio/workflow';
 
 import type { RunAnswer } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -25,6 +25,9 @@ import {
 const describedAtOnce = 100;
 
 export class ClusterRollouts extends Children<Order, FleetState> {
+  /** How often this run has started each. */
+  readonly #starts = new WeakMap<FleetCluster, number>();
+
   /** Starts the cluster's rollout, or finds the one that runs. */
   async start(member: FleetCluster): Promise<void> {
     const { state } = this;
@@ -36,6 +39,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const wave = wavesOf(state).find(({ to }) => position < to)?.name ?? '';
     const anew = { absent: false, reason: null, heardMs: Date.now(), namedSlotMs: undefined };
     Object.assign(member, anew);
+    this.#starts.set(member, (this.#starts.get(member) ?? 0) + 1);
     const workflowId = clusterWorkflowId(cluster);
     const start = () =>
       startChild<typeof migrateCluster>('migrateCluster', {
@@ -90,9 +94,10 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const coordinator = fleetWorkflowId(state.request.fleet);
     const ask = async (member: FleetCluster) => {
       const to = clusterWorkflowId(member.cluster);
+      const starts = this.#starts.get(member);
       const isThere = await this.outbox.send(to, coordinateClusterSignal, { coordinator });
       if (isThere) this.#catchUp(member, { paused: false, bytesPerSecond: null });
-      else loseCluster(state, member, 'its workflow is gone');
+      else this.#notReached(member, starts);
     };
     await Promise.all(members.map(ask));
   }
@@ -129,15 +134,23 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   protected async send(to: string, order: Order): Promise<void> {
     const { state } = this;
     const by = workflowInfo().workflowId;
-    const sent = { ...order, operationId: uuid4(), by };
+    const sent = { ...order, operationId: uuid4(), by, rolloutId: state.request.rolloutId };
     const workflowId = clusterWorkflowId(to);
+    const known = clusterNamed(state, to);
+    const starts = known && this.#starts.get(known);
     const isThere = await this.outbox.inTurn(workflowId, async () => {
       // It has turned out meanwhile that another rollout has the cluster.
       if (clusterNamed(state, to)?.standing === 'foreign') return true;
       return this.outbox.deliver(workflowId, clusterOrderSignal, sent);
     });
     const member = clusterNamed(state, to);
-    if (!isThere && member !== undefined) loseCluster(state, member, 'its workflow is gone');
+    if (!isThere && member !== undefined) this.#notReached(member, starts);
+  }
+
+  /** @param starts when the signal was given: a later start has answered this loss already */
+  #notReached(member: FleetCluster, starts: number | undefined): void {
+    if (starts !== this.#starts.get(member) && patched('loss-counts-once')) return;
+    loseCluster(this.state, member, 'its workflow is gone');
   }
 
   /** What was requested since it was started; its wave is approved, or it would not have begun. */

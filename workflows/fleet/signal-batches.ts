@@ -36,7 +36,8 @@ export function signalInBatches(): Deliver {
     }
   };
   void run();
-  return async (workflowId, signal, ...args) => {
+  // Not async: a further turn of promises could change the order in which older runs replay.
+  return (workflowId, signal, ...args) => {
     if (!patched('signals-in-batches')) return signalTo(workflowId, signal, ...args);
     return new Promise((answer) => {
       waiting.push({ signal: { workflowId, name: signal.name, args, requestId: uuid4() }, answer });
@@ -46,5 +47,12 @@ export function signalInBatches(): Deliver {
 
 async function sendBatch(batch: readonly Waiting[]): Promise<void> {
   const answers = await sendSignals({ signals: batch.map(({ signal }) => signal) });
-  batch.forEach(({ answer }, n) => answer(answers[n] === true));
+  const open: Waiting[] = [];
+  for (const [n, one] of batch.entries()) {
+    const isThere = answers[n] ?? null;
+    if (isThere === null) open.push(one);
+    else one.answer(isThere);
+  }
+  // Fewer each time. Those that are never reached are retried by the server, without a history.
+  if (open.length > 0) await sendBatch(open);
 }
