@@ -1,7 +1,7 @@
 /**
  * Signals to other workflows. Two signals from one workflow can overtake each other, so each target
- * gets its next signal only when the one before has been delivered. Targets do not wait for each
- * other.
+ * gets its next signal only when the one before has been delivered. Targets wait for each other
+ * only within one batch of a fleet, for seconds (fleet/signal-batches.ts).
  */
 import type { SignalDefinition } from '@temporalio/common';
 import { condition, getExternalWorkflowHandle } from '@temporalio/workflow';
