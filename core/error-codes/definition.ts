@@ -1,0 +1,37 @@
+/** What the registry holds about an error, and the kinds of error that its entries share. */
+export interface ErrorDefinition {
+  /** Template; every `{name}` is required in {@link fail}'s details. */
+  readonly message: string;
+  /** Whether the same call may succeed later without anyone changing anything. */
+  readonly retryable: boolean;
+  readonly httpStatus: number;
+  readonly exitCode: number;
+  /** What the operator does next. */
+  readonly remedy: string;
+  /** The code of earlier releases, which programs may ask for. */
+  readonly formerCode?: string;
+}
+
+/** Process exit codes of the command line; documented in docs/errors.md. */
+export const exitCodes = {
+  ok: 0,
+  unexpected: 1,
+  usage: 2,
+  refused: 3,
+  notEquivalent: 4,
+  corrupt: 5,
+  busy: 6,
+  unreachable: 7,
+  needsOperator: 8,
+  rolledBack: 9,
+  abandoned: 10,
+  partly: 11,
+  timedOut: 12,
+  missed: 13,
+} as const;
+
+export const refused = { retryable: false, httpStatus: 409, exitCode: exitCodes.refused } as const;
+export const invalid = { retryable: false, httpStatus: 400, exitCode: exitCodes.usage } as const;
+export const corrupt = { retryable: false, httpStatus: 422, exitCode: exitCodes.corrupt } as const;
+export const away = { retryable: true, httpStatus: 503, exitCode: exitCodes.unreachable } as const;
+export const busy = { retryable: true, httpStatus: 423, exitCode: exitCodes.busy } as const;
