@@ -10,6 +10,7 @@ import {
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
 } from 'node:http2';
+import { unescape } from 'node:querystring';
 
 /** Before each message: whether it is compressed (one byte), and its length. */
 const prefixBytes = 5;
@@ -20,6 +21,8 @@ export interface GrpcCall {
   readonly message: Buffer;
   readonly headers: Readonly<Record<string, string>>;
   readonly withinMs: number;
+  /** Receives the server's message if the call fails with one. */
+  readonly onRefusal?: (message: string) => void;
 }
 
 export class GrpcSession {
@@ -50,7 +53,7 @@ export class GrpcSession {
   }
 
   /** The message of an answer that went well; null for every other end. */
-  async call({ path, message, headers, withinMs }: GrpcCall): Promise<Buffer | null> {
+  async call({ path, message, headers, withinMs, onRefusal }: GrpcCall): Promise<Buffer | null> {
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);
     const stream = this.#session.request(
@@ -65,9 +68,13 @@ export class GrpcSession {
       { signal: AbortSignal.timeout(withinMs) },
     );
     let status: unknown;
-    stream.on('trailers', (trailers: IncomingHttpHeaders) => {
-      status = trailers['grpc-status'];
-    });
+    const readStatus = (fields: IncomingHttpHeaders) => {
+      status = fields['grpc-status'];
+      const refusal = fields['grpc-message'];
+      if (refusal) onRefusal?.(unescape(String(refusal)));
+    };
+    // A call that fails without an answer has its status in the headers.
+    stream.on('response', readStatus).on('trailers', readStatus);
     stream.end(Buffer.concat([prefix, message]));
     try {
       const answer = Buffer.concat(await stream.toArray());

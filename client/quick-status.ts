@@ -7,6 +7,7 @@ import type { SecureClientSessionOptions } from 'node:http2';
 import { loadClientConnectConfig } from '@temporalio/envconfig';
 
 import type { StepProgress } from '../activities/contract.ts';
+import { isEarlyQuery } from '../core/early-query.ts';
 import { replicaWorkflowId, type ReplicaName } from '../core/ids.ts';
 import { runStateByNumber } from '../core/run-state.ts';
 import { bytesField, textField } from '../storage/braft-payloads/protobuf.ts';
@@ -27,8 +28,8 @@ const answerWithinMs = 2_000;
 const scheduledState = 1;
 
 /**
- * Null where Temporal's client has to ask. It knows proxies, why a run failed, and what a refusal
- * means.
+ * Null where Temporal's client has to ask. It knows proxies, why a run failed, what a refusal
+ * means, and how to repeat a query that came too early.
  * @throws `temporal.unavailable`
  */
 export async function quickStatus(
@@ -47,6 +48,8 @@ export async function quickStatus(
     ...(authority && { ':authority': authority }),
     'temporal-namespace': namespace,
   };
+  const refusals: string[] = [];
+  const onRefusal = (message: string) => void refusals.push(message);
   const ask = async (method: string, ...fields: Buffer[]) => {
     const message = Buffer.concat([
       textField(1, namespace),
@@ -54,7 +57,7 @@ export async function quickStatus(
       ...fields,
     ]);
     const call = { path: `${service}/${method}`, message, headers, withinMs: answerWithinMs };
-    const answer = await session.call(call);
+    const answer = await session.call({ ...call, onRefusal });
     return answer && new ReceivedMessage(answer);
   };
   try {
@@ -62,6 +65,7 @@ export async function quickStatus(
       ask('DescribeWorkflowExecution'),
       ask('QueryWorkflow', bytesField(3, textField(1, 'status'))),
     ]);
+    if (refusals.some(isEarlyQuery)) return null;
     return run && reportOf(replica, run, status);
   } finally {
     session.close();

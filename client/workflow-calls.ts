@@ -14,6 +14,7 @@ import {
 } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 
+import { isEarlyQuery, runIsClosed } from '../core/early-query.ts';
 import { errorRegistry } from '../core/error-registry.ts';
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../core/errors.ts';
 import type { Accepted } from '../workflows/messages.ts';
@@ -23,6 +24,9 @@ export { runState, type RunState } from '../core/run-state.ts';
 
 /** A workflow that does not answer within this is reported as such, with what else is known. */
 export const queryTimeoutMs = 2_000;
+
+/** A query that came too early is sent again; the second one waits for the pending task. */
+const mostQueries = 3;
 
 /**
  * How long a control worker may take to accept a request or a plan. A restarted worker replays
@@ -97,15 +101,22 @@ export class WorkflowCalls {
 
   /** Null when nobody answers: no worker, or the workflow failed before it could. */
   async query<T>(workflowId: string, name: string): Promise<T | null> {
-    const handle = this.client.workflow.getHandle(workflowId);
-    try {
-      return await this.client.withDeadline(Date.now() + queryTimeoutMs, () =>
-        handle.query<T>(name),
-      );
-    } catch (error) {
-      if (error instanceof Error) return null;
-      throw error;
+    let closedRunId: string | undefined;
+    for (let tries = 0; tries < mostQueries; tries += 1) {
+      const handle = this.client.workflow.getHandle(workflowId, closedRunId);
+      const args = closedRunId === undefined ? [] : [runIsClosed];
+      try {
+        return await this.client.withDeadline(Date.now() + queryTimeoutMs, () =>
+          handle.query<T, string[]>(name, ...args),
+        );
+      } catch (error) {
+        if (!(error instanceof Error)) throw error;
+        if (!isEarlyQuery(error.message)) return null;
+      }
+      const run = await this.describe(workflowId);
+      if (run?.closeTime !== undefined) closedRunId = run.runId;
     }
+    return null;
   }
 
   /** Why the run failed; null when it did not. */

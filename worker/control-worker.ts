@@ -17,8 +17,7 @@ import { workflowBundle } from './workflow-bundle.ts';
 
 /**
  * What is meant for a worker that was killed waits this long for it. Shorter, one that is only busy
- * is passed over: then the server sends a question for the status with the run's whole history, and
- * if events have come in meanwhile, the SDK may record the run so that none can read it again.
+ * is passed over, and another worker has to replay the run's whole history.
  */
 const stickyTimeoutMs = 5_000;
 

@@ -1,0 +1,102 @@
+/** A worker takes a query's task whose history ends with a signal, before the signal's own task. */
+import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+
+import { NativeConnection, Worker } from '@temporalio/worker';
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { quickStatus } from '../../client/quick-status.ts';
+import { WorkflowCalls } from '../../client/workflow-calls.ts';
+import { replicaWorkflowId } from '../../core/ids.ts';
+import { quiet } from '../../core/log.ts';
+import { releasedWorkflows } from '../../worker/released-workflows.ts';
+import { connectClient } from '../../worker/temporal-connection.ts';
+import { installRuntime } from '../../worker/temporal-runtime.ts';
+import { workflowBundle } from '../../worker/workflow-bundle.ts';
+import type { LeaseStatus } from '../../workflows/messages.ts';
+import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
+import { PollGate } from './poll-gate.ts';
+
+/** The lock of a group, which notes the workflow's time when it is granted. */
+async function idleLock(bundle: { readonly code: string }) {
+  installRuntime(quiet);
+  const target = await sharedTemporal();
+  const { namespace } = target;
+  const client = await connectClient(target);
+  const service = client.workflowService;
+  const gate = new PollGate(target.address);
+  const connection = await NativeConnection.connect({ address: await gate.listen() });
+  const taskQueue = randomUUID();
+  const worker = await Worker.create({ connection, namespace, taskQueue, workflowBundle: bundle });
+  const running = worker.run();
+  const replica = { cluster: taskQueue, member: 'n1' };
+  const workflowId = replicaWorkflowId(replica);
+  const args = [{ group: 'kv' }];
+  const handle = await client.workflow.start('groupLease', { workflowId, taskQueue, args });
+  onTestFinished(async () => {
+    gate.open();
+    worker.shutdown();
+    await running;
+    await connection.close();
+    gate.close();
+    await client.connection.close();
+  });
+  const poll = () =>
+    client.withDeadline(Date.now() + 60_000, () =>
+      service.pollWorkflowTaskQueue({ namespace, taskQueue: { name: taskQueue } }),
+    );
+  await gate.deliver(await poll());
+  // As after the restart of a worker.
+  await service.resetStickyTaskQueue({ namespace, execution: { workflowId } });
+
+  const request = { requestId: '1', holder: `${workflowId}/holder`, replica, standalone: true };
+  /** The server chooses at random between a waiting query and a waiting task, so the test does. */
+  const overtakeQuery = async (meanwhile: () => Promise<unknown> = async () => {}) => {
+    const task = await poll();
+    await handle.signal('acquireLease', request);
+    await meanwhile();
+    task.history = await handle.fetchHistory();
+    await gate.deliver(task);
+    gate.open();
+  };
+  const status = () => new WorkflowCalls({ client }).query<LeaseStatus>(workflowId, 'leaseStatus');
+  return { target, replica, handle, overtakeQuery, status };
+}
+
+describe.skipIf(missing('temporal'))('a query that brings a signal before its task', () => {
+  test.each([
+    ['today', workflowBundle],
+    ['earlier releases', releasedWorkflows],
+  ])('is repeated, and the code of %s sees the time that a replay sees', async (_, bundle) => {
+    const { handle, overtakeQuery, status } = await idleLock(await bundle());
+    const [answer] = await Promise.all([status(), overtakeQuery()]);
+
+    const events = (await handle.fetchHistory()).events ?? [];
+    const time = events.filter((event) => event.workflowTaskStartedEventAttributes)[1]?.eventTime;
+    const startedMs = Number(time?.seconds) * 1000 + Math.floor(Number(time?.nanos) / 1e6);
+    expect(answer?.holders.map(({ sinceMs }) => sinceMs)).toEqual([startedMs]);
+  });
+
+  test('is answered if the run was terminated before that task', async () => {
+    const { handle, overtakeQuery, status } = await idleLock(await workflowBundle());
+    const [answer] = await Promise.all([status(), overtakeQuery(() => handle.terminate())]);
+    expect(answer).not.toBeNull();
+  });
+
+  test('is left to the full client by the quick status', async () => {
+    const { target, replica, overtakeQuery } = await idleLock(await workflowBundle());
+    const [report] = await Promise.all([quickStatus(replica, target, 5_000), overtakeQuery()]);
+    expect(report).toBeNull();
+  });
+});
+
+test('a run replays whose tasks have the same time, as after the clock was set back', async () => {
+  installRuntime(quiet);
+  const history: { events: { eventTime: unknown }[] } = JSON.parse(
+    await readFile('test/histories/plan-replica.json', 'utf8'),
+  );
+  const events = history.events.map((event, i) => ({ ...event, eventTime: { seconds: 1e9 - i } }));
+  const replayed = Worker.runReplayHistory({ workflowBundle: await workflowBundle() }, { events });
+  await expect(replayed).resolves.toBeUndefined();
+});
