@@ -1,6 +1,7 @@
 /** Reads the state of a member, from the member itself and from its record, for a rollout. */
 import { fail, messageOf } from '../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../core/ids.ts';
+import { isWitnessId } from '../core/raft-id.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 import { checkAddressee, presentView, recordStore, type AgentContext } from './agent-context.ts';
 import type { MemberAnswer, MemberRequest, TransferRequest } from './contract.ts';
@@ -46,6 +47,11 @@ export async function transferLeadership(
   if (adapter.transferLeadership === null) {
     const actual = 'its adapter has no "transferLeadership"';
     throw fail('member.no-adapter', { action, replica, actual });
+  }
+  // Rollouts that an earlier release began may still choose one.
+  if (isWitnessId(to)) {
+    const reason = 'it is a witness, which keeps no data. Transfer it to a data member yourself';
+    throw fail('member.transfer-failed', { replica, to, reason });
   }
   try {
     await adapter.transferLeadership(to);

@@ -90,12 +90,15 @@ function waitingLines({ kind, reason, remedy, sinceMs }: RolloutWaiting, indent:
 
 /** @param limit of each member's bulk work, in bytes per second; null is none */
 export function clusterPlanText(
-  { order, refusals, members }: ClusterPlan,
+  { order, refusals, members, warnings = [] }: ClusterPlan,
   limit: number | null,
 ): string {
   const lines = [`order    ${order.join(', ') || 'none is left to move'}`];
   for (const { member, reason } of refusals) {
     lines.push(`${pc.red('refused')}  ${member === null ? '' : `${member}: `}${reason}`);
+  }
+  for (const { member, reason } of warnings) {
+    lines.push(`${pc.yellow('warning')}  ${member}: ${reason}`);
   }
   for (const member of members) lines.push(...memberPlanLines(member, limit));
   const sizes = members.flatMap(({ size }) => (size === null ? [] : [size]));

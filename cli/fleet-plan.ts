@@ -5,6 +5,7 @@ import { messageOf } from '../core/errors.ts';
 import type { Clusters } from '../client/control-plane.ts';
 import { isMovedAlready } from '../core/moved-already.ts';
 import { planWaves } from '../core/fleet-plan.ts';
+import type { Refusal } from '../core/quorum.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { FleetPlan } from './fleet-text.ts';
 import { bytesText } from './output.ts';
@@ -13,6 +14,7 @@ import { planEstimateMs } from './plan-text.ts';
 interface Measured {
   readonly bytes: number | null;
   readonly refusals: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /** Asks the agents of the first `measure` clusters: each reads its whole log once. */
@@ -42,6 +44,7 @@ export async function planFleet(given: {
       members: rollout.members.length,
       bytes: measured.get(rollout.cluster)?.bytes ?? null,
       refusals: measured.get(rollout.cluster)?.refusals ?? [],
+      warnings: measured.get(rollout.cluster)?.warnings ?? [],
     })),
     machines: new Set(rollouts.flatMap(({ members }) => members.map(({ host }) => host))).size,
     bytes: rollouts.reduce((sum, rollout) => sum + bytesOf(rollout), 0),
@@ -66,7 +69,7 @@ export async function planFleet(given: {
 
 async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Promise<Measured> {
   try {
-    const { members, refusals } = await clusters.plan(rollout);
+    const { members, refusals, warnings = [] } = await clusters.plan(rollout);
     const sizes = members.map(({ size }) => size?.bytes ?? null);
     const isWhole = sizes.every((size) => size !== null);
     const left = members.filter(({ findings: found }) => !isMovedAlready(found));
@@ -78,9 +81,14 @@ async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Prom
     ]);
     return {
       bytes: isWhole ? sizes.reduce((sum, size) => sum + size, 0) : null,
-      refusals: [...refusals.map(({ reason }) => reason), ...findings],
+      refusals: [...refusals.map(lineOf), ...findings],
+      warnings: warnings.map(lineOf),
     };
   } catch (error) {
-    return { bytes: null, refusals: [messageOf(error)] };
+    return { bytes: null, refusals: [messageOf(error)], warnings: [] };
   }
+}
+
+function lineOf({ member, reason }: Pick<Refusal, 'member' | 'reason'>): string {
+  return member === null ? reason : `${member}: ${reason}`;
 }

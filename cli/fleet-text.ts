@@ -122,6 +122,7 @@ export interface FleetPlan {
     /** Null where it was not asked, or its agents gave no answer. */
     readonly bytes: number | null;
     readonly refusals: readonly string[];
+    readonly warnings?: readonly string[];
   }[];
   readonly waves: readonly (PlannedWave & { readonly estimateMs: number })[];
   readonly machines: number;
@@ -137,11 +138,15 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
       `${pc.bold(name)}: clusters ${from + 1} to ${to}, about ${durationText(estimateMs)}`,
     );
     const ofWave = clusters.slice(from, to);
-    const named = ofWave.filter(({ refusals }, i) => i < shownClusters || refusals.length > 0);
-    for (const { cluster, hosts, members, bytes, refusals } of named) {
+    const named = ofWave.filter(
+      ({ refusals, warnings = [] }, i) =>
+        i < shownClusters || refusals.length + warnings.length > 0,
+    );
+    for (const { cluster, hosts, members, bytes, refusals, warnings = [] } of named) {
       const size = bytes === null ? '' : `, ${bytesText(bytes)}`;
       lines.push(`  ${cluster}: ${members} members on ${hosts.join(', ')}${size}`);
       lines.push(...refusals.map((reason) => `    ${pc.red('refused')} ${reason}`));
+      lines.push(...warnings.map((reason) => `    ${pc.yellow('warning')} ${reason}`));
     }
     const others = ofWave.length - named.length;
     if (others > 0) lines.push(`  and ${others} more`);

@@ -2,6 +2,7 @@
  * Whether a member of a Raft group may be put at risk now, and which is next (I14, ROLL-3). Pure:
  * from what the members say of themselves, asked one after the other, so a little apart in time.
  */
+import { withDeclaredViews } from './declared-views.ts';
 import type { RaftView } from './raft-view.ts';
 
 /** A member of the group, as declared and as it answers. */
@@ -35,6 +36,8 @@ export interface GroupHealth {
   readonly members: readonly SeenMember[];
   /** A member that lacks more entries than this of what is committed lags. */
   readonly maxLagEntries: number;
+  /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
+  readonly isLiteral?: boolean;
 }
 
 export interface Candidate {
@@ -45,8 +48,25 @@ export interface Candidate {
   readonly isUnderWay: boolean;
 }
 
+/** The group as the rules below read it. */
+function asDeclared(group: GroupHealth): GroupHealth {
+  const members = group.isLiteral ? group.members.map(literal) : withDeclaredViews(group.members);
+  return { ...group, members };
+}
+
+/** Without the fields that an upgraded agent sent to a workflow that ignored them. */
+function literal(seen: SeenMember): SeenMember {
+  if (seen.raft === null) return seen;
+  return { ...seen, raft: { ...seen.raft, raftId: seen.raftId, witness: false } };
+}
+
 /** The leader as itself and the group's newest term say; null where none is. */
 export function leaderOf(members: readonly SeenMember[]): SeenMember | null {
+  const leader = leaderAmong(withDeclaredViews(members));
+  return members.find(({ member }) => member === leader?.member) ?? null;
+}
+
+function leaderAmong(members: readonly SeenMember[]): SeenMember | null {
   const answering = members.filter(({ raft }) => raft !== null);
   const newest = answering.reduce((term, { raft }) => max(term, BigInt(raft?.term ?? 0)), 0n);
   const leaders = answering.filter(
@@ -66,18 +86,19 @@ export interface MemberHealth {
 }
 
 export function healthOf(group: GroupHealth, { raft }: SeenMember): MemberHealth {
-  const leader = leaderOf(group.members)?.raft ?? null;
+  const leader = leaderAmong(asDeclared(group).members)?.raft ?? null;
   if (raft === null) return { role: 'unreachable', lag: null };
   return { role: raft.role, lag: leader && String(lagOf(raft, leader)) };
 }
 
 /** Everything that speaks against putting `candidate` at risk now; empty: it may be. */
-export function refusalsOf(group: GroupHealth, candidate: Candidate): readonly Refusal[] {
+export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly Refusal[] {
+  const group = asDeclared(given);
   const others = group.members.filter(({ member }) => member !== candidate.member);
   const { isUnderWay, staysUp } = candidate;
   // One that is stopped cannot answer.
   const asked = isUnderWay && !staysUp ? others : group.members;
-  const leader = leaderOf(asked);
+  const leader = leaderAmong(asked);
   const refusals: Refusal[] = asked.flatMap((seen) => ofMember(seen, leader, group));
   for (const { member, halfWay } of isUnderWay ? others : group.members) {
     if (halfWay !== null) refusals.push(atRisk(member, halfWay));
@@ -87,7 +108,8 @@ export function refusalsOf(group: GroupHealth, candidate: Candidate): readonly R
     return refusals;
   }
   refusals.push(...ofConfiguration(leader, group.members));
-  const short = quorumWithout({ group, leader, candidate });
+  const short =
+    quorumWithout({ group, leader, candidate }) ?? dataWithout({ group, leader, candidate });
   if (short !== null) refusals.push({ kind: 'no-quorum', member: null, reason: short });
   return refusals;
 }
@@ -100,6 +122,10 @@ function ofMember(
 ): Refusal[] {
   if (raft === null) {
     return [{ kind: 'unreachable', member, reason: problem ?? 'it does not answer' }];
+  }
+  if (raft.raftId !== undefined && raft.raftId !== raftId) {
+    const reason = `its adapter reaches the node ${raft.raftId}, but the inventory expects ${raftId}: correct the adapter in agent.json, or the member's raftId`;
+    return [{ kind: 'not-as-declared', member, reason }];
   }
   const found: Refusal[] = [];
   if (raft.changePending) {
@@ -139,13 +165,14 @@ function ofConfiguration(leader: SeenMember, members: readonly SeenMember[]): Re
   ].map((reason) => ({ kind: 'not-as-declared', member: null, reason }));
 }
 
-/** Why the rest would be no healthy majority; null when it is one. */
-function quorumWithout(given: {
+interface Risk {
   readonly group: GroupHealth;
   readonly leader: SeenMember;
   readonly candidate: Candidate;
-}): string | null {
-  const { group, leader, candidate } = given;
+}
+
+/** Why the rest would be no healthy majority; null when it is one. */
+function quorumWithout({ group, leader, candidate }: Risk): string | null {
   const voters = votersOf(leader);
   const healthy = group.members.filter(
     (seen) => voters.has(seen.raftId) && ofMember(seen, leader, group).length === 0,
@@ -158,6 +185,39 @@ function quorumWithout(given: {
   const counted = candidate.staysUp && voters.size <= 2 ? healthy : rest;
   if (counted.length >= majority) return null;
   return `without ${candidate.member} there are ${rest.length} healthy voters of ${voters.size}, and ${majority} are needed`;
+}
+
+/** Why only witnesses would have the newest entries; null when a data member has them too. */
+function dataWithout({ group, leader, candidate }: Risk): string | null {
+  const { member, staysUp } = candidate;
+  const witnesses = group.members.filter(({ raft }) => raft?.witness);
+  if (witnesses.length === 0 || witnesses.some((seen) => seen.member === member)) return null;
+  // As in a group of one: the only data member may be moved if it does not stop.
+  const voters = votersOf(leader);
+  const dataVoters = group.members.filter((seen) => voters.has(seen.raftId) && !seen.raft?.witness);
+  if (staysUp && dataVoters.length === 1) return null;
+  // A witness that leads would send the missing entries without their payloads.
+  const needed = leader.raft?.witness ? BigInt(leader.raft.lastIndex) : 0n;
+  const others = ableToLead(group, { leader, member });
+  if (others.some(({ raft }) => BigInt(raft?.lastIndex ?? 0) >= needed)) return null;
+  const names = witnesses.map((seen) => seen.member).join(', ');
+  return `without ${member} no data member is caught up, and a witness (${names}) keeps no data`;
+}
+
+/** The healthy voters besides `member` that keep the data. */
+function ableToLead(
+  group: GroupHealth,
+  { leader, member }: { readonly leader: SeenMember; readonly member: string },
+): SeenMember[] {
+  const voters = votersOf(leader);
+  return group.members.filter(
+    (seen) =>
+      seen.member !== member &&
+      seen.halfWay === null &&
+      voters.has(seen.raftId) &&
+      !seen.raft?.witness &&
+      ofMember(seen, leader, group).length === 0,
+  );
 }
 
 function votersOf(leader: SeenMember): ReadonlySet<string> {
@@ -180,7 +240,7 @@ export function orderOf(
   group: GroupHealth,
   { pending, first }: { readonly pending: readonly string[]; readonly first: readonly string[] },
 ): readonly string[] {
-  const leader = leaderOf(group.members);
+  const leader = leaderAmong(asDeclared(group).members);
   const voters = leader === null ? null : votersOf(leader);
   const place = (name: string) => (first.includes(name) ? first.indexOf(name) : first.length);
   const keyOf = ({ member, raftId }: SeenMember): readonly number[] => [
@@ -201,28 +261,22 @@ function compare(a: readonly number[], b: readonly number[]): number {
 
 /**
  * Who is to lead before `member` is put at risk: a voter that has been moved, caught up; where
- * none has been, any that has. Null: nothing is to be done, as `member` does not lead, or votes
- * alone.
+ * none has been, any that has; never a witness. Null: nothing is to be done, as `member` does not
+ * lead, or is the only voter with data.
  */
 export function successorOf(
-  group: GroupHealth,
+  given: GroupHealth,
   { member, moved }: { readonly member: string; readonly moved: readonly string[] },
 ): SeenMember | null {
-  const leader = leaderOf(group.members);
+  const group = asDeclared(given);
+  const leader = leaderAmong(group.members);
   if (leader?.member !== member) return null;
-  const voters = votersOf(leader);
-  const able = group.members.filter(
-    (seen) =>
-      seen.member !== member &&
-      seen.halfWay === null &&
-      voters.has(seen.raftId) &&
-      ofMember(seen, leader, group).length === 0,
-  );
+  const able = ableToLead(group, { leader, member });
   const preferred = able.filter((seen) => moved.includes(seen.member));
   const [best] = (preferred.length > 0 ? preferred : able).toSorted((a, b) =>
     BigInt(a.raft?.lastIndex ?? 0) > BigInt(b.raft?.lastIndex ?? 0) ? -1 : 1,
   );
-  return best ?? null;
+  return given.members.find((seen) => seen.member === best?.member) ?? null;
 }
 
 function max(a: bigint, b: bigint): bigint {

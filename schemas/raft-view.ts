@@ -1,6 +1,7 @@
 /** The state of a member as adapters report it: a `RaftView`, checked on arrival. */
 import { z } from 'zod';
 
+import { raftIdKey } from '../core/raft-id.ts';
 import type { RaftView } from '../core/raft-view.ts';
 
 const largest = (1n << 64n) - 1n;
@@ -15,13 +16,19 @@ const u64Schema = z
 /** As a Raft library writes it: a name, or an address with a port. */
 const raftIdSchema = z.string().min(1).max(256);
 
-const memberSchema = z.object({ raftId: raftIdSchema, voter: z.boolean() });
+const memberSchema = z.object({
+  raftId: raftIdSchema,
+  voter: z.boolean(),
+  witness: z.boolean().exactOptional(),
+});
 
 /** More than any group has; a workflow's messages stay below 10 kB. */
 const mostMembers = 30;
 
 /** What an adapter says besides is left out. */
 export const raftViewSchema: z.ZodType<RaftView> = z.object({
+  raftId: raftIdSchema.exactOptional(),
+  witness: z.boolean().exactOptional(),
   role: z.enum(['leader', 'follower', 'learner', 'candidate', 'unknown']),
   term: u64Schema,
   leader: raftIdSchema.nullable(),
@@ -32,7 +39,7 @@ export const raftViewSchema: z.ZodType<RaftView> = z.object({
     .array(memberSchema)
     .max(mostMembers)
     .refine(
-      (members) => new Set(members.map(({ raftId }) => raftId)).size === members.length,
+      (members) => new Set(members.map(({ raftId }) => raftIdKey(raftId))).size === members.length,
       'must name each member once',
     ),
   changePending: z.boolean(),

@@ -76,12 +76,19 @@ function sameId(one, other) {
   return start(one) === start(other);
 }
 
+function isWitness(id) {
+  return id.split(':')[3] === '1';
+}
+
 function viewOf(node) {
+  const own = field(node, 'peer_id');
   const state = field(node, 'state');
   const commitIndex = field(node, 'last_committed_index');
-  const leader = roles[state] === 'leader' ? field(node, 'peer_id') : (node.get('leader') ?? '');
+  const leader = roles[state] === 'leader' ? own : (node.get('leader') ?? '');
   const changes = (node.get('changing_conf') ?? 'NO').startsWith('YES');
   return {
+    raftId: own,
+    witness: [own, ...peersOf(node)].some((id) => sameId(id, own) && isWitness(id)),
     role: roles[state] ?? 'unknown',
     term: field(node, 'term'),
     leader: leader === '' || leader.startsWith('0.0.0.0:0') ? null : leader,
@@ -109,6 +116,10 @@ function peersOf(node) {
 /** braft_cli asks every peer who leads, then tells the leader. */
 function transfer(node) {
   const to = process.env.QUORUMSHIFT_TO ?? fail('QUORUMSHIFT_TO is not set');
+  // braft obeys, and the witness would then send entries without their payloads.
+  if ([to, ...peersOf(node)].some((id) => sameId(id, to) && isWitness(id))) {
+    fail(`${to} is a witness, and must not lead`);
+  }
   const conf = peersOf(node).join(',');
   const flags = { group, peer: to, conf, timeout_ms: timeoutMs, max_retry: 0 };
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);

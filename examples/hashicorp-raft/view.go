@@ -10,6 +10,8 @@ import (
 // view is what Quorumshift asks of a member before it touches one (docs/cluster-adapters.md).
 // Indexes and terms are decimal strings: JSON numbers lose digits beyond 2^53.
 type view struct {
+	// RaftID names this node. hashicorp/raft has no witnesses, so that field is left out.
+	RaftID       string       `json:"raftId"`
 	Role         string       `json:"role"`
 	Term         string       `json:"term"`
 	Leader       *string      `json:"leader"`
@@ -35,6 +37,7 @@ func (a *api) view() view {
 	configurationIndex := a.configurations.latest.Load()
 	commitIndex := a.node.CommitIndex()
 	v := view{
+		RaftID:             a.id,
 		Role:               a.role(servers),
 		Term:               decimal(a.node.CurrentTerm()),
 		CommitIndex:        decimal(commitIndex),

@@ -215,6 +215,7 @@ const clusterPlanSchema = z
         problem: z.string().nullable(),
       }),
     ),
+    warnings: z.array(z.object({ member: z.string(), reason: z.string() })).exactOptional(),
   })
   .meta({ id: 'ClusterPlan' });
 

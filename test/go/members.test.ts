@@ -77,7 +77,12 @@ describe.skipIf(missing('go'))('a real cluster asked by its agents', () => {
     const voters = members.map((raftId) => ({ raftId, voter: true }));
     for (const [i, view] of views.entries()) {
       const role = members[i] === leader ? 'leader' : 'follower';
-      expect(view).toMatchObject({ role, members: voters, changePending: false });
+      expect(view).toMatchObject({
+        raftId: members[i],
+        role,
+        members: voters,
+        changePending: false,
+      });
       expect(Number(view.appliedIndex)).toBeGreaterThan(0);
     }
     const [to = '', other = ''] = members.filter((member) => member !== leader);

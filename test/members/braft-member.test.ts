@@ -94,6 +94,7 @@ describe('the commands for braft', () => {
   });
 
   const view = {
+    witness: false,
     term: '9007199254740993',
     commitIndex: '18014398509481984',
     appliedIndex: '18014398509481983',
@@ -105,13 +106,14 @@ describe('the commands for braft', () => {
   test('read a leader off its page, every index exact', async () => {
     shown = page(port, { state: 'LEADER', lines: ['changing_conf: NO    stage: STAGE_NONE'] });
     const leader = `127.0.0.1:${port}:0:0`;
-    expect(await adapter.view()).toEqual({ ...view, role: 'leader', leader });
+    expect(await adapter.view()).toEqual({ ...view, role: 'leader', leader, raftId: leader });
   });
 
   test('read a follower, and whom it follows', async () => {
     const following = ['leader: 127.0.0.1:8102:0:0', 'last_msg_to_now: 42'];
     shown = page(port, { state: 'FOLLOWER', lines: following });
-    expect(await adapter.view()).toEqual({ ...view, role: 'follower', leader: peers[1] });
+    const raftId = `127.0.0.1:${port}:0:0`;
+    expect(await adapter.view()).toEqual({ ...view, role: 'follower', leader: peers[1], raftId });
     shown = page(port, { state: 'FOLLOWER', lines: ['leader: 0.0.0.0:0:0:0'] });
     expect(await adapter.view()).toMatchObject({ role: 'follower', leader: null });
     shown = page(port, { state: 'ERROR' });
@@ -125,6 +127,13 @@ describe('the commands for braft', () => {
   ])('show a change of configuration that %s as pending', async (_what, node) => {
     shown = page(port, node);
     expect(await adapter.view()).toMatchObject({ changePending: true });
+  });
+
+  test('report a witness, and do not ask one to lead', async () => {
+    shown = page(port, { state: 'FOLLOWER' }).replace(`:${port}:0:0`, `:${port}:0:1`);
+    expect(await adapter.view()).toMatchObject({ witness: true });
+    shown = page(port, { state: 'LEADER' }).replace(':8103:0:0', ':8103:0:1');
+    await expect(adapter.transferLeadership?.('127.0.0.1:8103:0')).rejects.toThrow(/is a witness/);
   });
 
   test('say what is missing on the page', async () => {

@@ -161,6 +161,12 @@ describe('a transfer of the leadership', () => {
     });
   });
 
+  test('to a braft witness does not reach the adapter', async () => {
+    const to = '10.0.0.3:8100:0:1';
+    const asked = transferLeadership(failing('it was asked'), { ...request(), to });
+    await expect(asked).rejects.toThrow(/it is a witness/);
+  });
+
   test.each([
     ['no adapter', { memberAdapter: () => null }],
     ['an adapter that cannot', {}],

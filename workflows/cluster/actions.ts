@@ -2,6 +2,7 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
+import { isSameRaftId } from '../../core/raft-id.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { untilStored } from '../shared/audit-log.ts';
@@ -134,13 +135,16 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async transfer({ state, log }, { from, to, isRollback }) {
     const { spec } = theMember(state, from);
-    const { term = '' } = state.group?.members.find(({ member }) => member === from)?.raft ?? {};
+    const leader = state.group?.members.find(({ member }) => member === from)?.raft;
+    const { term = '', members: peers = [] } = leader ?? {};
     const reason = `${from} to ${to}, in term ${term}`;
     const line = clusterLine(state, { action: 'transfer-leadership', reason });
     if (isRollback) log.add(line);
     else if (!(await log.permits(line))) return;
     const replica = { cluster: rolloutOf(state).cluster, member: from };
-    const { raftId } = theMember(state, to).spec;
+    const declared = theMember(state, to).spec.raftId;
+    // The leader is sent the id as its own configuration spells it.
+    const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
     let problem: string | null = null;
     try {

@@ -2,6 +2,7 @@
 import { healthOf, orderOf, refusalsOf } from '../../core/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
+import { withRules } from './rules.ts';
 import {
   goingBack,
   memberNamed,
@@ -12,7 +13,7 @@ import {
 } from './state.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
-  const check = await checkGroup(rolloutOf(state));
+  const check = withRules(await checkGroup(rolloutOf(state)));
   const atMs = Date.now();
   for (const seen of check.members) {
     const member = memberNamed(state, seen.member);

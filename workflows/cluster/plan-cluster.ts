@@ -24,7 +24,12 @@ export interface ClusterPlan {
   /** Against taking the first of them now. */
   readonly refusals: readonly Refusal[];
   readonly members: readonly MemberPlan[];
+  /** They do not keep the rollout from starting. Absent from workers of earlier releases. */
+  readonly warnings?: readonly { readonly member: string; readonly reason: string }[];
 }
+
+const unnamed =
+  'its status has no "raftId", so an adapter that points at another node would go unnoticed: add the field (docs/cluster-adapters.md)';
 
 export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan> {
   const group = await checkGroup(rollout);
@@ -34,11 +39,14 @@ export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan>
   const left = members.filter(({ findings }) => !isMovedAlready(findings));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
-  if (order.length === 0) return { order, refusals: [], members };
+  const warnings = group.members
+    .filter(({ raft }) => raft !== null && raft.raftId === undefined)
+    .map(({ member }) => ({ member, reason: unnamed }));
+  if (order.length === 0) return { order, refusals: [], members, warnings };
   const [first = ''] = order;
   const mode = members.find(({ member }) => member === first)?.size?.mode ?? 'stopped';
   const candidate = { member: first, staysUp: mode === 'live', isUnderWay: false };
-  return { order, refusals: refusalsOf(group, candidate), members };
+  return { order, refusals: refusalsOf(group, candidate), members, warnings };
 }
 
 /** Every check of a member's migration; changes nothing. */

@@ -1,8 +1,14 @@
 import { patched } from '@temporalio/workflow';
 
+import type { GroupHealth } from '../../core/quorum.ts';
 import type { ClusterState } from './state.ts';
 
 /** Called before whatever reads {@link ClusterState.hasOldRules}: a replay may have ended since. */
 export function chooseRules(state: ClusterState): void {
   state.hasOldRules = !patched('cluster-rules-2');
+}
+
+/** Marks a check of the group that an earlier release has decided on, while that is replayed. */
+export function withRules<Check extends GroupHealth>(check: Check): Check {
+  return { ...check, isLiteral: !patched('witnesses') };
 }

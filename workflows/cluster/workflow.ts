@@ -23,7 +23,7 @@ import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { chooseRules } from './rules.ts';
+import { chooseRules, withRules } from './rules.ts';
 import { ClusterState, rolloutOf, stageOf } from './state.ts';
 import { waitingOf } from './status.ts';
 
@@ -32,6 +32,7 @@ export async function migrateCluster(
 ): Promise<MigrateClusterResult> {
   const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
   chooseRules(state);
+  state.group &&= withRules(state.group);
   const log: ClusterLog = new AuditLog(state, (asked) =>
     applyRequest(state, clusterRequests, asked),
   );
