@@ -21,6 +21,7 @@ import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 
 import { emptyHead, type AuditHead } from './audit-chain.ts';
+import { giveToDirectoryOwner } from './store-files.ts';
 
 const slotBytes = 128;
 const ownerOnly = 0o600;
@@ -64,6 +65,7 @@ function openOrMake(path: string): number {
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error;
     const file = openSync(path, constants.O_RDWR | constants.O_CREAT, ownerOnly);
+    giveToDirectoryOwner(path);
     const directory = openSync(dirname(path), 'r');
     fsyncSync(directory);
     closeSync(directory);

@@ -1,35 +1,23 @@
 /**
  * The control plane's own database, `<controlDir>/control.db`: SQLite in WAL mode with
  * synchronous=FULL, so that a commit is durable. Several processes may have it open: a change waits
- * for that of another one, up to {@link busyMs}.
+ * for that of another one, up to {@link busyMs}. Checkpoints are in log-checkpoints.ts.
  *
  * Lives in the store's thread (store-thread.ts), where a call may block. By libsql 0.5.29, which
  * has better-sqlite3's API.
  */
-import { randomUUID } from 'node:crypto';
-import {
-  chmodSync,
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  mkdirSync,
-  openSync,
-  unlinkSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 import type Database from 'libsql';
 
 import { assert, fail } from '../core/errors.ts';
 import { connect } from '../storage/sqlite-connection.ts';
+import { LogCheckpoints } from './log-checkpoints.ts';
+import { prepareStoreFiles } from './store-files.ts';
 
 /** A change takes a millisecond, and some more where its disk is slow. */
 const busyMs = 10_000;
-
-/** Read and written by nobody but the owner: it holds tokens' hashes and who did what. */
-const ownerOnlyDirectory = 0o700;
-const ownerOnlyFile = 0o600;
 
 /**
  * One entry a version, in order, never changed once released. `PRAGMA user_version` counts those
@@ -106,24 +94,15 @@ export type Row = Readonly<Record<string, unknown>>;
 export class ControlTables {
   readonly file: string;
   readonly #db: Database.Database;
+  readonly #checkpoints: LogCheckpoints;
   readonly #statements = new Map<string, Database.Statement>();
 
   /** Makes the directory and the database where they are missing. @throws `store.unusable` */
   static open(controlDir: string): ControlTables {
     const file = join(controlDir, 'control.db');
     try {
-      mkdirSync(controlDir, { recursive: true, mode: ownerOnlyDirectory });
-      makeFile(file);
-      chmodSync(file, ownerOnlyFile);
-      return connect(file, (db) => {
-        const tables = new ControlTables(file, db);
-        tables.#migrate();
-        // What another process committed and had not synced yet may be read, and acted on, here.
-        tables.syncLog();
-        syncPath(controlDir);
-        syncPath(dirname(controlDir));
-        return tables;
-      });
+      prepareStoreFiles(file);
+      return connect(file, (db) => new ControlTables(file, db));
     } catch (error) {
       throw unusable(file, error);
     }
@@ -136,6 +115,17 @@ export class ControlTables {
     const [mode] = this.#db.prepare('PRAGMA journal_mode=WAL').raw().all() as string[][];
     if (mode?.[0] !== 'wal') throw new Error(`its journal mode must be wal: it is ${mode?.[0]}`);
     this.#db.exec('PRAGMA synchronous=FULL');
+    this.#checkpoints = new LogCheckpoints(file, db);
+    try {
+      this.#migrate();
+      // What another process committed and had not synced yet may be read, and acted on, here.
+      this.syncLog();
+      syncPath(dirname(file));
+      syncPath(dirname(dirname(file)));
+    } catch (error) {
+      this.#checkpoints.close();
+      throw error;
+    }
   }
 
   /**
@@ -148,6 +138,7 @@ export class ControlTables {
 
   /** Runs `work` as one durable change, alone among all processes. */
   change<Result>(work: () => Result): Result {
+    this.#checkpoints.runIfDue();
     this.#db.exec('BEGIN IMMEDIATE');
     try {
       const result = work();
@@ -170,11 +161,13 @@ export class ControlTables {
 
   /** @returns how many rows changed */
   run(sql: string, ...values: readonly Value[]): number {
+    if (!this.#db.inTransaction) this.#checkpoints.runIfDue();
     return this.#prepare(sql).run(...values).changes;
   }
 
   close(): void {
     this.#statements.clear();
+    this.#checkpoints.close();
     this.#db.close();
   }
 
@@ -201,25 +194,6 @@ export class ControlTables {
       this.#statements.set(sql, statement);
     }
     return statement;
-  }
-}
-
-/**
- * Before SQLite makes it with the process's own permissions; its other files follow this one.
- * Never by opening the database itself: closing a file of it lets go of every lock that this
- * process has on it, and whoever closes it next takes the write-ahead log away under a store that
- * is open here.
- */
-function makeFile(file: string): void {
-  if (existsSync(file)) return;
-  const made = `${file}.${randomUUID()}`;
-  closeSync(openSync(made, 'wx', ownerOnlyFile));
-  try {
-    linkSync(made, file);
-  } catch (error) {
-    if (!existsSync(file)) throw error;
-  } finally {
-    unlinkSync(made);
   }
 }
 

@@ -227,7 +227,7 @@ export const controlPlaneErrors = {
     ...refused,
     message: 'Cannot use the control store {file}: {reason}',
     remedy:
-      'Name the directory of the store by --control-dir or QUORUMSHIFT_CONTROL_DIR; that of "dev" is "control" in the agent’s state directory. A store of a newer release needs that release; a damaged one is restored from a backup (docs/audit.md).',
+      'Name the directory of the store by --control-dir or QUORUMSHIFT_CONTROL_DIR; that of "dev" is "control" in the agent’s state directory. If permission is denied, run the command as the user of the control worker, and give the directory and its files to that user (chown -R). A store of a newer release needs that release; a damaged one is restored from a backup (docs/audit.md).',
   },
   'audit.conflict': {
     ...refused,

@@ -8,6 +8,9 @@
  * An instance is in WAL mode with synchronous=FULL: a commit is durable. An import instead uses a
  * rollback journal and one transaction from checkpoint to checkpoint: pages that are new to the
  * file need no journal, so that every byte is written once.
+ *
+ * The WAL-reset bug of this SQLite (3.45.1) needs a second connection that writes or checkpoints.
+ * There is none, because a writer holds the instance's exclusive lock and has one connection.
  */
 import { statSync, type BigIntStats } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
