@@ -23,16 +23,23 @@ const stable = (term: number, vote: string) =>
 const nobody = '0.0.0.0:0:0:0';
 const auxiliary = new Map([['commit', Buffer.from([1, 2])]]);
 
+const raftMetaFile = '/data/a/raft_meta/raft_meta';
+
+function flipped(bytes: Buffer, bit: number): Buffer {
+  const damaged = Buffer.from(bytes);
+  damaged.writeUInt8(damaged.readUInt8(bit >>> 3) ^ (1 << (bit & 7)), bit >>> 3);
+  return damaged;
+}
+
 /** Metadata saved by us, raft_meta then as another left it; what is read then. */
 async function afterBraft(saved: MetaUpdate, raftMeta: Buffer | ((ours: Buffer) => Buffer)) {
   const files = await directoryOf(logMeta1);
   const instance = await localFamily.open(uris, 'read-write', { files });
   await instance.apply({ meta: saved });
   await instance.close();
-  const path = '/data/a/raft_meta/raft_meta';
-  const ours = await readWhole(files, path, 1024);
+  const ours = await readWhole(files, raftMetaFile, 1024);
   const left = typeof raftMeta === 'function' ? raftMeta(ours ?? Buffer.alloc(0)) : raftMeta;
-  await placeFile(files, path, left);
+  await placeFile(files, raftMetaFile, left);
   const reopened = await localFamily.open(uris, 'read-write', { files });
   const { meta } = reopened.state();
   await reopened.close();
@@ -40,12 +47,48 @@ async function afterBraft(saved: MetaUpdate, raftMeta: Buffer | ((ours: Buffer) 
 }
 
 describe('auxiliary beside raft_meta', () => {
-  test('none given: no file of ours is made [FAM-9]', async () => {
+  test('a vote without auxiliary keys: no flipped bit of raft_meta is served [FAM-11]', async () => {
+    const saved = { term: 5n, votedFor: voteA };
+    let bits = 1;
+    for (let bit = 0; bit < bits; bit += 1) {
+      const meta = await afterBraft(saved, (ours) => {
+        bits = ours.length * 8;
+        return flipped(ours, bit);
+      });
+      expect([bit, meta]).toEqual([bit, { ...saved, auxiliary: new Map() }]);
+    }
+  });
+
+  test("a vote without auxiliary keys: braft's bytes come first, and its later vote wins [FAM-9]", async () => {
+    const brafts = stable(5, nobody);
+    const meta = await afterBraft({ term: 5n }, (ours) => {
+      expect(ours.subarray(0, brafts.length)).toEqual(brafts);
+      return stable(5, '127.0.0.1:1:0:0');
+    });
+    expect([meta.term, String(meta.votedFor)]).toEqual([5n, '127.0.0.1:1:0:0']);
+  });
+
+  test('a raft_meta without a checksum gets one when it is opened for writing [FAM-11]', async () => {
+    const files = await directoryOf(logMeta1);
+    await placeFile(files, raftMetaFile, stable(5, '127.0.0.1:1:0:0'));
+    await (await localFamily.open(uris, 'read-write', { files })).close();
+    const sealed = (await readWhole(files, raftMetaFile, 1024)) ?? Buffer.alloc(0);
+    await placeFile(files, raftMetaFile, flipped(sealed, 5 * 8));
+    const instance = await localFamily.open(uris, 'read-write', { files });
+    expect(instance.state().meta.term).toBe(5n);
+    await instance.close();
+  });
+
+  test('raft_meta is lost where braft may have voted since: refused [FAM-11]', async () => {
     const files = await directoryOf(logMeta1);
     const instance = await localFamily.open(uris, 'read-write', { files });
-    await instance.apply({ meta: { term: 7n, votedFor: voteA } });
+    await instance.apply({ meta: { term: 5n } });
     await instance.close();
-    expect(await files.list('/data/a/raft_meta')).toEqual(['raft_meta']);
+    await files.removeFile(raftMetaFile);
+    await expect(localFamily.open(uris, 'read-write', { files })).rejects.toMatchObject({
+      code: 'data.corrupt',
+      details: { file: raftMetaFile },
+    });
   });
 
   test('braft has run since: its higher term, or its vote, wins [FAM-9] [LOG-6]', async () => {
@@ -72,9 +115,7 @@ describe('auxiliary beside raft_meta', () => {
     for (let bit = 0; bit < bits; bit += 1) {
       const meta = await afterBraft(saved, (ours) => {
         bits = ours.length * 8;
-        const damaged = Buffer.from(ours);
-        damaged.writeUInt8(damaged.readUInt8(bit >>> 3) ^ (1 << (bit & 7)), bit >>> 3);
-        return damaged;
+        return flipped(ours, bit);
       });
       expect([bit, meta]).toEqual([bit, saved]);
     }

@@ -187,6 +187,7 @@ export async function openForWriting(options: OpenLocalOptions): Promise<Instanc
   if (places.meta.database !== null) await makeDirectories(files, places.meta.database);
   const meta = await MetaStore.open(metaAddress(options));
   try {
+    await meta.refuseLostVote();
     if (meta.isAbsent) {
       const term = snapshots?.current?.meta.lastIncludedTerm ?? 0n;
       await refuseForgottenVote(options, { log: withIntent(loaded, intent), term });

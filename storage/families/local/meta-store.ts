@@ -7,6 +7,9 @@
  * If it shows others, braft has run since, and the newer of the two wins: a higher term, a vote
  * over none. Unless it is damaged: beside our file it has a checksum, and a wrong one says that
  * braft has not written it anew (protobuf-file.ts).
+ *
+ * An instance that is open for writing has our file without auxiliary data too, so that the vote
+ * of a braft client gets the checksum. A copy that was only staged has braft's bytes.
  */
 import { join } from 'node:path';
 
@@ -185,6 +188,7 @@ export class MetaStore {
   #hasAuxiliaryFile: boolean;
   /** Whether `raft_meta` is. */
   #isSealed: boolean;
+  #sealsVotes = false;
   readonly loaded: LoadedMeta;
 
   private constructor(address: MetaAddress, merged: MergedMeta | null, loaded: LoadedMeta) {
@@ -220,16 +224,37 @@ export class MetaStore {
   }
 
   /**
-   * Completes `raft_meta` where a save was interrupted, or it does not yet say that the file beside
-   * it exists. A new instance gets its first: so where it is absent it was lost.
+   * Without auxiliary data our file is written only beside an existing `raft_meta`. It cannot
+   * replace a lost one, because braft may have voted since.
+   * @throws `data.corrupt`
+   */
+  async refuseLostVote(): Promise<void> {
+    const { files, places } = this.#address;
+    const { hasAuxiliaryFile, meta } = this.loaded;
+    if (places.meta.directory === null || !hasAuxiliaryFile || meta.auxiliary.size > 0) return;
+    const file = raftMetaPath(places.meta.directory);
+    if ((await files.stat(file)) !== null) return;
+    const reason = `it is missing, and may have held a later vote than ${auxiliaryMetaName}`;
+    throw fail('data.corrupt', { file, offset: 0, reason });
+  }
+
+  /**
+   * Completes `raft_meta` where a save was interrupted, and gives it its checksum from now on. A
+   * new instance gets its first: so where it is absent it was lost.
    */
   async complete(): Promise<void> {
-    if (this.loaded.hasAuxiliaryFile || this.isAbsent) await this.#saveStable(this.loaded.meta);
+    const { hasAuxiliaryFile, meta } = this.loaded;
+    // A LevelDB has checksums of its own.
+    this.#sealsVotes = this.#address.places.meta.directory !== null;
+    if (hasAuxiliaryFile || this.isAbsent) await this.#saveStable(meta);
+    else await this.save(meta);
   }
 
   /** Durable when resolved; a crash leaves the metadata before or after. */
   async save(meta: RaftMeta): Promise<void> {
-    if (meta.auxiliary.size > 0 || this.#hasAuxiliaryFile) {
+    // With the first term and no vote, the directory must still count as unused (place-state.ts).
+    const needsSeal = this.#sealsVotes && !isSame(meta, initialMeta);
+    if (meta.auxiliary.size > 0 || this.#hasAuxiliaryFile || needsSeal) {
       const { files } = this.#address;
       const over = termAndVoteToJson(this.#stable ?? initialMeta);
       const value: AuxiliaryMetaJson = { ...metaToJson(meta), over };
