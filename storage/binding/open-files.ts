@@ -4,7 +4,8 @@
  *
  * Linux: everything under the given trees is known by device and inode, and compared with what
  * /proc shows of every process. Files that were unlinked meanwhile are found by the path that /proc
- * still shows.
+ * still shows, and so are those made since. A path counts only if it leads that process to the same
+ * tree: another container may have other files at the same path.
  *
  * Some processes cannot be inspected: those of other users and of programs that changed theirs
  * (EACCES from fd, cwd, root and maps below /proc/<pid>), one that a security module or a sandbox
@@ -12,6 +13,7 @@
  * the kernel is asked whether anybody has a file of the trees open (file-leases.ts). A mere working
  * directory of such a process is not found; but every store keeps a file open once it has an entry.
  */
+import type { BigIntStats } from 'node:fs';
 import { lstat, opendir, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { join, sep } from 'node:path';
 
@@ -33,7 +35,7 @@ export interface FileHolder {
 /** What is looked for: `<device>:<inode>` of everything in the trees, and the trees' real paths. */
 interface Sought {
   readonly inodes: Set<string>;
-  readonly trees: string[];
+  readonly trees: { readonly path: string; readonly inode: string }[];
   /** The regular files among them. */
   readonly files: string[];
 }
@@ -147,12 +149,12 @@ async function collect(instance: string, paths: readonly string[]): Promise<Soug
 async function collectTree(path: string, sought: Sought): Promise<void> {
   const tree = await unlessGone(realpath(path));
   if (tree === null) return;
-  sought.trees.push(tree);
   const waiting = [tree];
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const found = await unlessGone(lstat(next, { bigint: true }));
     if (found === null) continue;
-    sought.inodes.add(`${found.dev}:${found.ino}`);
+    sought.inodes.add(inodeOf(found));
+    if (next === tree) sought.trees.push({ path: tree, inode: inodeOf(found) });
     if (found.isFile()) sought.files.push(next);
     if (!found.isDirectory()) continue;
     const directory = await unlessGone(opendir(next));
@@ -204,36 +206,47 @@ async function* holdings(
   sought: Sought,
 ): AsyncGenerator<Omit<FileHolder, 'pid' | 'command'>> {
   for (const what of ['cwd', 'root'] as const) {
-    const path = await linkedTo(`${task}/${what}`, sought);
+    const path = await linkedTo({ task, name: what }, sought);
     if (path !== null) yield { what, path };
   }
   for (const descriptor of (await unlessGone(readdir(`${task}/fd`))) ?? []) {
-    const path = await linkedTo(`${task}/fd/${descriptor}`, sought);
+    const path = await linkedTo({ task, name: `fd/${descriptor}` }, sought);
     if (path !== null) yield { what: 'descriptor', path };
   }
   for (const line of ((await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '').split('\n')) {
-    const path = mappedTo(line, sought);
+    const path = await mappedTo({ task, line }, sought);
     if (path !== null) yield { what: 'mapping', path };
   }
 }
 
 /** The link's text when it leads to something sought. */
-async function linkedTo(link: string, sought: Sought): Promise<string | null> {
+async function linkedTo(
+  { task, name }: { readonly task: string; readonly name: string },
+  sought: Sought,
+): Promise<string | null> {
+  const link = `${task}/${name}`;
   const path = await unlessGone(readlink(link));
   if (path === null || !path.startsWith(sep)) return null;
-  if (isWithin(path, sought)) return path;
   const target = await unlessGone(stat(link, { bigint: true }));
-  return target !== null && sought.inodes.has(`${target.dev}:${target.ino}`) ? path : null;
+  if (target === null) return null;
+  if (sought.inodes.has(inodeOf(target))) return path;
+  if (!(await isWithin({ task, path }, sought))) return null;
+  // A file system that was mounted over the path since hides another file.
+  const present = target.nlink === 0n ? null : await unlessGone(stat(path, { bigint: true }));
+  return present === null || present.dev === target.dev ? path : null;
 }
 
 /** proc(5): address, permissions, offset, `major:minor` in hexadecimal, inode, path. */
-function mappedTo(line: string, sought: Sought): string | null {
+async function mappedTo(
+  { task, line }: { readonly task: string; readonly line: string },
+  sought: Sought,
+): Promise<string | null> {
   const fields = /^\S+ \S+ \S+ ([0-9a-f]+):([0-9a-f]+) (\d+)\s*(.*)$/.exec(line);
   if (fields === null) return null;
   const [, major, minor, inode, path = ''] = fields;
   const key = `${deviceNumber(BigInt(`0x${major}`), BigInt(`0x${minor}`))}:${inode}`;
   // By path as well: btrfs and overlayfs show another device here than stat does.
-  return sought.inodes.has(key) || isWithin(path, sought) ? path : null;
+  return sought.inodes.has(key) || (await isWithin({ task, path }, sought)) ? path : null;
 }
 
 /** st_dev of a device, as glibc's makedev. */
@@ -242,9 +255,23 @@ function deviceNumber(major: bigint, minor: bigint): bigint {
   return low | ((major & ~0xfffn) << 32n) | ((minor & ~0xffn) << 12n);
 }
 
-function isWithin(path: string, { trees }: Sought): boolean {
+function inodeOf({ dev, ino }: BigIntStats): string {
+  return `${dev}:${ino}`;
+}
+
+/** Whether a path that /proc shows of the task is in one of the trees. */
+async function isWithin(
+  { task, path }: { readonly task: string; readonly path: string },
+  { trees }: Sought,
+): Promise<boolean> {
   const name = path.replace(/ \(deleted\)$/, '');
-  return trees.some((tree) => name === tree || name.startsWith(tree + sep));
+  const tree = trees.find((one) => name === one.path || name.startsWith(one.path + sep));
+  if (tree === undefined) return false;
+  // With the same mounts the path is one of ours, also if the task has changed its root.
+  const mounts = await unlessGone(readlink(`${task}/ns/mnt`));
+  if (mounts === (await unlessGone(readlink('/proc/self/ns/mnt')))) return true;
+  const theirs = await unlessGone(stat(`${task}/root${tree.path}`, { bigint: true }));
+  return theirs !== null && inodeOf(theirs) === tree.inode;
 }
 
 /** `R`, `S`, `Z`, …; null when the process has gone wholly, or only its exit status is left. */

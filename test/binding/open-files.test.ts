@@ -11,6 +11,7 @@ import {
   findHolders,
   type LookOptions,
 } from '../../storage/binding/open-files.ts';
+import { mayMount } from '../setup/may-mount.ts';
 
 const passOver: LookOptions = { mayNotLook: 'pass-over' };
 
@@ -61,6 +62,18 @@ async function begin(script: string, argument: string, cwd?: string): Promise<nu
   const options = cwd === undefined ? {} : { cwd };
   const started = spawn(process.execPath, ['-e', script + stay, argument], {
     ...options,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  children.push(started);
+  await once(started.stdout, 'data');
+  return started.pid ?? -1;
+}
+
+/** In a mount namespace of its own, after `setUp`, a shell script that has the tree as $0. */
+async function beginInContainer(setUp: string, script: string, argument: string): Promise<number> {
+  const node = [process.execPath, '-e', script + stay, argument];
+  const shell = ['sh', '-ec', `${setUp}; exec "$@"`, tree, ...node];
+  const started = spawn('unshare', ['--mount', '--propagation', 'private', ...shell], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   children.push(started);
@@ -120,6 +133,23 @@ describe('looking for open files [CUT-7]', () => {
     const found = await holders();
     expect(new Set(found.map(({ pid }) => pid))).toEqual(new Set(pids));
     expect(found.map(({ what }) => what)).toEqual(['cwd', 'cwd']);
+  });
+
+  it.runIf(mayMount())('other files at the same path in a container are not held', async () => {
+    const path = join(tree, 'below', 'file');
+    const other = `mount --bind "$0s" "$0"; mkdir -p "$0/below"; echo other > "${path}"`;
+    const unlinkIt = `require('node:fs').unlinkSync(process.argv[1]);`;
+    await beginInContainer(other, `${openAndStay} process.chdir('${tree}');`, path);
+    await beginInContainer(other, mapAndStay, path);
+    await beginInContainer(other, openAndStay + unlinkIt, path);
+    expect(await holders()).toEqual([]);
+  });
+
+  it.runIf(mayMount())('a container that has the same tree holds an unlinked file', async () => {
+    const path = join(tree, 'below', 'file');
+    const pid = await beginInContainer('mount --bind "$0" "$0"', openAndStay, path);
+    await unlink(path);
+    expect(await holders()).toEqual([{ pid, what: 'descriptor', path: `${path} (deleted)` }]);
   });
 
   it('finds nothing once the holder is gone', async () => {
