@@ -1,10 +1,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 
+import { proxyVariableFor } from './grpc-proxy.ts';
 import { unavailable } from './temporal-target.ts';
-
-/** By these gRPC goes elsewhere first. */
-const proxyVariables = ['grpc_proxy', 'https_proxy', 'http_proxy'];
 
 /** A refusal takes one round trip; what takes longer is left to the deadline that follows. */
 const refusedWithinMs = 300;
@@ -23,7 +21,7 @@ const reasons: Readonly<Record<string, string>> = {
  */
 export async function requireListening(address: string): Promise<boolean> {
   const [, host, port] = /^(?:\[([\d:a-f.]+)\]|[^:/]+):(\d+)$/i.exec(address) ?? [];
-  if (port === undefined || proxyVariables.some((name) => process.env[name])) return false;
+  if (port === undefined || proxyVariableFor(address) !== null) return false;
   const socket = connect({ host: host ?? address.slice(0, -port.length - 1), port: Number(port) });
   try {
     await once(socket, 'connect', { signal: AbortSignal.timeout(refusedWithinMs) });

@@ -6,6 +6,8 @@ import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporali
 import { NamespaceNotFoundError } from '@temporalio/common';
 import { loadClientConnectConfig } from '@temporalio/envconfig';
 
+import { messageOf } from '../core/errors.ts';
+import { proxyChannelArgs, proxyVariableFor } from './grpc-proxy.ts';
 import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './temporal-target.ts';
 
 export { temporalTarget, unavailable, type TemporalTarget };
@@ -17,7 +19,7 @@ const connectTimeoutMs = 5_000;
  * By itself gRPC waits the longer the longer a server has been away, up to two minutes, and fails
  * every call until then, though the server is back.
  */
-const channelArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
+const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
 
 /**
  * @param withinMs a server that does not answer until then is reported, not waited for
@@ -31,10 +33,16 @@ export async function connectClient(
   const { address, namespace } = target;
   const begunMs = performance.now();
   try {
+    const channelArgs = { ...reconnectArgs, ...proxyChannelArgs(address) };
     const options = { ...connectionOptions, address, channelArgs, connectTimeout: withinMs };
     const connection = await Connection.connect(options);
     return new Client({ connection, namespace });
   } catch (cause) {
+    const proxy = proxyVariableFor(address);
+    if (proxy !== null) {
+      const reason = `the connection failed through the proxy that ${proxy} names (list the server in NO_PROXY to connect directly)`;
+      throw unavailable(address, new Error(`${reason}: ${messageOf(cause)}`, { cause }));
+    }
     // gRPC speaks of a deadline, which nobody knows.
     const isLate = performance.now() - begunMs >= withinMs;
     throw isLate ? unanswered(address, withinMs) : unavailable(address, cause);

@@ -14,6 +14,7 @@ import { Connection } from '@temporalio/client';
 import { fail, messageOf } from '../core/errors.ts';
 import { programOf } from '../storage/process-program.ts';
 import { processStat } from '../storage/process-stat.ts';
+import { proxyChannelArgs } from './grpc-proxy.ts';
 import { portHolder, type PortHolder } from './port-holder.ts';
 import { searchAttributeNames } from '../core/search-attributes.ts';
 
@@ -226,7 +227,7 @@ async function askForEverything(address: string, namespace: string): Promise<voi
   const connection = await Connection.connect({
     address,
     connectTimeout: 2_000,
-    channelArgs: { 'grpc.initial_reconnect_backoff_ms': pollMs },
+    channelArgs: { 'grpc.initial_reconnect_backoff_ms': pollMs, ...proxyChannelArgs(address) },
   });
   try {
     await connection.workflowService.describeNamespace({ namespace });
