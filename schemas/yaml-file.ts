@@ -17,7 +17,8 @@ import type { z } from 'zod';
 import { inPlainWords } from './plain-issue.ts';
 import { repeatedKey } from './repeated-key.ts';
 import { maxFileBytes, tooLarge } from './text-file.ts';
-import { contentOf, keyText, startOf } from './yaml-content.ts';
+import { contentOf, keyText, startOf, type ContentProblem } from './yaml-content.ts';
+import { falseSpace, markdownFence, withPlainSpaces } from './yaml-paste.ts';
 
 /** Nobody corrects more of them at once. */
 const maxProblems = 20;
@@ -133,7 +134,28 @@ export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checke
     const file = new YamlFile(() => parseYaml(text), json);
     if (parsed.success) return { ok: true, value: parsed.data, file };
   }
-  return checkParsed(parseYaml(text), schema);
+  const found = parseYaml(text);
+  const checked = checkParsed(found, schema);
+  if (checked.ok) return checked;
+  const pasted = markdownFence(text) ?? harmfulSpace(text, { schema, problems: checked.problems });
+  if (pasted === null) return checked;
+  return refused([{ ...placeAt(found.lines, pasted.offset), path: [], message: pasted.message }]);
+}
+
+/** A false space is blamed only if the file has other problems, or none, without it. */
+function harmfulSpace(
+  text: string,
+  { schema, problems }: { readonly schema: z.ZodType; readonly problems: readonly FileProblem[] },
+): ContentProblem | null {
+  const space = falseSpace(text);
+  if (space === null) return null;
+  const without = checkParsed(parseYaml(withPlainSpaces(text)), schema);
+  const isSame = !without.ok && messagesOf(without.problems) === messagesOf(problems);
+  return isSame ? null : space;
+}
+
+function messagesOf(problems: readonly FileProblem[]): string {
+  return problems.map(({ line, message }) => `${line} ${message}`).join('\n');
 }
 
 /** A name that is a whole number: objects of JavaScript have it before all others. */
@@ -186,10 +208,7 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
     }
   }
   if (syntax.length > 0) {
-    const said = syntax.map(({ pos, message }) =>
-      at(pos[0], falseSpaceAt(found, pos[0]) ?? message),
-    );
-    return refused(said);
+    return refused(syntax.map(({ pos, message }) => at(pos[0], message)));
   }
   if (document.contents === null) return refused([at(0, 'there is nothing but comments or space')]);
   const { value, problems } = contentOf(document.contents);
@@ -203,19 +222,6 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
 
 /** Of JavaScript, as editors let JSON have it, where it does not stand in a text. */
 const falseComment = /(?:^|[{}[\],"\d])[ \t]*(?:\/\/|\/\*)(?=[^"\n]*$)/m;
-
-/** What pages and documents have between words, and YAML does not take for a space. */
-const falseSpace = /[\u00a0\u2000-\u200b\u202f\u2060\u3000]/;
-
-/** Names one in the line that cannot be read; null: there is none. */
-function falseSpaceAt({ text }: Parsed, offset: number): string | null {
-  const from = text.lastIndexOf('\n', offset - 1) + 1;
-  const [line = ''] = text.slice(from).split('\n', 1);
-  const [found] = falseSpace.exec(line) ?? [];
-  if (found === undefined) return null;
-  const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
-  return `the line has the character U+${code}, which is no space of YAML: write an ordinary space`;
-}
 
 /** `"$schema"` at the top of a file tells an editor how to check it; it is no setting. */
 function withoutEditorSchema(content: unknown): unknown {

@@ -95,12 +95,34 @@ test('what is missing, of another kind or out of bounds is said in plain words',
   });
 });
 
-test('a space that is none, as pages have it, is named', () => {
-  const checked = checkYaml('version:\u00a01\nclusters: {}\n', inventorySchema);
+const member = "n1: { host: m1, source: 'local:///data/kv' }";
+const inventory = `version: 1\nclusters:\n  kv:\n    members:\n      ${member}\n`;
+
+test.each([
+  ['after a colon', inventory.replace(': 1', ':\u00a01'), /^line 1, column 9: a no-break space/],
+  ['as indentation', inventory.replaceAll('  ', '\u00a0 '), /^line 3, column 1: .* has 6 such/],
+  ['behind a value', inventory.replace(': 1', ': 1\u202f'), /^line 1, column 11: .*U\+202F/],
+  ['inside a key', inventory.replace('host', 'ho\u200bst'), /^line 5, .*invisible.*U\+200B/],
+  ['in JSON', '{\u00a0"version": 1, "clusters": {}}', /^line 1, column 2: a no-break space/],
+  ['after one in a comment', `# a\u00a0b\n${inventory.replace(': 1', ':\u00a01')}`, /^line 2, /],
+  ['a Markdown fence', `\`\`\`yaml\n${inventory}\`\`\`\n`, /^line 1, column 1: .*Markdown/],
+  ['a closing fence alone', `${inventory}~~~\n`, /^line 6, column 1: .*Markdown/],
+])('a pasted character gets one error that names it: %s', (_where, text, error) => {
+  const checked = checkYaml(text, inventorySchema);
   expect(checked.ok ? [] : checked.problems.map(problemText)).toEqual([
-    'line 1, column 1: the line has the character U+00A0, which is no space of YAML: write an ordinary space',
+    expect.stringMatching(error),
   ]);
 });
+
+test.each(["'local:///data/k\u00a0v'", 'local:///data/k\u00a0v'])(
+  'a no-break space in the value %s is read, and not blamed for another mistake',
+  (source) => {
+    const text = inventory.replace("'local:///data/kv'", source);
+    expect(checkYaml(text, inventorySchema).ok).toBe(true);
+    const checked = checkYaml(`${text}colour: red\n`, inventorySchema);
+    expect(checked.ok ? [] : checked.problems.map(({ line }) => line)).toEqual([6]);
+  },
+);
 
 test('a file whose clusters are a list is told what they must be, and where', () => {
   const checked = checkYaml('version: 1\nclusters:\n  - cluster: kv\n', inventorySchema);
