@@ -3,11 +3,17 @@ import { QuorumshiftError, messageOf } from '../core/errors.ts';
 import { systemFailure } from '../storage/system-failure.ts';
 import type { Finding } from './contract.ts';
 
+/** What does not refuse a migration, but the operator should know before it (core/warnings.ts). */
+export interface Warning {
+  readonly warning: string;
+  readonly remedy: string;
+}
+
 /** Measures and notes; whether it is as it must be. A failure of `measure` is the finding. */
 export type Check = (
   name: string,
   limit: string,
-  measure: () => Promise<string>,
+  measure: () => Promise<string | Warning>,
 ) => Promise<boolean>;
 
 export function gatherFindings(): { readonly findings: readonly Finding[]; readonly check: Check } {
@@ -41,15 +47,18 @@ const remedies: Readonly<Record<string, string>> = {
   'state consistent':
     'do not start the replica on it: a node would refuse it, or lose something; restore it from its peers or a backup, or choose a target whose limits hold it',
   'free space': 'free some, or choose a target on another disk',
+  'free inodes': 'delete files there, or choose a target on another file system',
 };
 
 async function finding(
   check: string,
   limit: string,
-  measure: () => Promise<string>,
+  measure: () => Promise<string | Warning>,
 ): Promise<Finding> {
   try {
-    return { check, ok: true, measured: await measure(), limit, remedy: '' };
+    const measured = await measure();
+    if (typeof measured === 'string') return { check, ok: true, measured, limit, remedy: '' };
+    return { check, ok: true, measured: measured.warning, limit, remedy: measured.remedy };
   } catch (thrown) {
     const error = systemFailure(thrown) ?? thrown;
     const measured = messageOf(error);

@@ -26,6 +26,15 @@ export async function checkHooks(
     await requireRunnable(configured.map((name) => [name, hooks[name]]));
     return configured.length === 0 ? 'none configured' : configured.join(', ');
   });
+  const restarts = hooks.stop !== 'none' || hooks.start !== 'none';
+  if (mode !== 'stopped' || !restarts || hooks.repoint !== 'none') return;
+  // Not a refusal: a start hook may pass the URIs to the node itself.
+  await check('repoint hook', 'a hook that gives the node the URIs of the target', async () => ({
+    warning:
+      'the node is stopped or started by hooks, but no "repoint" hook is configured, so it may start with the URIs of the fenced source and fail',
+    remedy:
+      'add a "repoint" hook to the agent’s configuration (docs/hooks.md), unless the "start" hook passes QUORUMSHIFT_LOG_URI and the other URIs to the node',
+  }));
 }
 
 /**

@@ -1,11 +1,12 @@
 /** Finds what would refuse every migration of this machine. */
-import { opendir, statfs } from 'node:fs/promises';
+import { opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { probeExchange } from '../storage/binding/probe-exchange.ts';
 import type { AgentContext } from './agent-context.ts';
 import type { Finding } from './contract.ts';
 import { gatherFindings, type Check } from './findings.ts';
+import { requireFreeBytes, requireFreeInodes, spareInodes } from './free-space.ts';
 import { requireRunnable } from './hook-checks.ts';
 
 /** So many entries are looked through for a file, by which the look for open ones is tried. */
@@ -36,12 +37,12 @@ async function checkRoot(context: AgentContext, root: string, check: Check): Pro
     await probeExchange(files, root);
     return 'it does';
   });
-  await check(`free space in ${root}`, `at least ${config.reserveBytes} bytes`, async () => {
-    const { bavail, bsize } = await statfs(root);
-    const free = bavail * bsize;
-    if (free < config.reserveBytes) throw new Error(`${free} bytes`);
-    return `${free} bytes`;
-  });
+  await check(`free space in ${root}`, `at least ${config.reserveBytes} bytes`, () =>
+    requireFreeBytes([root], config.reserveBytes),
+  );
+  await check(`free inodes in ${root}`, `at least ${spareInodes}`, () =>
+    requireFreeInodes([root], spareInodes),
+  );
   await check(`may look for open files in ${root}`, 'of every process', async () => {
     const file = await anyFile(root);
     if (file === null) return 'there are none yet';

@@ -1,11 +1,9 @@
 /** Checks everything before anything changes, and reports all findings at once (ROLL-2). */
-import { statfs } from 'node:fs/promises';
-import { dirname } from 'node:path';
-
 import { hasCode } from '../core/errors.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
 import { readFence } from '../storage/fence-text.ts';
 import { replicaText } from '../core/ids.ts';
+import { checkCarried, existingParent } from '../storage/binding/carried-access.ts';
 import {
   requireFenceable,
   requireNoLink,
@@ -15,14 +13,16 @@ import {
 import { instanceAccess } from '../storage/binding/instance-access.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
 import { probeExchange } from '../storage/binding/probe-exchange.ts';
-import type { Instance } from '../storage/contracts.ts';
+import type { Instance, InstanceUris } from '../storage/contracts.ts';
 import { ownerProblem } from '../storage/node-file-access.ts';
 import { openNamed } from '../storage/open-named.ts';
+import { requireUnambiguous, spacedTwin } from '../storage/spaced-paths.ts';
 import { checkAddressee, type AgentContext } from './agent-context.ts';
 import { checkRoots } from './allowed-roots.ts';
 import { modeOf, requireHostedSnapshots, requireServed } from './ask-storage-host.ts';
 import type { PreflightAnswer } from './contract.ts';
 import { gatherFindings, type Check } from './findings.ts';
+import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes } from './hook-checks.ts';
 import { hooksOf } from './hook-step.ts';
 import { checkReplacement } from './replacement-checks.ts';
@@ -55,6 +55,7 @@ export async function preflight(
   );
   if (!durable) return { findings, ...nothing };
   if (!(await checkPrimary(context, request, check))) return { findings, ...nothing };
+  for (const uris of [input.source, input.target]) await checkSpelling(context, uris, check);
   const sources = ownPaths(families, input.source);
   const targets = ownPaths(families, input.target);
   await check('places separate', 'none inside another, no links, no mount points', async () => {
@@ -66,7 +67,7 @@ export async function preflight(
   });
   await check('atomic exchange', 'renameat2 RENAME_EXCHANGE works', async () => {
     const parents = new Set(
-      await Promise.all([...sources, ...targets].map(existingParent(context))),
+      await Promise.all([...sources, ...targets].map((path) => existingParent(files, path))),
     );
     for (const parent of parents) await probeExchange(files, parent);
     return `${parents.size} directories`;
@@ -80,6 +81,7 @@ export async function preflight(
     return 'empty';
   });
   await checkRecord(context, request, check);
+  await checkAcls(context, input, check);
   if (mode === 'live') {
     let entries = 0n;
     const limit = 'it serves the replica, and holds no mirror';
@@ -193,32 +195,40 @@ async function checkRunning(
   return { entries: '0', bytes };
 }
 
-async function checkSpace(
+/** Live migrations too: the storage host gives the mirror the access of the primary. */
+async function checkAcls(
   context: AgentContext,
-  { input, bytes, check }: { input: MigrationInput; bytes: number; check: Check },
+  input: MigrationInput,
+  check: Check,
 ): Promise<void> {
-  const needed = bytes + context.config.reserveBytes;
-  await check('free space', `at least ${needed} bytes`, async () => {
-    const free = await freeBytes(context, ownPaths(context.families, input.target));
-    if (free < needed) throw new Error(`${free} bytes`);
-    return `${free} bytes`;
+  await check(
+    'ACLs kept',
+    'the target can have the ACLs and attributes of the source',
+    async () => {
+      const { source, target } = input;
+      const access = await instanceAccess(context, source);
+      const warnings = await checkCarried(context, { source, target, access });
+      if (warnings.length === 0) return access?.named === undefined ? 'it has none' : 'they are';
+      const remedy = 'if a program needs it, set it on the target after the migration';
+      return { warning: warnings.join('; ').slice(0, 500), remedy };
+    },
+  );
+}
+
+/** Adds a finding only for an instance whose path may have been meant with white space. */
+async function checkSpelling(
+  { files, families }: AgentContext,
+  uris: InstanceUris,
+  check: Check,
+): Promise<void> {
+  const family = families.familyOf(uris);
+  const twin = await spacedTwin({ family, files }, uris);
+  if (twin === null) return;
+  await check('path unambiguous', 'no directory that differs only by white space', async () => {
+    requireUnambiguous(family, uris);
+    return {
+      warning: `"${twin.read}" is used and not "${twin.typed}", because braft drops white space`,
+      remedy: `if you mean "${twin.typed}", rename it or reach it by a path without white space`,
+    };
   });
-}
-
-/** The nearest directory above the path that exists. */
-function existingParent(context: AgentContext): (path: string) => Promise<string> {
-  return async (path) => {
-    let parent = dirname(path);
-    while ((await context.files.stat(parent)) === null) parent = dirname(parent);
-    return parent;
-  };
-}
-
-async function freeBytes(context: AgentContext, paths: readonly string[]): Promise<number> {
-  let least = Number.MAX_SAFE_INTEGER;
-  for (const path of paths) {
-    const { bavail, bsize } = await statfs(await existingParent(context)(path));
-    least = Math.min(least, bavail * bsize);
-  }
-  return least;
 }

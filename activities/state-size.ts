@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 
 import type { Instance } from '../storage/contracts.ts';
-import type { FileLayer } from '../storage/file-layer.ts';
+import type { FileLayer, FileStat } from '../storage/file-layer.ts';
 import { isErrno } from '../storage/files.ts';
 
 /** Entries are sampled up to this many bytes from the front of the log. */
@@ -32,17 +32,25 @@ export async function stateBytes(instance: Instance, from?: bigint): Promise<num
  */
 export async function fileBytes(files: FileLayer, paths: readonly string[]): Promise<number> {
   let bytes = 0;
+  for await (const stat of statsBelow(files, paths)) if (stat.kind === 'file') bytes += stat.bytes;
+  return bytes;
+}
+
+/** How many files and directories are at `paths` and below. */
+export async function fileCount(files: FileLayer, paths: readonly string[]): Promise<number> {
+  let count = 0;
+  for await (const _ of statsBelow(files, paths)) count += 1;
+  return count;
+}
+
+async function* statsBelow(files: FileLayer, paths: readonly string[]): AsyncGenerator<FileStat> {
   for (const path of paths) {
     const stat = await files.stat(path);
-    if (stat?.kind === 'file') bytes += stat.bytes;
+    if (stat !== null) yield stat;
     if (stat?.kind !== 'directory') continue;
-    const names = await listOrGone(files, path);
-    bytes += await fileBytes(
-      files,
-      names.map((name) => join(path, name)),
-    );
+    const below = (await listOrGone(files, path)).map((name) => join(path, name));
+    yield* statsBelow(files, below);
   }
-  return bytes;
 }
 
 /** A running replica removes directories meanwhile. */

@@ -1,6 +1,8 @@
 /** How a plan ends: how long the migration is thought to take, and what to do next. */
 import pc from 'picocolors';
 
+import type { Finding } from '../activities/contract.ts';
+import { isWarning } from '../core/warnings.ts';
 import { durationText } from './output.ts';
 
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
@@ -20,6 +22,15 @@ export function planEstimateMs(bytes: number, limit: number | null): number {
 
 export function planEstimateText(bytes: number, limit: number | null): string {
   return durationText(planEstimateMs(bytes, limit));
+}
+
+/** One line for a check that passed; a refusal and a warning also say what to do. */
+export function findingText(finding: Finding): string {
+  const { ok, check, measured, limit, remedy } = finding;
+  const todo = `\n        what to do: ${remedy}`;
+  if (isWarning(finding)) return `${pc.yellow('warning')} ${check}: ${measured}${todo}`;
+  const line = `${check}: ${measured} (needs: ${limit})`;
+  return ok ? `${pc.green('ok     ')} ${line}` : `${pc.red('refused')} ${line}${todo}`;
 }
 
 /** The last lines of every plan; `start` is the command that it was made for. */

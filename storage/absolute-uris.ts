@@ -6,6 +6,7 @@ import { fail } from '../core/errors.ts';
 import type { Family, InstanceUris } from './contracts.ts';
 import type { FamilyRegistry } from './family-registry.ts';
 import { pathsIn } from './instance-uris.ts';
+import { requireUnambiguous } from './spaced-paths.ts';
 
 /** `~`, `$HOME`, `${HOME}`: a shell replaces them, but not inside a URI or a file. */
 const unexpanded = /^(?:\/?(~|\$\w+|\$\{\w+\})|(~\w+))(?=\/|$)/;
@@ -42,6 +43,7 @@ export function absoluteUris(families: FamilyRegistry, uris: InstanceUris): Inst
   const named = namedUris(uris);
   const paths = named.flatMap((uri) => pathsIn(uri).map((path) => ({ uri, path })));
   for (const { uri, path } of paths) requireExpanded(uri, path);
+  requireUnambiguous(family, uris);
   if (paths.every(({ path }) => path.startsWith('/'))) return uris;
   const absolute = family.relocate(uris, (path) => path);
   requireSamePlaces(family, { uris, absolute });

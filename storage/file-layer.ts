@@ -69,6 +69,29 @@ export interface PathAccess {
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;
+  /** The users and groups that its ACL names; absent where it has none. */
+  readonly named?: NamedRights;
+  /** Extended attributes of directories, the default ACL among them, and of files. */
+  readonly attributes?: {
+    readonly directory?: Attributes | undefined;
+    readonly file?: Attributes | undefined;
+  };
+  /** What only a part of the content has, and a copy therefore does not get. */
+  readonly lost?: readonly AccessLoss[];
+}
+
+/** One octal digit of permissions for each `user:<id>` and `group:<id>`. */
+export type NamedRights = Readonly<Record<string, number>>;
+
+/** Values in base64, by name. */
+export type Attributes = Readonly<Record<string, string>>;
+
+export interface AccessLoss {
+  readonly kind: 'acl' | 'attribute';
+  /** The user or group of an ACL entry, or the name of an attribute. */
+  readonly name: string;
+  /** A file or directory that has it. */
+  readonly path: string;
 }
 
 /** An operating-system lock on a file or directory; gone with its process. */

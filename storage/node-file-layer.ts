@@ -39,7 +39,7 @@ import type {
 } from './file-layer.ts';
 import { writerOf } from './file-writer.ts';
 import { isErrno } from './files.ts';
-import { accessOf, giveAccess, inheritedAccess } from './node-file-access.ts';
+import { accessOf, giveAccess, inheritAcl, inheritedAccess } from './node-file-access.ts';
 import { programOf } from './process-program.ts';
 
 const openAsync = promisify(open);
@@ -176,22 +176,37 @@ async function openFile(path: string, mode: FileOpenMode, how?: OpenHow): Promis
 async function openOwned(path: string, flags: number, how?: OpenHow): Promise<number> {
   if ((flags & constants.O_CREAT) === 0) return openAsync(path, flags);
   if (how?.isPrivate === true) return openAsync(path, flags, privateMode);
-  const { mode, owner } = inheritedAccess(path, fileMode);
-  if (owner === null) return openAsync(path, flags, mode);
+  const { mode, owner, named } = inheritedAccess(path, fileMode);
+  if (owner === null && named === undefined) return openAsync(path, flags, mode);
+  let fd: number;
   try {
-    const fd = await openAsync(path, flags | constants.O_EXCL, mode);
-    await fchownAsync(fd, owner.uid, owner.gid);
-    return fd;
+    fd = await openAsync(path, flags | constants.O_EXCL, mode);
   } catch (error) {
     // One that is there keeps its owner.
     if (!isErrno(error, 'EEXIST') || (flags & constants.O_EXCL) !== 0) throw error;
     return openAsync(path, flags, mode);
   }
+  try {
+    if (named !== undefined) inheritAcl(fd, path, named);
+    if (owner !== null) await fchownAsync(fd, owner.uid, owner.gid);
+    return fd;
+  } catch (error) {
+    await closeAsync(fd);
+    throw error;
+  }
 }
 
 async function makeDirectory(path: string): Promise<void> {
-  const { mode, owner } = inheritedAccess(path, directoryMode);
+  const { mode, owner, named } = inheritedAccess(path, directoryMode);
   await promisify(mkdir)(path, { mode });
+  if (named !== undefined) {
+    const fd = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+    try {
+      inheritAcl(fd, path, named);
+    } finally {
+      closeSync(fd);
+    }
+  }
   if (owner !== null) await lchownAsync(path, owner.uid, owner.gid);
 }
 

@@ -29,8 +29,10 @@ export async function copyCommand(
   const target = await offlineTarget(urisOf('target', isTargetFirst ? first : second), options);
   if (options.discard === true) return discardUnfinished(target, { ...options, what: 'copy' });
   const force = options.force === true;
-  const { digest, problems } = await copyOffline({ source, target, force, during: withProgress });
+  const copied = await copyOffline({ source, target, force, during: withProgress });
+  const { digest, problems, warnings = [] } = copied;
   printProblems(problems);
+  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   const entries = Number(digest.range.lastIndex - digest.range.firstIndex + 1n);
   const files = digest.detail.files.length;
   const value = { t: 'copied', instance: target.uris.log, digest: digest.root, entries, files };

@@ -1,12 +1,10 @@
 /** `quorumshift plan`: what a start would do, with every check measured; changes nothing. */
-import pc from 'picocolors';
-
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { phases } from '../../core/phases.ts';
 import { bytesText, print } from '../output.ts';
-import { planEndText, planEstimateText } from '../plan-text.ts';
+import { findingText, planEndText, planEstimateText } from '../plan-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { withMigrations } from '../connection.ts';
 import { migrationInput, type StartOptions } from './start.ts';
@@ -23,11 +21,7 @@ export async function plan(replica: string, options: StartOptions): Promise<void
 }
 
 function planText(answer: PlanAnswer, { policy }: MigrationInput): string {
-  const checks = answer.findings.map(
-    ({ ok, check, measured, limit, remedy }) =>
-      `${ok ? pc.green('ok     ') : pc.red('refused')} ${check}: ${measured} (needs: ${limit})` +
-      (ok ? '' : `\n        what to do: ${remedy}`),
-  );
+  const checks = answer.findings.map(findingText);
   const steps = answer.steps.map(
     (phase, i) => `${String(i + 1).padStart(2)}. ${phases[phase].says}`,
   );

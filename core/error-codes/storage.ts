@@ -7,6 +7,13 @@ export const storageErrors = {
     message: 'Cannot use storage URI "{uri}": {reason}',
     remedy: 'Give a URI such as local:///data/a, rocksdb:///data/b or sqlite:///data/c.',
   },
+  'uri.ambiguous': {
+    ...invalid,
+    message:
+      'Cannot use storage URI "{uri}": it leads to "{read}", because braft drops white space, but "{typed}" exists',
+    remedy:
+      'If you mean the directory without white space, write the URI without it. If you mean the other one, rename it or reach it by a path without white space.',
+  },
   'uri.group-missing': {
     ...invalid,
     message:
@@ -49,6 +56,12 @@ export const storageErrors = {
     ...refused,
     message: 'Cannot copy "{instance}": the copy must belong to the same user and group: {reason}',
     remedy: 'Run the command as that user with that group, or as root.',
+  },
+  'instance.acl-not-carried': {
+    ...refused,
+    message: 'Cannot give a copy the ACLs of its source ("{instance}"): {reason}',
+    remedy:
+      'Choose a target on a file system with POSIX ACLs, and give all directories and files of the source the same entries ("setfacl -R -m"). If nobody needs the ACLs, remove them from the source ("setfacl -R -b").',
   },
   'instance.staging': {
     ...refused,
@@ -195,6 +208,11 @@ export const storageErrors = {
     ...refused,
     message: 'Cannot read image: its version must be {supported}: it is {actual}',
     remedy: 'Use a release of quorumshift that reads this version.',
+  },
+  'image.pipe-closed': {
+    ...refused,
+    message: 'Cannot write the image to {image}: the program that reads it has ended',
+    remedy: 'Discard what that program has written, fix the cause of its end, and export again.',
   },
   'image.resume-mismatch': {
     ...refused,

@@ -1,9 +1,11 @@
 /**
- * Owner, group and permissions of an instance go with its state: a service that runs as a user of
- * its own can open what was made for it, and nobody else can read what only that user could.
+ * Owner, group, permissions, ACLs and extended attributes of an instance go with its state: a
+ * service that runs as a user of its own can open what was made for it, and nobody else can read
+ * what only that user could.
  */
 import { dirname } from 'node:path';
 
+import { uniformAccess } from '../uniform-access.ts';
 import type { InstanceUris } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import type { FileLayer, PathAccess } from '../file-layer.ts';
@@ -27,7 +29,10 @@ export async function instanceAccess(where: Where, uris: InstanceUris): Promise<
   const { accessOf } = where.files;
   if (accessOf === undefined) return null;
   const directories = await ownDirectories(where, uris);
-  const [first, ...others] = await Promise.all(directories.map((path) => accessOf(path)));
+  const tops = await Promise.all(
+    directories.map(async (path) => ({ ...(await accessOf(path)), path })),
+  );
+  const [first, ...others] = tops;
   if (first === undefined) return null;
   let mode = first.mode | ownerBits;
   for (const place of others) {
@@ -35,7 +40,7 @@ export async function instanceAccess(where: Where, uris: InstanceUris): Promise<
     const group = place.gid === first.gid ? place.mode & groupBits : (place.mode & otherBits) << 3;
     mode &= ~(groupBits | otherBits) | group | (place.mode & otherBits);
   }
-  return { ...first, mode };
+  return { uid: first.uid, gid: first.gid, mode, ...uniformAccess({ tops }) };
 }
 
 /**
@@ -60,13 +65,15 @@ export async function makePrivatePlaces(
     if ((await files.stat(path)) !== null) continue;
     await makeDirectories(files, path);
     const access = await files.accessOf?.(path);
-    if (access !== undefined) await files.giveAccess?.(path, { ...access, mode: 0o700 });
+    if (access === undefined) continue;
+    await files.giveAccess?.(path, { uid: access.uid, gid: access.gid, mode: 0o700 });
   }
 }
 
 /** Whether every user of the machine may read it. */
 export function isPublic(access: PathAccess | null): boolean {
-  return access !== null && (access.mode & 0o005) === 0o005;
+  if (access === null) return false;
+  return [access.mode, ...Object.values(access.named ?? {})].every((may) => (may & 0o5) === 0o5);
 }
 
 /** The directory and its missing parents, durably; those that are there stay as they are. */

@@ -12,6 +12,7 @@ import type { TransferOptions } from '../image/state-stream.ts';
 import { ownerProblem } from '../node-file-access.ts';
 import { openNamed } from '../open-named.ts';
 import { requireStartable, StateJudge } from '../state-judge.ts';
+import { checkCarried } from './carried-access.ts';
 import { requireSeparate } from './fence-obstacles.ts';
 import { instanceAccess } from './instance-access.ts';
 import { instanceWriter } from './instance-writer.ts';
@@ -34,12 +35,14 @@ export interface Copied {
   /** Of both. */
   readonly digest: StateDigest;
   readonly problems: readonly string[];
+  /** Extended attributes of the source that the target does not have. */
+  readonly warnings?: readonly string[];
 }
 
 /**
  * Continues an interrupted copy; `discardImport` removes one.
  * @throws `instance.locked` while a process writes the source, `instance.foreign-owner`,
- *   `state.unsound`, `copy.different`, and what {@link importOffline} throws
+ *   `instance.acl-not-carried`, `state.unsound`, `copy.different`, and what {@link importOffline} throws
  */
 export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
   const { source, target, during } = copy;
@@ -52,6 +55,7 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     if (reason !== null) {
       throw fail('instance.foreign-owner', { instance: instanceText(source), reason });
     }
+    const warnings = await checkCarried(target, { source, target: target.uris, access });
     let copied: Copied | undefined;
     await importOffline(
       target,
@@ -59,7 +63,7 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
       { access, check: async (made) => void (copied = await compare(copy, made)) },
     );
     assert(copied !== undefined, 'what is admitted was compared');
-    return copied;
+    return { ...copied, ...(warnings.length > 0 && { warnings }) };
   });
 }
 

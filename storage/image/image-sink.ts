@@ -49,7 +49,12 @@ export async function fileSink(
 async function requireAbsent(files: FileLayer, path: string): Promise<void> {
   const found = await files.stat(path);
   if (found === null) return;
-  const actual = `a ${found.kind} of ${found.bytes} bytes is there`;
+  const what = {
+    file: `a file of ${found.bytes} bytes`,
+    directory: 'a directory',
+    other: 'a link, a socket or a device',
+  };
+  const actual = `${what[found.kind]} is there`;
   throw fail('instance.not-empty', { action: 'write image', instance: path, actual });
 }
 

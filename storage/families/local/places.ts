@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { fail } from '../../../core/errors.ts';
 import type { InstancePlace, InstanceUris } from '../../contracts.ts';
 import { absolutePath, parseUri, pathsIn } from '../../instance-uris.ts';
+import { requireOneReading, withoutSpace } from '../../spaced-paths.ts';
 
 export const localScheme = 'local';
 export const mergedScheme = 'local-merged';
@@ -51,11 +52,8 @@ function requireLocal(uri: string): void {
   throw fail('uri.invalid', { uri, reason: 'only metadata can have this scheme' });
 }
 
-/** The white space of C's isspace. braft drops it anywhere in a path, and nothing else. */
-const whiteSpace = /[ \t\n\v\f\r]/g;
-
 function localPath(typed: string): string {
-  return absolutePath(typed.replaceAll(whiteSpace, ''));
+  return absolutePath(withoutSpace(typed));
 }
 
 function onePath(uri: string): string {
@@ -74,13 +72,17 @@ function metaPlace(uri: string): MetaPlace {
   return { kind: 'mixed', directory: single, database: merged };
 }
 
-/** `local://DIR` as the three URIs below DIR that braft's examples use. @throws `uri.invalid` */
+/**
+ * `local://DIR` as the three URIs below DIR that braft's examples use.
+ * @throws `uri.invalid`, `uri.ambiguous`
+ */
 export function expandLocal(uri: string): InstanceUris {
   const { scheme, parameter } = parseUri(uri);
   if (scheme !== localScheme) {
     throw fail('uri.invalid', { uri, reason: 'only local:// has a short form' });
   }
-  const base = parameter.replaceAll(whiteSpace, '').replace(/\/+$/, '');
+  requireOneReading(uri, parameter);
+  const base = withoutSpace(parameter).replace(/\/+$/, '');
   const below = (name: string) => `${localScheme}://${base}/${name}`;
   return { log: below('log'), meta: below('raft_meta'), snapshot: below('snapshot') };
 }
