@@ -6,19 +6,14 @@ import { importOffline } from '../../storage/binding/offline-import.ts';
 import { instanceAccess, isPublic } from '../../storage/binding/instance-access.ts';
 import type { Instance, InstanceUris, StagingInstance } from '../../storage/contracts.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { fileSink, streamSink } from '../../storage/image/image-sink.ts';
-import {
-  beginImage,
-  fileBytes,
-  streamBytes,
-  type ImageBytes,
-} from '../../storage/image/image-source.ts';
+import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts';
 import type { JudgedOptions } from '../../storage/equivalence/compare.ts';
 import { exportImage, importImage } from '../../storage/image/transfer-image.ts';
 import { nodeFileLayer } from '../../storage/node-file-layer.ts';
 import { openNamed } from '../../storage/open-named.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
+import { imageBytes, imageSink, isStandardOutput } from '../image-option.ts';
 import {
   areWhole,
   instanceUris,
@@ -48,11 +43,9 @@ export async function exportCommand(
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files, readsAll: true });
   try {
-    const toStdout = options.image === '-';
+    const toStdout = isStandardOutput(options.image);
     const access = await instanceAccess({ families, files }, uris);
-    const sink = toStdout
-      ? streamSink(process.stdout)
-      : await fileSink(files, options.image, { isPublic: isPublic(access) });
+    const sink = await imageSink(options.image, { isPublic: isPublic(access) });
     const sourceFormatVersion = families.familyOf(uris).formatVersion;
     const written = await withProgress('export', (progress) =>
       exportImage(instance, sink, {
@@ -140,10 +133,6 @@ async function requireSameState(uris: InstanceUris, image: ImageBytes): Promise<
   } finally {
     await instance.close();
   }
-}
-
-function imageBytes(image: string): ImageBytes {
-  return image === '-' ? streamBytes(process.stdin) : fileBytes(files, image);
 }
 
 interface VerifyOptions extends InstanceOptions, SideOptions {

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -37,6 +37,29 @@ describe('export, import and verify as commands', () => {
   });
 
   afterAll(() => rm(directory, { recursive: true, force: true }));
+
+  /** Runs bash with `q` as the command; the script's pipelines fail if any part does. */
+  const shell = (script: string) => {
+    const command = `q() { "${process.execPath}" "${program}" "$@"; }; set -eo pipefail; ${script}`;
+    const env = { ...process.env, QUORUMSHIFT_STATE_DIR: join(directory, 'state') };
+    return spawnSync('bash', ['-c', command], { cwd: directory, env, encoding: 'utf8' });
+  };
+
+  test.each([
+    'q export local://a --image /dev/stdout | q verify local://a --image /dev/stdin',
+    'mkfifo fifo; q export local://a --image fifo & q verify local://a --image fifo; wait $!',
+    'q export local://a --image /dev/fd/3 3> fd.qsi; q import --image <(cat fd.qsi) sqlite://from-fd',
+  ])('an image passes through a pipe that has a path: %s [IMG-8]', (script) => {
+    expect(shell(script)).toMatchObject({ status: 0, stdout: expect.stringContaining('digest') });
+  });
+
+  test('a pipe whose reader has ended fails the export, and no disk is blamed [IMG-8]', () => {
+    const { status, stderr } = shell(
+      'exec 3> >(true); wait $!; q export local://a --image /dev/fd/3',
+    );
+    expect(stderr).toContain('[image.pipe-closed]');
+    expect(status).not.toBe(0);
+  });
 
   test.each(['local', 'rocksdb', 'sqlite'])(
     'an image file becomes an equal instance of %s [BOOT-3] [FAM-2]',
