@@ -1,20 +1,23 @@
 /** Admits the published target to its places: from here a process may open it (CUT-7). */
 import { lookAt } from '../storage/binding/fence-file.ts';
 import { writeStamp } from '../storage/binding/generation-stamp.ts';
-import { giveInstance, instanceAccess } from '../storage/binding/instance-access.ts';
-import { ownPaths, parkedUris, urisNow } from '../storage/binding/parking.ts';
+import { giveInstance } from '../storage/binding/instance-access.ts';
+import { ownPaths, parkedUris } from '../storage/binding/parking.ts';
 import { parkedName } from '../storage/binding/path-fence.ts';
+import { inspectionOf } from './copy-findings.ts';
 import { unfenceInstance } from './fence.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import { replicaAccess } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const admit: StepBody = async (step) => {
   const { target, targetTag } = step.guard.migration;
+  const { generation } = step.guard.record;
   await stampTarget(step);
   await giveTarget(step);
   await unfenceInstance(step, target.uris, targetTag);
   return {
     outcome: 'done',
-    info: { admitted: target.uris.log },
+    info: { admitted: target.uris.log, from: targetTag, generation },
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },
@@ -29,8 +32,8 @@ export const admit: StepBody = async (step) => {
  * late attempt changes nothing.
  */
 async function giveTarget({ context, guard }: Step): Promise<void> {
-  const { source, target, targetTag } = guard.migration;
-  const access = await instanceAccess(context, urisNow(context.families, source));
+  const { target, targetTag } = guard.migration;
+  const access = await replicaAccess(inspectionOf(context, guard.migration));
   await giveInstance(context, parkedUris(context.families, target.uris, targetTag), access);
 }
 

@@ -2,7 +2,7 @@
 import type { RateLimit } from '../storage/image/rate-limit.ts';
 import type { TransferOptions, TransferProgress } from '../storage/image/state-stream.ts';
 import { withPace } from '../storage/binding/control-file.ts';
-import type { Step } from './step-runner.ts';
+import type { Step } from './step.ts';
 
 /** How often progress is reported. */
 const reportMs = 250;

@@ -6,6 +6,7 @@ import type { JournalSummary } from '../storage/binding/journal-summary.ts';
 import type { FleetCluster, FleetPage } from '../control/fleet-page.ts';
 import type { ClusterResult } from '../control/rollout-table.ts';
 import type { ReplicaName } from '../core/ids.ts';
+import type { Loss } from '../core/losses.ts';
 import type { Direction, MigrationMode, Phase, StepPhase } from '../core/phases.ts';
 import type { RaftView } from '../core/raft-view.ts';
 import type { StepResult } from '../schemas/binding-record.ts';
@@ -135,6 +136,10 @@ export interface DecisionRequest extends StepRequest {
   readonly reason: string;
 }
 
+export interface AcceptRequest extends DecisionRequest {
+  readonly loss: Loss;
+}
+
 export interface ControlRequest extends Addressee {
   /** The order of requests: the later one counts, even if it arrives first. */
   readonly order: { readonly lease: number; readonly version: number };
@@ -166,8 +171,9 @@ export interface HostActivities extends StepActivities {
   checkSoak(request: SoakRequest): Promise<SoakAnswer>;
   own(request: OwnActivityRequest): Promise<OwnAnswer>;
   decideRollback(request: DecisionRequest): Promise<StepAnswer>;
-  /** Cancels a rollback that copies the state back: the replica stays on the target. */
+  /** Cancels a rollback: the replica stays on the target. */
   decideForward(request: DecisionRequest): Promise<StepAnswer>;
+  decideAccept(request: AcceptRequest): Promise<StepAnswer>;
 }
 
 /** Of the member that lies on the agent's own machine. */

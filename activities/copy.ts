@@ -8,13 +8,14 @@ import { replicaText } from '../core/ids.ts';
 import type { Instance, StagingInstance } from '../storage/contracts.ts';
 import { instanceAccess, makePlaces } from '../storage/binding/instance-access.ts';
 import { parkedUris, urisNow } from '../storage/binding/parking.ts';
+import { outlineOf, outlineToJson } from '../storage/binding/state-outline.ts';
 import { copyState } from '../storage/image/copy-state.ts';
 import { checkState } from './state-checks.ts';
 import { stateBytes } from './state-size.ts';
 import { underControl } from './bulk-work.ts';
 import { withdraw } from './discard.ts';
 import { pointFences } from './fence.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const copy: StepBody = async (step) => {
   const { files, families } = step.context;
@@ -36,10 +37,12 @@ export const copy: StepBody = async (step) => {
     } finally {
       await staging.close();
     }
-    const { firstIndex, lastIndex } = source.state();
+    const outline = await outlineOf(source);
+    const range = { firstIndex: String(outline.firstIndex), lastIndex: String(outline.lastIndex) };
+    const read = direction === 'back' ? 'targetState' : 'sourceState';
     return {
       outcome: 'done',
-      info: { firstIndex: String(firstIndex), lastIndex: String(lastIndex), place: tag },
+      info: { ...range, place: tag, [read]: outlineToJson(outline) },
     };
   } finally {
     await source.close();

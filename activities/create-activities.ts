@@ -1,11 +1,17 @@
 /** All activities of an agent, by the names under which workflows call them. */
 import type { StepPhase } from '../core/phases.ts';
 import type { AgentContext } from './agent-context.ts';
-import type { ControlActivities, HostActivities, StepAnswer, StepRequest } from './contract.ts';
+import type {
+  ControlActivities,
+  DecisionRequest,
+  HostActivities,
+  StepAnswer,
+  StepRequest,
+} from './contract.ts';
 import { checkSoak } from './check-soak.ts';
 import { own, readBinding } from './own.ts';
 import { preflight } from './preflight.ts';
-import { decideToGoForward, decideToRollBack, type Decide } from './decide.ts';
+import { decideToAccept, decideToGoForward, decideToRollBack, type Decide } from './decide.ts';
 import { loggedStep } from './logged-step.ts';
 import { listJournal, readLatency } from './observe-replica.ts';
 import { listProofs, readProofPart } from './proof-files.ts';
@@ -39,11 +45,11 @@ function ownActivity(context: AgentContext): HostActivities['own'] {
   );
 }
 
-function decisionActivity(
+function decisionActivity<Request extends DecisionRequest>(
   context: AgentContext,
   what: string,
-  decide: Decide,
-): HostActivities['decideRollback'] {
+  decide: Decide<Request>,
+): (request: Request) => Promise<StepAnswer> {
   return asActivity((request, attempt) =>
     logged(
       context.log,
@@ -86,6 +92,7 @@ export function createHostActivities(context: AgentContext): HostActivities {
     own: ownActivity(context),
     decideRollback: decisionActivity(context, 'rollback', decideToRollBack),
     decideForward: decisionActivity(context, 'rollback --cancel', decideToGoForward),
+    decideAccept: decisionActivity(context, 'accept', decideToAccept),
     stop: step('stop'),
     fence: step('fence'),
     'stop-again': step('stop-again'),

@@ -1,5 +1,8 @@
 /** Writes an operator's decision into the record. The next steps follow from it. */
-import { decideForward, decideRollback } from '../storage/binding/decisions.ts';
+import type { StepResult } from '../schemas/binding-record.ts';
+import type { RecordStore } from '../storage/binding/record-store.ts';
+import type { AnyClaim } from '../storage/binding/step-guard.ts';
+import { decideAccept, decideForward, decideRollback } from '../storage/binding/decisions.ts';
 import {
   checkAddressee,
   claimOf,
@@ -7,24 +10,27 @@ import {
   type AgentContext,
   type Attempt,
 } from './agent-context.ts';
-import type { DecisionRequest, StepAnswer } from './contract.ts';
+import type { AcceptRequest, DecisionRequest, StepAnswer } from './contract.ts';
 import { answer } from './step-runner.ts';
 
-export type Decide = (
+export type Decide<Request = DecisionRequest> = (
   context: AgentContext,
-  request: DecisionRequest,
+  request: Request,
   attempt: Attempt,
 ) => Promise<StepAnswer>;
 
-export const decideToRollBack: Decide = activityOf(decideRollback);
+export const decideToRollBack: Decide = activityOf<DecisionRequest>(decideRollback);
 
-export const decideToGoForward: Decide = activityOf(decideForward);
+export const decideToGoForward: Decide = activityOf<DecisionRequest>(decideForward);
 
-function activityOf(decide: typeof decideRollback): Decide {
+export const decideToAccept: Decide<AcceptRequest> = activityOf<AcceptRequest>(decideAccept);
+
+function activityOf<Request extends DecisionRequest>(
+  decide: (store: RecordStore, claim: AnyClaim, request: Request) => Promise<StepResult>,
+): Decide<Request> {
   return async (context, request, attempt) => {
     checkAddressee(context, request);
     const store = recordStore(context, request);
-    const { by, reason } = request;
-    return answer(store, request, await decide(store, claimOf(request, attempt), { by, reason }));
+    return answer(store, request, await decide(store, claimOf(request, attempt), request));
   };
 }

@@ -4,14 +4,21 @@ import { urisNow } from '../storage/binding/parking.ts';
 import { digestInstance } from '../storage/equivalence/state-digest.ts';
 import { underControl } from './bulk-work.ts';
 import { withFreshTarget } from './fresh-target.ts';
+import { readAll } from './read-copy.ts';
+import { completeCopy } from './reversal.ts';
 import { stateBytes } from './state-size.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const digestAgain: StepBody = async (step) => {
   const { migration } = step.guard;
-  const digest = await digestNow(step, migration.source);
+  const read = await readAll(step, { uris: migration.source.uris, tag: migration.sourceTag });
+  const digest = 'digest' in read ? read.digest.root : null;
   if (digest === migration.proof?.digest) return { outcome: 'done', info: { digest } };
-  const reason = 'the source changed after it was validated';
+  const damage = 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
+  const reason = `the source changed after it was validated${damage}`;
+  if ((await completeCopy(step)) !== null) {
+    return { outcome: 'done', info: { digest, reason: `${reason}; the copy back is complete` } };
+  }
   return {
     outcome: 'different',
     info: { digest, proof: migration.proof?.digest ?? null, reason },

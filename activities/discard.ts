@@ -1,32 +1,89 @@
-/** Discards the target and every staging place of this migration; their fences stay (CUT-7). */
+/**
+ * Discards the target and every staging place of this migration; their fences stay (CUT-7). A
+ * target that a node has run on stays parked until the node has passed its probe on the source
+ * (CUT-11).
+ */
+import type { LeftAside } from '../schemas/binding-record.ts';
+import { missingLocations } from '../storage/binding/location-marker.ts';
+import { resultsOf, wasAdmitted } from '../storage/binding/migration-history.ts';
 import { removeDraft, removeFence } from '../storage/binding/fence-file.ts';
 import { readFence } from '../storage/fence-text.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
 import { moveToTrash, parkedName, removeTrash, trashName } from '../storage/binding/path-fence.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import { locationDoubt } from './copy-findings.ts';
+import { ifSourceIsThere } from './source-return.ts';
+import { hasReachedTarget, inspect } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const discard: StepBody = async (step) => {
+  const { migration } = step.guard;
+  const { targetTag } = migration;
+  const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info['equal'];
+  // The operator has given it up, or the source was in doubt: it may hold what the source lacks.
+  if (isEqual === false)
+    return keepTarget(step, 'the rollback did not find it equal to the source');
+  if (wasAdmitted(migration)) return discardStaging(step, { parked: targetTag });
+  return deleteTarget(step);
+};
+
+/** Deletes a target that `discard` has only parked, once `probe` has passed on the source. */
+export function thenDeleteTarget(probe: StepBody): StepBody {
+  return async (step) => {
+    const probed = await probe(step);
+    const isParked = resultsOf(step.guard.migration, 'discard').at(-1)?.info['parked'];
+    if (probed.outcome !== 'done' || isParked === undefined) return probed;
+    // The probe may have taken an hour.
+    const deleted = await ifSourceIsThere(deleteTarget)(step);
+    return { ...deleted, info: { ...probed.info, ...deleted.info } };
+  };
+}
+
+async function deleteTarget(step: Step): Promise<StepEnding> {
   const { target, targetTag, results } = step.guard.migration;
+  const inspection = inspect(step);
+  const missing = (await hasReachedTarget(inspection))
+    ? await locationDoubt(inspection, 'target')
+    : null;
+  if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
   // Before publishing, what lies at a shared place is not this migration's.
   if (results.some(({ did }) => did === 'publish')) await withdraw(step, target.uris);
   await discardPlace(step, target.uris, targetTag);
   return discardStaging(step, { discarded: targetTag });
-};
+}
 
-/** Discards the staging places that late attempts were left to; ends the step. */
-export async function discardStaging(step: Step, info: StepEnding['info']): Promise<StepEnding> {
-  const { leftAside } = step.guard.migration;
-  for (const { kind, uris, tag } of leftAside) {
-    if (kind === 'staging') await discardPlace(step, uris, tag);
+async function keepTarget(step: Step, reason: string): Promise<StepEnding> {
+  const { target, targetTag: tag } = step.guard.migration;
+  const why = `the target: ${reason}`;
+  const kept: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  return discardStaging(step, { kept: tag, reason: why }, [kept]);
+}
+
+/**
+ * Discards the staging places that late attempts were left to, but for those on a disk that is
+ * missing; ends the step.
+ * @param kept what else the step leaves
+ */
+export async function discardStaging(
+  step: Step,
+  info: StepEnding['info'],
+  kept: readonly LeftAside[] = [],
+): Promise<StepEnding> {
+  const left: LeftAside[] = [];
+  for (const aside of step.guard.migration.leftAside) {
+    const { kind, uris, tag } = aside;
+    const isThere =
+      kind === 'staging' && (await missingLocations(inspect(step), uris)).length === 0;
+    if (isThere) await discardPlace(step, uris, tag);
+    else if (!kept.some((one) => one.tag === tag)) left.push(aside);
   }
   return {
     outcome: 'done',
     info,
     change: (record, migration) => ({
       ...record,
-      migration: { ...migration, leftAside: leftAside.filter(({ kind }) => kind !== 'staging') },
+      migration: { ...migration, leftAside: [...left, ...kept] },
     }),
   };
 }

@@ -15,8 +15,8 @@ import {
   writeFence,
 } from '../storage/binding/fence-file.ts';
 import { readFence, type Fence } from '../storage/fence-text.ts';
-import { instanceAccess, makeFor } from '../storage/binding/instance-access.ts';
-import { ownPaths, parkedUris } from '../storage/binding/parking.ts';
+import { makeFor } from '../storage/binding/instance-access.ts';
+import { ownPaths } from '../storage/binding/parking.ts';
 import {
   fencePath,
   isUntouched,
@@ -27,8 +27,10 @@ import {
   type FenceOwner,
 } from '../storage/binding/path-fence.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
-import type { FileLayer, PathAccess } from '../storage/file-layer.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { FileLayer } from '../storage/file-layer.ts';
+import { rollbackFence } from './rollback-fence.ts';
+import { inspect, replicaAccess } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
 
 /** Fences the source and reserves the target's places. */
 export const fence: StepBody = async (step) => {
@@ -47,19 +49,7 @@ export const fence: StepBody = async (step) => {
 };
 
 /** Rollback after the swap: fences the target, so that its digest cannot be overtaken. */
-export const fenceTarget: StepBody = async (step) => {
-  const { target, targetTag } = step.guard.migration;
-  await fenceInstance(step, target.uris, targetTag);
-  return {
-    outcome: 'done',
-    info: { parkedUnder: targetTag },
-    change: (record, migration) => ({
-      ...record,
-      primary: { ...record.primary, parkedTag: targetTag },
-      migration: { ...migration, target: { ...migration.target, parkedTag: targetTag } },
-    }),
-  };
-};
+export const fenceTarget: StepBody = rollbackFence;
 
 async function fenceInstance(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files } = step.context;
@@ -71,7 +61,7 @@ async function fenceInstance(step: Step, uris: InstanceUris, tag: string): Promi
 
 async function reserveInstance(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files, families } = step.context;
-  const access = await sourceAccess(step);
+  const access = await replicaAccess(inspect(step));
   await step.guard.effect(async () => families.familyOf(uris).clear?.(uris, { files }));
   for (const path of ownPaths(families, uris)) {
     const place = { path, parked: parkedName(path, tag) };
@@ -83,13 +73,6 @@ async function reserveInstance(step: Step, uris: InstanceUris, tag: string): Pro
       else await reservePath(files, place, owner);
     });
   }
-}
-
-/** Of the source, at its places or parked already. */
-async function sourceAccess({ context, guard }: Step): Promise<PathAccess | null> {
-  const { source, sourceTag } = guard.migration;
-  const parked = parkedUris(context.families, source.uris, sourceTag);
-  return (await instanceAccess(context, source.uris)) ?? instanceAccess(context, parked);
 }
 
 /**

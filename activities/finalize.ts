@@ -3,36 +3,53 @@
  * and only the target is valid. Then the source is moved aside, or deleted on request. The fences
  * at its places stay, so that nothing starts empty there.
  */
-import { writeFence } from '../storage/binding/fence-file.ts';
+import { lookAt, writeFence } from '../storage/binding/fence-file.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
 import { moveToTrash, parkedName, removeTrash, trashName } from '../storage/binding/path-fence.ts';
 import { readFence, type Fence } from '../storage/fence-text.ts';
 import type { FileLayer } from '../storage/file-layer.ts';
+import { locationDoubt } from './copy-findings.ts';
 import { discardStaging } from './discard.ts';
-import type { StepBody } from './step-runner.ts';
+import { inspect, requireOrAsk } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const finalize: StepBody = async (step) => {
-  const { files, families } = step.context;
-  const { source, sourceTag, id, input } = step.guard.migration;
-  const retired: string[] = [];
-  for (const path of ownPaths(families, source.uris)) {
-    const parked = parkedName(path, sourceTag);
-    const aside = input.policy.deleteSource
-      ? trashName(parked, id)
-      : `${path}.quorumshift-retired-${id}`;
-    const now = input.policy.deleteSource
-      ? ({ holds: 'deleted', parked } as const)
-      : ({ holds: 'directory', parked: aside } as const);
-    await step.guard.effect(async () => {
-      await moveToTrash(files, { parked, trash: aside });
-      await tellWhere(files, path, now);
-    });
-    if (input.policy.deleteSource) await removeTrash(files, aside);
-    else retired.push(aside);
+  const { source, sourceTag: tag, input } = step.guard.migration;
+  const missing = await locationDoubt(inspect(step), 'source');
+  if (missing !== null) {
+    await requireOrAsk(inspect(step), 'source');
+    const why = `${missing}, so nothing was moved or deleted there`;
+    const left = { kind: 'instance', uris: source.uris, tag, why } as const;
+    return discardStaging(step, { source: 'not found', reason: why }, [left]);
   }
-  const deleted = input.policy.deleteSource;
-  return discardStaging(step, { source: deleted ? 'deleted' : retired.join(', ') });
+  const retired: string[] = [];
+  for (const path of ownPaths(step.context.families, source.uris)) {
+    const aside = await retire(step, path);
+    if (aside !== null) retired.push(aside);
+  }
+  if (retired.length === 0) return discardStaging(step, { source: 'not found' });
+  const { deleteSource } = input.policy;
+  return discardStaging(step, { source: deleteSource ? 'deleted' : retired.join(', ') });
 };
+
+/** @returns where this or an earlier attempt has moved the directory; null if there was none */
+async function retire(step: Step, path: string): Promise<string | null> {
+  const { files } = step.context;
+  const { sourceTag, id, input } = step.guard.migration;
+  const { deleteSource } = input.policy;
+  const parked = parkedName(path, sourceTag);
+  const aside = deleteSource ? trashName(parked, id) : `${path}.quorumshift-retired-${id}`;
+  const wasThere = await step.guard.effect(async () => {
+    await moveToTrash(files, { parked, trash: aside });
+    const isMoved = (await lookAt(files, aside)).kind === 'directory';
+    if (!isMoved) await tellWhere(files, path, { holds: 'nothing', parked });
+    else if (deleteSource) await tellWhere(files, path, { holds: 'deleted', parked });
+    else await tellWhere(files, path, { holds: 'directory', parked: aside });
+    return isMoved || (await readFence(files, path))?.holds === 'deleted';
+  });
+  if (deleteSource) await removeTrash(files, aside);
+  return wasThere ? aside : null;
+}
 
 /** Makes the fence at `path` say what has become of the data; one of no data says so already. */
 async function tellWhere(

@@ -7,35 +7,41 @@
  */
 import { assert } from '../core/errors.ts';
 import type { LeftAside, MigrationState } from '../schemas/binding-record.ts';
-import { digestNow } from './digest-again.ts';
+import { copyOf, locationDoubt } from './copy-findings.ts';
 import { discardPlace, discardStaging, withdraw } from './discard.ts';
 import { pointBack } from './fence.ts';
 import { withFreshTarget } from './fresh-target.ts';
-import type { StepBody } from './step-runner.ts';
+import { readAll } from './read-copy.ts';
+import { fencedDigest, giveUp, ranOnDoubt, sourceAside, turnedForward } from './reversal.ts';
+import { inspect } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
 
 /** In such a rollback the record's source is the migration's target, on which the replica ran. */
 export const forwardDigest: StepBody = async (step) => {
   const { migration } = step.guard;
-  const fenced = sinceFenced(migration)[0]?.info['digest'];
-  const digest = await digestNow(step, migration.source);
-  if (digest === fenced) return { outcome: 'done', info: { digest } };
+  const fenced = fencedDigest(migration);
+  const read = await readAll(step, copyOf(migration, 'target'));
+  const digest = 'digest' in read ? read.digest.root : null;
+  if (digest !== null && digest === fenced) return { outcome: 'done', info: { digest } };
   const reason = 'the target changed after it was fenced: the reversal goes on';
   return {
     outcome: 'different',
-    info: { digest, fenced: fenced ?? null, reason },
+    info: { digest, fenced, reason },
     change: (record, state) => ({ ...record, migration: withFreshTarget(record, state) }),
   };
 };
 
 export const forwardRestore: StepBody = async (step) => {
-  const { migration } = step.guard;
-  const kept = sourceAside(migration);
-  await pointBack(step, kept.uris, kept.tag);
-  // Copying has taken away what the source had at shared places; before that it is the source's.
-  const copied = sinceFenced(migration).some(({ did }) => did === 'copy');
-  if (copied) await withdraw(step, migration.target.uris);
-  await discardPlace(step, migration.target.uris, migration.targetTag);
-  const ending = await discardStaging(step, { discarded: migration.targetTag });
+  const { target, targetTag: tag } = step.guard.migration;
+  const doubt = await ranOnDoubt(step);
+  if (doubt !== null) return giveUp(step, doubt);
+  const missing = await locationDoubt(inspect(step), 'source');
+  const why = `a copy back that was cancelled. ${missing ?? ''}, so nothing was deleted there`;
+  const left: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  if (missing === null) await discardCopy(step);
+  const ending = await (missing === null
+    ? discardStaging(step, { discarded: tag })
+    : discardStaging(step, { kept: tag, reason: why }, [left]));
   return {
     ...ending,
     change: (record, state) => {
@@ -44,34 +50,23 @@ export const forwardRestore: StepBody = async (step) => {
       return {
         ...after,
         generation: record.generation + 1,
-        migration: forwardAgain(after.migration, kept),
+        migration: { ...turnedForward(after.migration), rollback: null },
       };
     },
   };
 };
 
-function forwardAgain(migration: MigrationState, kept: LeftAside): MigrationState {
-  return {
-    ...migration,
-    direction: 'forward',
-    source: { uris: kept.uris, parkedTag: kept.tag },
-    sourceTag: kept.tag,
-    target: migration.source,
-    targetTag: migration.sourceTag,
-    proof: null,
-    rollback: null,
-    leftAside: migration.leftAside.filter(({ tag }) => tag !== kept.tag),
-  };
+async function discardCopy(step: Step): Promise<void> {
+  const { migration } = step.guard;
+  const kept = sourceAside(migration);
+  await pointBack(step, kept.uris, kept.tag);
+  // Copying has taken away what the source had at shared places; before that it is the source's.
+  const copied = sinceFenced(migration).some(({ did }) => did === 'copy');
+  if (copied) await withdraw(step, migration.target.uris);
+  await discardPlace(step, migration.target.uris, migration.targetTag);
 }
 
 /** The results of the reversal under way, with that of the target's digest first. */
 function sinceFenced({ results }: MigrationState): MigrationState['results'] {
   return results.slice(results.findLastIndex(({ did }) => did === 'rollback-digest'));
-}
-
-/** The source from before the cutover, as `rollback-digest` set it aside. */
-function sourceAside({ leftAside, id }: MigrationState): LeftAside {
-  const kept = leftAside.find(({ tag }) => tag === `${id}-source`);
-  assert(kept !== undefined, 'a reversal has set the source aside');
-  return kept;
 }

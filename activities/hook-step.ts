@@ -6,7 +6,7 @@ import type { MigrationState } from '../schemas/binding-record.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
 import type { AgentContext } from './agent-context.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
-import type { StepBody } from './step-runner.ts';
+import type { StepBody } from './step.ts';
 
 /** What a hook printed last, in a result: enough to see, far below the history's limits. */
 const shownOutputCharacters = 500;

@@ -2,7 +2,7 @@
 import { hasCode } from '../core/errors.ts';
 import { ownPaths, parkedUris } from '../storage/binding/parking.ts';
 import { requireWhole } from '../storage/image/copy-state.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const publish: StepBody = async (step) => {
   const { files, families } = step.context;

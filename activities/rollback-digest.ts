@@ -1,45 +1,88 @@
 /**
- * Decides how a rollback after the cutover goes on (CUT-6). If the fenced target still equals the
- * proof, the source may come back. If the replica has written to the target, its state is copied to
- * a fresh instance at the source's places. The old source lacks what was acknowledged since, and is
- * never put back.
+ * Decides which copy a stopped replica returns to (CUT-6, CUT-11, CUT-12). It reads both fenced
+ * copies, and carries out the verdict of `core/rollback-verdict.ts`. Every other step of a rollback
+ * that finds a copy damaged or gone leads back here.
  */
-import { digestNow } from './digest-again.ts';
+import { lossNames, type Side } from '../core/losses.ts';
+import { rollbackVerdict } from '../core/rollback-verdict.ts';
+import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
+import { hasAccepted, wasAdmitted } from '../storage/binding/migration-history.ts';
+import { needsChoice } from '../storage/binding/needs-choice.ts';
+import { isSame } from '../storage/binding/parking.ts';
+import { outlineToJson } from '../storage/binding/state-outline.ts';
+import type { StepEnding } from '../storage/binding/step-guard.ts';
+import { examineBoth, type Examined } from './examine-copies.ts';
 import { pointFences } from './fence.ts';
-import type { StepBody } from './step-runner.ts';
+import { areBothFenced } from './rollback-fence.ts';
+import type { Step, StepBody } from './step.ts';
 
+/** @throws `migration.needs-choice`, `migration.no-copy` */
 export const rollbackDigest: StepBody = async (step) => {
   const { record, migration } = step.guard;
-  const digest = await digestNow(step, migration.target);
-  if (digest === migration.proof?.digest) {
-    return { outcome: 'done', info: { digest, equal: true } };
+  if (!(await areBothFenced(step))) {
+    return { outcome: 'stale', info: { reason: 'a path of the source or target is not fenced' } };
   }
+  const { source, target } = await examineBoth(step);
+  const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
+  const verdict = rollbackVerdict({ source, target, accepted, ranOn: ranOn(record, migration) });
+  if (verdict.do === 'ask') {
+    const found = [...target.found, ...source.found];
+    throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
+  }
+  if (verdict.do === 'copy-back') return copyBack(step, { source, target });
+  return {
+    outcome: 'done',
+    info: {
+      digest: target.digest,
+      equal: source.fit === 'proven' && target.fit === 'proven',
+      ...(source.outline && { sourceState: outlineToJson(source.outline) }),
+    },
+  };
+};
+
+function ranOn(record: BindingRecord, migration: MigrationState): Side | null {
+  if (isSame(record.primary, migration.target)) return wasAdmitted(migration) ? 'target' : null;
+  const isUnfenced = migration.results.some(({ did }) => did === 'unfence');
+  return isUnfenced ? 'source' : null;
+}
+
+/** Source and target change roles. The old source stays parked, whatever is left of it. */
+async function copyBack(
+  step: Step,
+  { source, target }: Readonly<Record<Side, Examined>>,
+): Promise<StepEnding> {
+  const { record, migration } = step.guard;
   const tag = `${migration.id}-reversal-${record.token.lease}_${record.token.step}`;
-  await pointFences(step, migration.source.uris, tag);
+  const { uris } = migration.source;
+  await pointFences(step, uris, tag);
+  const isSound = source.fit === 'proven';
+  const why = isSound
+    ? 'the source from before the cutover: it lacks what was written since'
+    : 'the source from before the migration: it is damaged, gone, or differs from the proof';
+  const primary = { ...migration.target, parkedTag: migration.targetTag };
   return {
     outcome: 'different',
-    info: { digest, equal: false, reversalInto: migration.source.uris.log },
+    info: {
+      digest: target.digest,
+      equal: false,
+      reversalInto: uris.log,
+      ...(target.outline && { targetState: outlineToJson(target.outline) }),
+      ...(!isSound && { reason: source.found.join('. ').slice(0, 500) }),
+    },
     change: (current, state) => ({
       ...current,
       generation: current.generation + 1,
+      primary,
       migration: {
         ...state,
         direction: 'back',
-        source: state.target,
+        source: primary,
         sourceTag: state.targetTag,
-        target: { uris: state.source.uris, parkedTag: tag },
+        target: { uris, parkedTag: tag },
         targetTag: tag,
         proof: null,
-        leftAside: [
-          ...state.leftAside,
-          {
-            kind: 'instance',
-            uris: state.source.uris,
-            tag: state.sourceTag,
-            why: 'the source from before the cutover: it lacks what was written since',
-          },
-        ],
+        leftAside: [...state.leftAside, { kind: 'instance', uris, tag: state.sourceTag, why }],
       },
     }),
   };
-};
+}

@@ -5,7 +5,7 @@ import type { StepEnding } from '../storage/binding/step-guard.ts';
 import { admit } from './admit.ts';
 import { copy } from './copy.ts';
 import { digestAgain } from './digest-again.ts';
-import { discard } from './discard.ts';
+import { discard, thenDeleteTarget } from './discard.ts';
 import { fence, fenceTarget } from './fence.ts';
 import { finalize } from './finalize.ts';
 import { forwardDigest, forwardRestore } from './forward-again.ts';
@@ -22,11 +22,16 @@ import {
 } from './live-steps.ts';
 import { lookAtSource, lookAtTarget } from './look.ts';
 import { publish } from './publish.ts';
+import { ifPrimaryIsSound, whileCopyingBack } from './reversal.ts';
 import { rollbackDigest } from './rollback-digest.ts';
+import { afterReadingSource, ifSourceIsThere, ifSourceIsWhole } from './source-return.ts';
 import { swap, swapBack } from './swap.ts';
 import { unfence } from './unfence.ts';
 import { validate } from './validate.ts';
-import type { StepBody } from './step-runner.ts';
+import type { StepBody } from './step.ts';
+
+const start = hookStep('start', 'target');
+const probeBack = hookStep('probe', 'source');
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   stop: hookStep('stop', 'source'),
@@ -34,15 +39,15 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'stop-again': hookStep('stop', 'source'),
   look: lookAtSource,
   mirror: beginMirror,
-  copy,
-  publish,
-  validate: byMode({ live: validatePair, stopped: validate }),
-  'digest-again': digestAgain,
-  swap: byMode({ live: cutOver, stopped: swap }),
+  copy: whileCopyingBack(copy),
+  publish: whileCopyingBack(publish),
+  validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
+  'digest-again': whileCopyingBack(digestAgain),
+  swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
   repoint: hookStep('repoint', 'target'),
-  admit,
+  admit: ifPrimaryIsSound(admit),
   replace: hookStep('replace', 'target'),
-  start: hookStep('start', 'target'),
+  start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifSourceIsThere(start) }),
   probe: hookStep('probe', 'target'),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
@@ -53,12 +58,16 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'rollback-validate': validateWayBack,
   'rollback-digest': rollbackDigest,
   'rollback-swap': byMode({ live: cutBack, stopped: swapBack }),
-  discard: byMode({ live: dropMirror, stopped: discard }),
+  discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
   'repoint-back': hookStep('repoint', 'source'),
-  unfence,
+  unfence: ifSourceIsWhole(unfence),
   'replace-back': hookStep('replace', 'source'),
-  'start-back': hookStep('start', 'source'),
-  'probe-back': hookStep('probe', 'source'),
+  'start-back': ifSourceIsThere(hookStep('start', 'source')),
+  'probe-back': byMode({
+    live: probeBack,
+    stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),
+    binary: probeBack,
+  }),
   'forward-digest': forwardDigest,
   'forward-restore': forwardRestore,
 };

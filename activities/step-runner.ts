@@ -2,16 +2,10 @@
  * Runs one attempt of a step, in the same way for every phase: checks that it is meant for this
  * agent, raises its fencing token, does the work, and records the result.
  */
-import { assert, fail } from '../core/errors.ts';
-import { describe, lookAt } from '../storage/binding/fence-file.ts';
-import { ownPaths } from '../storage/binding/parking.ts';
-import type { StepPhase } from '../core/phases.ts';
-import {
-  beginStep,
-  type StepDecision,
-  type StepEnding,
-  type StepGuard,
-} from '../storage/binding/step-guard.ts';
+import { assert } from '../core/errors.ts';
+import { mayBegin, nextPhase, type StepPhase } from '../core/phases.ts';
+import { removeMarkers } from '../storage/binding/location-marker.ts';
+import { beginStep, type StepDecision, type StepEnding } from '../storage/binding/step-guard.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
 import {
   checkAddressee,
@@ -22,21 +16,13 @@ import {
   type Attempt,
 } from './agent-context.ts';
 import { checkRoots } from './allowed-roots.ts';
+import { requireFinalizable } from './finalize-checks.ts';
+import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import { noteAttempt } from './orphaned-attempts.ts';
 import type { StepAnswer, StepRequest } from './contract.ts';
+import type { Step, StepBody } from './step.ts';
 
-/** What a phase's body works with. */
-export interface Step {
-  readonly phase: StepPhase;
-  readonly context: AgentContext;
-  readonly request: StepRequest;
-  readonly store: RecordStore;
-  readonly guard: StepGuard;
-  readonly attempt: Attempt;
-}
-
-/** Does the phase's work through `step.guard`; what it returns ends the step. */
-export type StepBody = (step: Step) => Promise<StepEnding>;
+export type { Step, StepBody } from './step.ts';
 
 /**
  * @throws `record.superseded` for a late attempt, `agent.*` for a wrong addressee, and whatever the
@@ -49,7 +35,10 @@ export async function runStep(
   const { phase, request, attempt, body } = call;
   checkAddressee(context, request);
   const store = recordStore(context, request);
-  if (phase === 'finalize') await requireTarget(context, store);
+  const standing = phase === 'finalize' ? (await store.read())?.migration : null;
+  if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
+    await requireFinalizable(context, standing);
+  }
   const decision = decisionOf(phase, request);
   const begun = await beginStep(store, {
     ...claimOf(request, attempt),
@@ -61,42 +50,29 @@ export async function runStep(
   // Under the lock: a late attempt must not replace its successor's note.
   await guard.effect(() => noteAttempt(context.files, store.directory, attempt.taskToken));
   await checkRoots(context, [guard.migration.source.uris, guard.migration.target.uris]);
-  const ending = await body({ phase, context, request, store, guard, attempt }).catch(
-    async (error: unknown) => {
-      // A late attempt may fail because its successor has moved the places. The step has not
-      // failed.
-      await guard.effect(async () => {});
-      throw error;
-    },
-  );
+  const step = { phase, context, request, store, guard, attempt };
+  const ending = await withLocations(step, body).catch(async (error: unknown) => {
+    // A late attempt may fail because its successor has moved the places. The step has not failed.
+    await guard.effect(async () => {});
+    throw error;
+  });
   return answer(store, request, await guard.finish(ending));
+}
+
+/** Runs `body` if the disks that it needs are there (CUT-13). */
+async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
+  await markLocations(step);
+  await requireLocations(step);
+  const ending = await body(step);
+  const isLast = nextPhase(step.guard.migration, ending.outcome) === 'ended';
+  if (isLast) await step.guard.effect(() => removeMarkers(inspect(step)));
+  return ending;
 }
 
 /** What an operator has decided is in the journal before it has an effect (I18). */
 function decisionOf(phase: StepPhase, { approved, decidedBy }: StepRequest): StepDecision | null {
   if (decidedBy === undefined) return null;
   return { by: decidedBy, ...(phase === 'swap' && approved) };
-}
-
-/**
- * Checks that the target is at its place, before the record says `finalize` and ends every
- * rollback.
- * @throws `fence.unexpected`: rollback is still possible then
- */
-async function requireTarget(context: AgentContext, store: RecordStore): Promise<void> {
-  const { files, families } = context;
-  const migration = (await store.read())?.migration ?? null;
-  if (migration === null || migration.phase === 'finalize') return;
-  // There the source is the target: a storage host may hold it, or have moved it since.
-  if (migration.mode === 'binary') return;
-  const { uris } = migration.target;
-  for (const path of ownPaths(families, uris)) {
-    const found = await lookAt(files, path);
-    if (found.kind !== 'directory')
-      throw fail('fence.unexpected', { path, actual: describe(found) });
-  }
-  if ((await families.familyOf(uris).occupied(uris, { files })) !== null) return;
-  throw fail('instance.missing', { instance: uris.log, actual: 'its directories are empty' });
 }
 
 /** The result with the record as it is now. */

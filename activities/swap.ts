@@ -1,11 +1,13 @@
 /** The cutover of a stopped replica, and its undoing: one write of the record each (CUT-2). */
 import { fail } from '../core/errors.ts';
 import type { BindingRecord } from '../schemas/binding-record.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { Step, StepBody } from './step.ts';
+import { requireSoundTarget } from './target-checks.ts';
 
-/** @throws what `checkProof` does */
+/** @throws what `checkProof` does; `target.damaged`: an approval may have taken days */
 export const swap: StepBody = async (step) => {
   checkProof(step);
+  if (step.guard.migration.direction === 'forward') await requireSoundTarget(step);
   return {
     outcome: 'done',
     info: { primary: step.guard.migration.target.uris.log },

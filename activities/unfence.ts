@@ -1,6 +1,6 @@
 /** Rollback: puts the source back at its places, as the last change of paths. */
 import { restoreInstance } from './fence.ts';
-import type { StepBody } from './step-runner.ts';
+import type { StepBody } from './step.ts';
 
 export const unfence: StepBody = async (step) => {
   const { source, sourceTag } = step.guard.migration;

@@ -13,22 +13,24 @@ import { compareInstances } from '../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../storage/equivalence/proof.ts';
 import { underControl } from './bulk-work.ts';
 import { withFreshTarget } from './fresh-target.ts';
+import { completeCopy } from './reversal.ts';
 import { stateBytes } from './state-size.ts';
-import type { Step, StepBody } from './step-runner.ts';
+import type { Step, StepBody } from './step.ts';
 
 export const validate: StepBody = async (step) => {
-  let comparison: Comparison;
-  try {
-    comparison = await compareBoth(step);
-  } catch (error) {
-    if (!(error instanceof QuorumshiftError) || error.definition.exitCode !== exitCodes.corrupt) {
-      throw error;
-    }
-    // A target that cannot be read back is not equal. The fenced source is unchanged and comes
-    // back.
-    return rollBack(step, { report: null }, `validation failed: ${error.message}`);
+  const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison);
+  step.attempt.signal.throwIfAborted();
+  // In a copy back, the fault may be in the instance that was copied from.
+  const complete = await completeCopy(step);
+  if (complete !== null) return prove(step, { a: complete.digest, b: complete.digest });
+  if ('equal' in comparison) return reportDifference(step, comparison.report);
+  const { error } = comparison;
+  if (!(error instanceof QuorumshiftError) || error.definition.exitCode !== exitCodes.corrupt) {
+    throw error;
   }
-  return comparison.equal ? prove(step, comparison) : reportDifference(step, comparison.report);
+  // What cannot be read back is not equal. The rollback finds out which side is damaged.
+  return rollBack(step, { report: null }, `validation failed: ${error.message}`);
 };
 
 /** @throws the codes of unreadable state, among others */
@@ -56,7 +58,7 @@ type Comparison = Awaited<ReturnType<typeof compareInstances>>;
 
 async function prove(
   step: Step,
-  comparison: Extract<Comparison, { equal: true }>,
+  comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'>,
 ): Promise<StepEnding> {
   const { record, migration } = step.guard;
   const { generation } = record;

@@ -21,6 +21,7 @@ import type { PlanAnswer, planReplica } from '../workflows/replica/plan-replica.
 import { attemptReport } from './attempt-report.ts';
 import type { MigrationRequest } from './migration-request.ts';
 import type {
+  AcceptedLoss,
   MigrationListing,
   MigrationReport,
   Migrations,
@@ -197,8 +198,7 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * Cancels a rollback that copies the state back. The replica stays on the target if nothing
-   * changed there since it was fenced.
+   * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
    * @throws `migration.illegal-action` in every other situation, and after the rollback's own
    *   cutover
    */
@@ -208,6 +208,19 @@ export class MigrationClient implements Migrations {
     options?: OperationOptions,
   ): Promise<Accepted> {
     return this.#update(replica, 'cancelRollback', options, { reason });
+  }
+
+  /**
+   * Accepts a loss that the status offers, so that a migration continues although a disk was lost,
+   * wiped or restored. The journal keeps the reason.
+   * @throws `migration.illegal-action` unless the migration waits for this choice
+   */
+  accept(
+    replica: ReplicaName,
+    acceptance: AcceptedLoss,
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(replica, 'accept', options, { ...acceptance });
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 import type { ProofName, StepProgress } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
+import type { Loss } from '../core/losses.ts';
 import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
 import type { AttemptReport } from './attempt-report.ts';
@@ -43,6 +44,11 @@ export interface MigrationListing {
   readonly closedAt: string | null;
 }
 
+export interface AcceptedLoss {
+  readonly loss: Loss;
+  readonly reason: string;
+}
+
 export interface Migrations {
   /**
    * Starts the migration, or finds the one with the same id and input.
@@ -75,14 +81,23 @@ export interface Migrations {
   /** @throws `migration.illegal-action` when it is final or rolling back already */
   rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted>;
   /**
-   * Cancels a rollback that copies the state back. The replica stays on the target if nothing
-   * changed there since it was fenced.
+   * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
    * @throws `migration.illegal-action` in every other situation, and after the rollback's own
    *   cutover
    */
   cancelRollback(
     replica: ReplicaName,
     reason: string,
+    options?: OperationOptions,
+  ): Promise<Accepted>;
+  /**
+   * Accepts a loss that the status offers, so that a migration continues although a disk was lost,
+   * wiped or restored. The journal keeps the reason.
+   * @throws `migration.illegal-action` unless the migration waits for this choice
+   */
+  accept(
+    replica: ReplicaName,
+    acceptance: AcceptedLoss,
     options?: OperationOptions,
   ): Promise<Accepted>;
   /**

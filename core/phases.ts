@@ -17,6 +17,10 @@
  *         equal to the proof:  → rollback-swap → discard → repoint-back → … → ended
  *         written to since:    → copy → … → swap → … → probe → ended, in a fresh instance
  *
+ *     a step of a rollback finds the copy that it relies on damaged or gone:
+ *       → rollback-fence → … → rollback-digest, which decides anew
+ *
+ *     forward again, before rollback-swap:  → repoint → admit → start → probe → soak
  *     forward again, before a reversal's swap:
  *       forward-digest → forward-restore → repoint → admit → start → probe → soak
  *         changed since it was fenced:  → copy → …, the reversal goes on
@@ -100,7 +104,7 @@ export const phases = {
   'rollback-stop-again': { says: 'roll back: stop the replica once more', kind: 'hook' },
   'rollback-look': { says: 'roll back: look for processes that hold the target', kind: 'change' },
   'rollback-validate': { says: 'roll back: validate: read back and compare both', kind: 'bulk' },
-  'rollback-digest': { says: 'roll back: digest the target', kind: 'bulk' },
+  'rollback-digest': { says: 'roll back: read the target and the source', kind: 'bulk' },
   'rollback-swap': { says: 'roll back: swap the primary back in the record', kind: 'change' },
   discard: { says: 'roll back: discard the target', kind: 'change' },
   'repoint-back': { says: 'roll back: repoint the replica to the source', kind: 'hook' },
@@ -185,9 +189,15 @@ export type StepOutcome =
   | 'held'
   /** validate, digest-again, rollback-digest, rollback-validate, forward-digest: states differ. */
   | 'different'
-  /** Live, validate and the swaps: the mirror failed and was left (DUAL-8). */
+  /**
+   * Live, validate and the swaps: the mirror failed and was left (DUAL-8). Stopped, in a rollback:
+   * the copy that the step relies on is damaged or gone (CUT-11).
+   */
   | 'lost'
-  /** Live, the swaps: the proof does not cover what was written since (EQ-5). */
+  /**
+   * Live, the swaps: the proof does not cover what was written since (EQ-5). Stopped,
+   * rollback-digest: a fence is no longer at its path.
+   */
   | 'stale';
 
 /**
@@ -199,6 +209,7 @@ export function nextPhase({ phase, direction, mode }: Position, outcome: StepOut
   if (outcome === 'held') return phase === 'look' ? 'stop-again' : 'rollback-stop-again';
   if (mode === 'live') return nextLive(phase, direction, outcome);
   if (mode === 'binary') return binary[phase] ?? none(phase);
+  if (outcome === 'lost' || outcome === 'stale') return 'rollback-fence';
   if (outcome === 'different') {
     return phase === 'rollback-digest' || direction === 'back' ? 'copy' : 'discard';
   }
@@ -247,12 +258,26 @@ export function isBeforeCutover(position: Position): boolean {
   return isBefore && rollbackStart(position) !== null;
 }
 
+/** The steps of a rollback after the cutover that leave the target the primary, and unchanged. */
+const untilVerdict: readonly Phase[] = [
+  'rollback-stop',
+  'rollback-fence',
+  'rollback-stop-again',
+  'rollback-look',
+  'rollback-digest',
+];
+
 /**
- * Where a reversal that is to go forward again begins; null when it is refused: the data is on its
- * way back only between the target's digest and the reversal's swap.
+ * Where a rollback that is cancelled goes on; null when that is refused. It is possible while the
+ * target is the primary of a stopped replica: until `rollback-swap`, or the swap of a reversal.
+ * @param isOnTarget whether the record names the target as the primary
  */
-export function forwardStart({ phase, direction, mode }: Position): Phase | null {
-  if (direction === 'forward' || mode === 'live') return null;
+export function forwardStart(
+  { phase, direction, mode = 'stopped' }: Position,
+  isOnTarget = false,
+): Phase | null {
+  if (mode !== 'stopped') return null;
+  if (direction === 'forward') return isOnTarget && untilVerdict.includes(phase) ? 'repoint' : null;
   const { rollback }: PhaseDefinition = phases[phase];
   return rollback === 'discard' ? 'forward-digest' : null;
 }

@@ -31,6 +31,7 @@ export { MigrationClient } from '../client/migration-client.ts';
 export type { StartOptions } from '../client/migration-client.ts';
 export type { MigrationRequest } from '../client/migration-request.ts';
 export type {
+  AcceptedLoss,
   MigrationListing,
   MigrationReport,
   Migrations,

@@ -12,10 +12,11 @@ import type { AgentContext, Attempt } from '../activities/agent-context.ts';
 import { presentView, recordStore } from '../activities/agent-context.ts';
 import type { StepAnswer, StepProgress, StepRequest } from '../activities/contract.ts';
 import { loggedStep } from '../activities/logged-step.ts';
-import { decideToRollBack } from '../activities/decide.ts';
+import { decideToAccept, decideToRollBack } from '../activities/decide.ts';
 import { own } from '../activities/own.ts';
 import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import { replicaText, type ReplicaName } from '../core/ids.ts';
+import { choicesIn, type Loss } from '../core/losses.ts';
 import type { StepPhase } from '../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
 import { writeControl } from '../storage/binding/control-file.ts';
@@ -24,13 +25,16 @@ import { holdRecovery, recoveryClaim } from '../storage/binding/operator-recover
 import type { RecordStore } from '../storage/binding/record-store.ts';
 import { nextAction, type ReplicaAction } from '../workflows/replica/next-action.ts';
 import { afterFailure, afterOwn, afterStep, takeView } from '../workflows/replica/results.ts';
-import { ReplicaState, isAtRisk, never } from '../workflows/replica/state.ts';
+import { ReplicaState, isAtRisk, never, offeredLosses } from '../workflows/replica/state.ts';
 import { nextStepRequest } from '../workflows/replica/step-request.ts';
 import { recoveryObstacles, type RecoveryOrder } from './recovery-plan.ts';
 
 /** Of a step that may succeed without anybody's help; then the operator is asked. */
 const tries = 3;
 const retryMs = 1_000;
+
+/** The reason in the journal if the operator gives no note. */
+const withoutTemporal = 'recovery without Temporal';
 
 export interface RecoveryRun {
   /** Ends the step that is under way; the next recovery goes on. */
@@ -87,15 +91,18 @@ interface Given {
 class Recovery {
   readonly #given: Given;
   readonly #state: ReplicaState;
+  /** Of the losses that the operator accepts, those that no step has asked for yet. */
+  readonly #unused: Set<Loss>;
 
   constructor(given: Given) {
     const { order, migration } = given;
     const { input, inputDigest } = migration;
     this.#given = given;
+    this.#unused = new Set(order.accepted);
     this.#state = new ReplicaState({ input, inputDigest }, Date.now());
     this.#state.machine.agentId = given.context.agentId;
     if (order.isBack) {
-      const reason = order.standalone ?? 'recovery without Temporal';
+      const reason = order.standalone ?? withoutTemporal;
       this.#state.rollback = { by: order.by, reason };
     }
     // Their workflows are gone: the operator answers for the groups.
@@ -121,8 +128,21 @@ class Recovery {
       await this.#step((request, attempt) => this.#runPhase(action.phase, request, attempt));
     } else {
       assert(action.do === 'wait', `a recovery takes no part in "${action.do}"`);
-      throw this.#stopped(action.waiting?.kind, action.waiting?.reason ?? '');
+      const loss = offeredLosses(this.#state).find((offered) => this.#unused.has(offered));
+      if (loss === undefined)
+        throw this.#stopped(action.waiting?.kind, action.waiting?.reason ?? '');
+      await this.#accept(loss);
     }
+  }
+
+  async #accept(loss: Loss): Promise<void> {
+    const { context, order } = this.#given;
+    const decision = { loss, by: order.by, reason: order.standalone ?? withoutTemporal };
+    this.#unused.delete(loss);
+    this.#state.problem = null;
+    await this.#step((request, attempt) =>
+      decideToAccept(context, { ...request, ...decision }, attempt),
+    );
   }
 
   async #own(): Promise<void> {
@@ -186,8 +206,13 @@ class Recovery {
       run.signal.throwIfAborted();
       if (hasCode(error, 'record.superseded') || hasCode(error, 'host.unreachable')) throw error;
       takeView(state, presentView(await presentRecord(store)), Date.now());
-      const remedy = error instanceof QuorumshiftError ? error.definition.remedy : '';
-      const failure = { kind: 'other', reason: messageOf(error), remedy } as const;
+      const known = error instanceof QuorumshiftError ? error : null;
+      const [remedy, choices] = [known?.definition.remedy ?? '', choicesIn(known?.details)];
+      const reason = messageOf(error).replaceAll(
+        /"quorumshift accept \S+ /g,
+        'this command with "--accept ',
+      );
+      const failure = { kind: 'other', reason, remedy, choices } as const;
       afterFailure(state, failure, { isResumed: false, nowMs: Date.now() });
     }
   }

@@ -1,6 +1,7 @@
 /** What `quorumshift recover` would do, by the record, and what an operator has to answer for. */
 import { fail, type QuorumshiftError } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
+import type { Loss } from '../core/losses.ts';
 import {
   isInTransition,
   nextPhase,
@@ -17,6 +18,8 @@ export interface RecoveryOrder {
   readonly isBack: boolean;
   /** Digest of the proof that the operator approves. */
   readonly approved: string | null;
+  /** Losses that the operator accepts, each once, if a step asks for them. */
+  readonly accepted?: readonly Loss[];
   /** Why the Raft group can bear it. Its lock is Temporal's, so the operator answers for it. */
   readonly standalone: string | null;
 }

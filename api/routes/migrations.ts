@@ -13,7 +13,12 @@ import {
   startOperationSchema,
   type StartMigration,
 } from '../../schemas/http/migration.ts';
-import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
+import {
+  acceptLossSchema,
+  mayReasonSchema,
+  mustReasonSchema,
+  throttleSchema,
+} from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
@@ -224,10 +229,17 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   });
   steer('cancel-rollback', {
     role: 'approve',
-    summary: 'Cancel a rollback that copies the state back; the replica stays on the target',
+    summary: 'Cancel the rollback of a stopped replica; it stays on the target',
     body: mustReasonSchema,
     run: ({ migrations }, replica, { options, body }) =>
       migrations.cancelRollback(replica, body.reason, options),
+  });
+  steer('accept', {
+    role: 'approve',
+    summary: 'Accept a loss that the status offers after a disk was lost, wiped or restored',
+    body: acceptLossSchema,
+    audited: ({ loss, reason }) => `${loss}: ${reason}`,
+    run: ({ migrations }, replica, { options, body }) => migrations.accept(replica, body, options),
   });
   steer('complete', {
     role: 'approve',

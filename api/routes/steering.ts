@@ -22,6 +22,8 @@ interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
   readonly role: Role;
   readonly summary: string;
   readonly body: Body;
+  /** The reason as the audit log has it; absent: as it was given. */
+  readonly audited?: (body: z.output<Body>) => string;
   readonly digests?: (body: z.output<Body>) => string[];
   readonly run: (
     clients: Clients,
@@ -60,7 +62,7 @@ export function steering<Params extends z.ZodType>(
         return changes.take(request, reply, ({ operationId, by }) => ({
           action: `${kind}.${name}`,
           subject: workflowId(given),
-          reason: body.reason,
+          reason: route.audited?.(body) ?? body.reason,
           does: {
             digests: route.digests?.(body) ?? [],
             run: () => route.run(clients(by), given, { options: { operationId }, body }),

@@ -1,5 +1,6 @@
 /** Steering: `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, … */
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { Loss } from '../../core/losses.ts';
 import type { Migrations } from '../../client/migrations.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { confirmName } from '../confirm-name.ts';
@@ -99,6 +100,11 @@ export async function throttle(
   options: OperateOptions,
 ): Promise<void> {
   await steer((client, replica) => client.throttle(replica, bytesPerSecond))(text, options);
+}
+
+export async function accept(text: string, loss: Loss, options: OperateOptions): Promise<void> {
+  const { reason = 'operator' } = options;
+  await steer((client, replica) => client.accept(replica, { loss, reason }))(text, options);
 }
 
 export async function complete(text: string, options: OperateOptions): Promise<void> {

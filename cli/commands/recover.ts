@@ -3,6 +3,7 @@ import type { StepProgress } from '../../activities/contract.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { Loss } from '../../core/losses.ts';
 import { AdminClient } from '../../host/admin-client.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
@@ -28,6 +29,7 @@ interface RecoverOptions {
   readonly config: string;
   readonly rollback?: boolean;
   readonly approve?: string;
+  readonly accept?: readonly Loss[];
   readonly standalone?: boolean;
   readonly note?: string;
   readonly yes?: boolean;
@@ -56,7 +58,7 @@ export async function recover(text: string, options: RecoverOptions): Promise<vo
 }
 
 /** @throws `usage.invalid` */
-function orderOf({ rollback, approve, standalone, note }: RecoverOptions): RecoveryOrder {
+function orderOf({ rollback, approve, accept, standalone, note }: RecoverOptions): RecoveryOrder {
   const reason = note?.trim() ?? '';
   if ((standalone === true) !== (reason !== '')) {
     throw fail('usage.invalid', {
@@ -67,6 +69,7 @@ function orderOf({ rollback, approve, standalone, note }: RecoverOptions): Recov
     by: identity(),
     isBack: rollback === true,
     approved: approve ?? null,
+    accepted: accept ?? [],
     standalone: standalone === true ? reason : null,
   };
 }

@@ -36,6 +36,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['resume', 'end a pause, or try again what waits for you', operations],
       ['throttle', 'limit copies and comparisons', operations],
       ['approve', 'approve the cutover on its proof', operations],
+      ['accept', 'continue although a disk was lost or restored', operations],
       ['abandon', 'end the workflow; leave the machine as it is', operations],
     ],
   ],

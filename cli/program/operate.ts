@@ -1,8 +1,9 @@
 /**
  * Watching and steering: `status`, `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, …
  */
-import { Option, type Command } from 'commander';
+import { Argument, Option, type Command } from 'commander';
 
+import { lossNames } from '../../core/losses.ts';
 import {
   outputOption,
   hostSocketOption,
@@ -60,11 +61,19 @@ export function addCommands(program: Command): void {
     .addOption(
       new Option(
         '--cancel',
-        'cancel a rollback that copies the state back; the replica stays on the target',
+        'cancel the rollback of a stopped replica; it stays on the target',
       ).conflicts('fromRecord'),
     )
     .addOption(stateDirOption())
     .action(run(({ rollback }) => rollback));
+  onReplica(
+    'accept',
+    'accept a loss that the status offers after a disk was lost, wiped or restored',
+    'source-lost --reason "the old disk was replaced"',
+  )
+    .addArgument(new Argument('<loss>', 'as the status names it').choices(lossNames))
+    .option('--reason <text>', 'for the audit log', 'operator')
+    .action(run(({ accept }) => accept));
   onReplica('complete', 'finalize: move the source aside; ends rollback')
     .alias('finalize')
     .option('--yes', 'do not ask for the name')

@@ -1,6 +1,7 @@
 /** `quorumshift recover`: finishes on its machine what a migration left in transition. */
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 
+import { lossNames } from '../../core/losses.ts';
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { outputOption } from '../output.ts';
 import { onDemand } from './on-demand.ts';
@@ -17,6 +18,11 @@ export function addCommands(program: Command): void {
     .option('--config <file>', "the agent's configuration", defaultConfigFile)
     .option('--rollback', 'go back to the source')
     .option('--approve <digest>', 'approve the cutover on this proof')
+    .addOption(
+      new Option('--accept <loss...>', 'accept a loss that an earlier run offered').choices(
+        lossNames,
+      ),
+    )
     .option('--standalone', 'the other voters of its group are healthy, and none is being moved')
     .option('--note <why>', 'with --standalone: how you know; for the journal')
     .option('--yes', 'carry it out; without it, only show what would be done')

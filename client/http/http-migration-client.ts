@@ -5,6 +5,7 @@ import type { Accepted } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
+  AcceptedLoss,
   MigrationListing,
   MigrationReport,
   Migrations,
@@ -85,6 +86,10 @@ export class HttpMigrationClient implements Migrations {
     const body = { reason };
     const resource = '/v1/migrations/{cluster}/{member}/cancel-rollback';
     return this.#api.steer(resource, { path, body, options });
+  }
+
+  accept(path: ReplicaName, body: AcceptedLoss, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/accept', { path, body, options });
   }
 
   complete(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {

@@ -1,6 +1,8 @@
 /** Errors of migrations and rollouts. */
 import { busy, exitCodes, refused, type ErrorDefinition } from './definition.ts';
 
+const needsOperator = { ...refused, exitCode: exitCodes.needsOperator } as const;
+
 export const migrationErrors = {
   'fence.cannot-look': {
     ...refused,
@@ -25,6 +27,28 @@ export const migrationErrors = {
     message: 'Cannot remove the fence at "{path}": nothing may need it any more: {actual}',
     remedy:
       'Move the data that it names away first. Otherwise leave the fence, because a migration may use the place.',
+  },
+  'location.missing': {
+    ...needsOperator,
+    message: 'Cannot continue with {replica}: its disks must be there: {found}',
+    remedy: 'Nothing was written there. Mount the disk, then resume.',
+  },
+  'target.damaged': {
+    ...needsOperator,
+    message: 'Cannot start {replica} on its target: it must hold what was proven: {found}',
+    remedy: 'Put back what is missing, then resume.',
+  },
+  'migration.needs-choice': {
+    ...needsOperator,
+    message: 'Cannot continue with {replica} without an operator: {found}. You may run {offer}',
+    remedy:
+      'If the disk or the files can come back, mount or restore them and resume: nothing is lost then. Otherwise accept one of the losses that are offered.',
+  },
+  'migration.no-copy': {
+    ...needsOperator,
+    message: 'Cannot start {replica}: one copy of its state must be readable: {found}',
+    remedy:
+      'Mount or restore its storage, then resume. If that is lost for good, abandon the migration and replace the member by Raft’s own means.',
   },
   'hook.failed': {
     retryable: true,
@@ -104,14 +128,12 @@ export const migrationErrors = {
       'Check that the other voters of the group are healthy, and that nobody moves one of them. Then give --standalone --note "<why it is safe>".',
   },
   'recovery.needs-approval': {
-    ...refused,
-    exitCode: exitCodes.needsOperator,
+    ...needsOperator,
     message: 'Cannot cut over {replica}: an operator must approve proof {digest}',
     remedy: 'Run the same command with --approve and the digest of that proof.',
   },
   'recovery.stopped': {
-    ...refused,
-    exitCode: exitCodes.needsOperator,
+    ...needsOperator,
     message: 'Cannot go on with the recovery of {replica}: phase {phase} must succeed: {reason}',
     remedy:
       'Repair the cause, then run the same command again: it goes on from there. Without --yes it shows what else is safe.',

@@ -1,6 +1,7 @@
 /** A change that was asked of the API: where it stands, and what came of it. */
 import { z } from 'zod';
 
+import { lossNames } from '../../core/losses.ts';
 import { problemSchema } from './problem.ts';
 
 /** What all operations have in common. */
@@ -48,6 +49,7 @@ export const reasonSchema = z.string().min(1).max(500);
 
 export const mayReasonSchema = z.strictObject({ reason: reasonSchema.exactOptional() });
 export const mustReasonSchema = z.strictObject({ reason: reasonSchema });
+export const acceptLossSchema = z.strictObject({ loss: z.enum(lossNames), reason: reasonSchema });
 export const throttleSchema = z.strictObject({
   /** Null removes the limit. */
   bytesPerSecond: z.number().int().min(1).max(Number.MAX_SAFE_INTEGER).nullable(),

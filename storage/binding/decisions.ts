@@ -1,12 +1,18 @@
 /**
- * Operators' decisions that change the direction of a migration: to roll back, and to cancel a
- * rollback. Each is written into the record before its first effect. So it survives the workflow,
+ * Operators' decisions about a migration: to roll back, to cancel a rollback, and to accept a
+ * loss. Each is written into the record before its first effect. So it survives the workflow,
  * and a repeated request finds it there (OPS-5).
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
+import type { Loss } from '../../core/losses.ts';
 import { forwardStart, rollbackStart, type Phase } from '../../core/phases.ts';
-import type { BindingRecord, MigrationState, StepResult } from '../../schemas/binding-record.ts';
+import type {
+  BindingRecord,
+  MigrationState,
+  StepInfo,
+  StepResult,
+} from '../../schemas/binding-record.ts';
 import type { RecordStore } from './record-store.ts';
 import { isSame } from './parking.ts';
 import { checkNewer, recordedResult, type AnyClaim } from './step-guard.ts';
@@ -33,11 +39,13 @@ export async function noteStandalone(
 }
 
 interface Decision {
-  readonly name: 'rollback' | 'forward-again';
+  readonly name: 'rollback' | 'forward-again' | 'accept';
   /** The phase that it leads to. @throws `migration.illegal-action` */
   readonly next: (migration: MigrationState, record: BindingRecord) => Phase;
   /** What else it changes. */
-  readonly change: Partial<MigrationState>;
+  readonly change: (migration: MigrationState) => Partial<MigrationState>;
+  /** What else the result and the journal say. */
+  readonly details?: StepInfo;
 }
 
 /**
@@ -58,14 +66,13 @@ export async function decideRollback(
         action: 'roll back',
         required: 'it must not be final or rolling back already',
       }),
-    change: { rollback: { by: request.by, reason: request.reason, at: store.now() } },
+    change: () => ({ rollback: { by: request.by, reason: request.reason, at: store.now() } }),
   });
 }
 
 /**
- * Decides to cancel a rollback that copies the state back, and to stay on the target, which lies
- * whole behind its fences. The rollback stays in the record until a digest has shown that nothing
- * changed on the target.
+ * Decides to cancel a rollback, and to stay on the target. One that copies the state back stays in
+ * the record until a digest has shown that nothing changed on the target.
  * @throws `migration.illegal-action` in every other situation, and after the rollback's own
  *   cutover; `record.superseded`
  */
@@ -77,20 +84,45 @@ export async function decideForward(
   return decide(store, claim, {
     request,
     name: 'forward-again',
-    next: (migration) =>
-      forwardStart(migration) ??
+    next: (migration, { primary }) =>
+      forwardStart(migration, isSame(primary, migration.target)) ??
       refuse(store, migration, {
         action: 'cancel the rollback of',
-        required: 'it must be moving the target’s state back, and not have swapped yet',
+        required: 'a stopped replica must be rolling back, with the target still its primary',
       }),
-    change: {},
+    change: ({ direction }) => (direction === 'forward' ? { rollback: null } : {}),
+  });
+}
+
+/**
+ * Records that an operator accepts a loss (CUT-12). It permits and does not order: the step that
+ * asked looks at the disks again, and loses nothing if they are back.
+ * @throws `record.superseded`
+ */
+export async function decideAccept(
+  store: RecordStore,
+  claim: AnyClaim,
+  request: DecisionRequest & { readonly loss: Loss },
+): Promise<StepResult> {
+  return decide(store, claim, {
+    request,
+    name: 'accept',
+    next: ({ phase }) => phase,
+    change: () => ({}),
+    details: { accepted: request.loss },
   });
 }
 
 async function decide(
   store: RecordStore,
   claim: AnyClaim,
-  { request, name, next: nextOf, change }: Decision & { readonly request: DecisionRequest },
+  {
+    request,
+    name,
+    next: nextOf,
+    change,
+    details,
+  }: Decision & { readonly request: DecisionRequest },
 ): Promise<StepResult> {
   return store.locked(async ({ record, write, confirm }) => {
     const done = recordedResult(record, claim);
@@ -107,12 +139,13 @@ async function decide(
       did: migration.phase,
       next,
       outcome: 'done',
-      info: { decision: name, by, reason },
+      info: { decision: name, by, reason, ...details },
     };
     const results = [...migration.results, result];
+    const decided = { ...migration, ...change(migration), phase: next, results };
     await write({
-      next: { ...current, token, migration: { ...migration, ...change, phase: next, results } },
-      audit: { event: `decide-${name}`, by, details: { reason } },
+      next: { ...current, token, migration: decided },
+      audit: { event: `decide-${name}`, by, details: { reason, ...details } },
     });
     return result;
   });

@@ -36,7 +36,9 @@ function whatOf(line: JournalLine): string {
     ...(digest === undefined
       ? []
       : [`approved: proof ${textOf(digest)}, generation ${textOf(decision['generation'])}`]),
-    ...[line['outcome'], line['result'], line['reason'], info['reason']].map(textOf),
+    ...[line['accepted'], line['outcome'], line['result'], line['reason'], info['reason']].map(
+      textOf,
+    ),
     ...(info['proof'] === undefined ? [] : [`proof ${textOf(info['proof'])}`]),
   ];
   return parts.filter((part) => part !== '').join('; ');

@@ -7,11 +7,12 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { quiet } from '../../core/log.ts';
 import type { AgentContext, Attempt } from '../../activities/agent-context.ts';
 import type { BindingView, StepAnswer } from '../../activities/contract.ts';
-import { decideToGoForward, decideToRollBack } from '../../activities/decide.ts';
+import { decideToAccept, decideToGoForward, decideToRollBack } from '../../activities/decide.ts';
 import { own, readBinding } from '../../activities/own.ts';
 import { stepBodies } from '../../activities/step-bodies.ts';
 import { runStep } from '../../activities/step-runner.ts';
 import { contractVersion } from '../../core/ids.ts';
+import type { Loss } from '../../core/losses.ts';
 import { isStepPhase, type Phase } from '../../core/phases.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
@@ -88,7 +89,8 @@ export type Call =
       readonly kind: 'rollback' | 'forward';
       readonly lease: number;
       readonly step: number;
-    };
+    }
+  | { readonly kind: 'accept'; readonly loss: Loss; readonly lease: number; readonly step: number };
 
 export function callName(call: Call): string {
   return call.kind === 'step' ? `${call.step} ${call.phase}` : call.kind;
@@ -170,9 +172,13 @@ export class MachineDriver {
     const { migrationId } = this.scenario.input;
     const request = { ...this.#addressee(), migrationId, lease, step };
     const attempt = attemptOf(number);
+    const decision = { ...request, by: 'operator', reason: 'a test' };
+    if (call.kind === 'accept') {
+      return decideToAccept(this.context, { ...decision, loss: call.loss }, attempt);
+    }
     if (call.kind !== 'step') {
       const decide = call.kind === 'rollback' ? decideToRollBack : decideToGoForward;
-      return decide(this.context, { ...request, by: 'operator', reason: 'a test' }, attempt);
+      return decide(this.context, decision, attempt);
     }
     const { phase } = call;
     if (!isStepPhase(phase)) throw new Error(`${phase} is no step`);

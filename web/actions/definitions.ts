@@ -1,4 +1,5 @@
 /** What may be requested of a migration or rollout: what it does, who may, and by which command. */
+import { losses, lossNames, type Loss } from '../../core/losses.ts';
 import type { Role } from '../../core/roles.ts';
 import { quoted } from '../../core/shell-word.ts';
 
@@ -58,6 +59,17 @@ const throttle: Action = {
   says: 'Limits copies and comparisons of each replica.',
   asks: 'rate',
 };
+
+function acceptance(loss: Loss): Action {
+  return {
+    label: `Accept ${loss}`,
+    role: 'approve',
+    says: `The migration continues, and may ${losses[loss]}.`,
+    reason: 'required',
+    loses: 'If the disk or its files can come back, restore them and resume instead.',
+  };
+}
+
 const finalizes = 'Rollback is possible until now, and never again afterwards.';
 
 const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> = {
@@ -84,9 +96,10 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     'rollback --cancel': {
       label: 'Cancel rollback',
       role: 'approve',
-      says: 'The replica stays on the new storage, if nothing has changed there since it was fenced.',
+      says: 'The replica stays on the new storage, if that has lost nothing.',
       reason: 'required',
     },
+    ...Object.fromEntries(lossNames.map((loss) => [`accept ${loss}`, acceptance(loss)])),
     complete: {
       label: 'Finalize',
       role: 'approve',
@@ -185,12 +198,14 @@ export function actionOf({ kind }: Subject, name: string): Action | undefined {
 /** Path and body of the API's request. */
 export function requestOf({ kind, name }: Subject, action: string, given: Given) {
   const resource = kind === 'replica' ? 'migrations' : `${kind}s`;
-  const route = action === 'rollback --cancel' ? 'cancel-rollback' : action;
+  const [verb, loss] = action.split(' ');
+  const route = action === 'rollback --cancel' ? 'cancel-rollback' : verb;
   const subject = name.split('/').map(encodeURIComponent).join('/');
   const { reason, rate, part, proof } = given;
   const { asks } = actions[kind][action] ?? {};
   const body = {
     ...(reason !== '' && { reason }),
+    ...(verb === 'accept' && { loss }),
     ...(asks === 'rate' && { bytesPerSecond: rate }),
     ...(asks === 'part' && { [kind === 'fleet' ? 'cluster' : 'member']: part }),
     ...(asks === 'part-or-all' && { member: part === '' ? null : part }),
@@ -204,7 +219,7 @@ export function commandOf({ kind, name }: Subject, action: string, given: Given)
   const { reason, rate, part, proof } = given;
   const { asks } = actions[kind][action] ?? {};
   const [verb = '', ...options] = action.split(' ');
-  const takesReason = ['rollback', 'abandon', 'stop'].includes(verb);
+  const takesReason = ['rollback', 'accept', 'abandon', 'stop'].includes(verb);
   const words = [
     'quorumshift',
     ...(kind === 'replica' ? [] : [kind]),

@@ -143,6 +143,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     afterStep(state, answer, Date.now());
   },
 
+  async accept({ state, calls }, { acceptance }) {
+    const answer = await calls.change.decideAccept({ ...nextStepRequest(state), ...acceptance });
+    delete state.acceptance;
+    afterStep(state, answer, Date.now());
+  },
+
   /** A request that makes bulk work pointless cancels it. */
   async step({ state, calls }, { phase }) {
     // From here on no rollback is accepted: the machine will refuse it, too.

@@ -21,6 +21,7 @@ import {
   isSoaking,
   positionOf,
   requestedDirection,
+  type Acceptance,
   type Problem,
   type ReplicaState,
 } from './state.ts';
@@ -49,6 +50,8 @@ export interface ReplicaActions {
   /** Takes the replica: its record names this migration from then on. */
   own: object;
   'change-direction': { readonly to: 'forward' | 'rollback' };
+  /** Writes the loss that an operator has accepted into the record. */
+  accept: { readonly acceptance: Acceptance };
   step: { readonly phase: StepPhase };
   probe: object;
 }
@@ -167,6 +170,7 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   }
   const holdsLocks = locks.held.length + locks.stale.length > 0;
   if (holdsLocks && !isAtRisk(state)) return { do: 'release-locks' };
+  if (state.acceptance !== undefined) return { do: 'accept', acceptance: state.acceptance };
   const to = requestedDirection(state);
   if (to !== null) return nextLockAction(state, nowMs) ?? { do: 'change-direction', to };
   if (state.paused) {

@@ -3,6 +3,7 @@ import { patched, setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
+import type { Loss } from '../../core/losses.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
   type CoordinateRequest,
@@ -22,6 +23,7 @@ import {
   isPresentProof,
   isSoaking,
   never,
+  offeredLosses,
   phaseOf,
   positionOf,
   type Approval,
@@ -42,6 +44,8 @@ interface ReplicaRequests {
   rollback: Because;
   /** Cancels a rollback before its cutover: the replica stays on the target. */
   cancelRollback: Because;
+  /** Answers a step that waits because a disk was lost, wiped or restored. */
+  accept: Because & { readonly loss: Loss };
   /** Ends the soak and retires the source. */
   complete: object;
   /** Ends the workflow and leaves the machine as it is. */
@@ -101,11 +105,27 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   cancelRollback: {
     check: (state) => {
       const isOpen = state.forward === null && canGoForward(state);
-      const required = 'it must be moving the target’s state back, and not have swapped yet';
+      const required = 'a stopped replica must be rolling back, with the target still its primary';
       require(state, isOpen, 'cancel the rollback of', required);
     },
     apply: (state, given) => {
       state.forward = decisionOf(given);
+      goOn(state);
+    },
+  },
+  accept: {
+    check: (state, { loss }) => {
+      const offered = offeredLosses(state);
+      if (offered.includes(loss)) return;
+      refuse('migration.illegal-action', {
+        action: `accept ${loss} in the`,
+        replica: replicaText(state.input.replica),
+        required: 'it must be waiting for that choice',
+        actual: `it offers ${offered.length === 0 ? 'none' : offered.join(' and ')}`,
+      });
+    },
+    apply: (state, given) => {
+      state.acceptance = { ...decisionOf(given), loss: given.loss };
       goOn(state);
     },
   },

@@ -18,7 +18,7 @@ const checksBeforeAsking = 3;
 /** Each copy that differs leaves a whole copy aside. */
 const copiesBeforeAsking = 2;
 
-/** Live: another proof or another mirror is made so often. */
+/** Another proof or mirror is made, or a rollback decides anew, so often. */
 const mirrorsBeforeAsking = 5;
 
 /** How far a machine's clock may be from the server's. */
@@ -62,6 +62,7 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
   takeView(state, view, nowMs);
   state.results = [...state.results, result].slice(-shownResults);
   const { did, outcome, next, info } = result;
+  delete state.choices;
   const reason = String(info['reason'] ?? '');
   if (did === 'soak-validate') {
     afterComparison(state, outcome === 'done' ? null : reason, nowMs);
@@ -84,7 +85,10 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
     askAfter(state, 'mirrored', mirrorsBeforeAsking, {
       kind: 'failed',
       reason: `it came to "${outcome}" ${mirrorsBeforeAsking} times: ${reason}`,
-      remedy: 'look at the storage host and the disk of its mirror, then resume: it is tried again',
+      remedy:
+        view.mode === 'live'
+          ? 'look at the storage host and the disk of its mirror, then resume: it is tried again'
+          : 'look at the machine and its disks, then resume: it is tried again',
     });
   } else if (did === 'look' || did === 'rollback-look') state.repeated.held = 0;
 }
@@ -148,7 +152,7 @@ export function afterSilence(
  */
 export function afterFailure(
   state: ReplicaState,
-  { kind, reason, remedy }: Failure,
+  { kind, reason, remedy, choices = [] }: Failure,
   { isResumed, nowMs }: { readonly isResumed: boolean; readonly nowMs: number },
 ): void {
   const phase = phaseOf(state);
@@ -161,7 +165,10 @@ export function afterFailure(
   else if (phase === 'fence' && state.rollback === null && canRollBack(state)) {
     // Nothing has been moved that does not come back: the replica need not stay down.
     state.rollback = { by: 'quorumshift', reason };
-  } else state.problem = { kind: 'failed', reason, remedy: orRollBack(state, remedy) };
+  } else {
+    state.problem = { kind: 'failed', reason, remedy: orRollBack(state, remedy) };
+    state.choices = choices;
+  }
 }
 
 /** A replica that stays down until somebody decides: what else may be decided. */

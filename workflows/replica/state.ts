@@ -11,6 +11,7 @@ import {
   type Phase,
   type Position,
 } from '../../core/phases.ts';
+import type { Loss } from '../../core/losses.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
@@ -49,6 +50,8 @@ export class ReplicaState {
   repeated = { held: 0, copied: 0, mirrored: 0 };
   /** Nothing moves before an operator has decided. */
   problem: Problem | null = null;
+  /** The losses that an operator may accept to end `problem`. */
+  choices?: readonly Loss[];
 
   operationIds: readonly string[] = [];
   paused = false;
@@ -64,6 +67,8 @@ export class ReplicaState {
   expired: string | null = null;
   rollback: Decision | null;
   forward: Decision | null = null;
+  /** Until the machine has recorded it. */
+  acceptance?: Acceptance;
   complete: Decision | null = null;
   abandon: Decision | null = null;
   /** The workflow was cancelled after the cutover. */
@@ -104,6 +109,10 @@ export class MachineState {
 }
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy'>;
+
+export interface Acceptance extends Decision {
+  readonly loss: Loss;
+}
 
 export interface Approval extends ProofName {
   readonly by: string;
@@ -187,9 +196,15 @@ export function canRollBack({ view }: ReplicaState): boolean {
   return view !== null && rollbackStart(positionOf(view)) !== null;
 }
 
-/** Whether a rollback that copies state back can be cancelled. */
-export function canGoForward({ view }: ReplicaState): boolean {
-  return view !== null && forwardStart(positionOf(view)) !== null;
+/** Whether a rollback can be cancelled. */
+export function canGoForward({ view, input }: ReplicaState): boolean {
+  if (view === null) return false;
+  return forwardStart(positionOf(view), view.primary.log === input.target.log) !== null;
+}
+
+/** The losses that an operator may accept now. */
+export function offeredLosses({ problem, choices = [] }: ReplicaState): readonly Loss[] {
+  return problem === null ? [] : choices;
 }
 
 /** The change of direction that was requested and is still possible. */

@@ -66,7 +66,8 @@ export function agentCalls(host: string) {
     measure: byKind.bulk,
     /** Tried once: the next probe follows. */
     probe: onHost({ ...hookOnHost, retry: { maximumAttempts: 1 } }),
-    step: (phase: StepPhase) => byKind[phases[phase].kind][phase],
+    /** A discard may read the whole source first, and cannot be cancelled. */
+    step: (phase: StepPhase) => byKind[phase === 'discard' ? 'bulk' : phases[phase].kind][phase],
   };
 }
 

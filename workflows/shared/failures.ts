@@ -9,6 +9,7 @@ import {
 import type { Finding } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { type ErrorCode, messageOf } from '../../core/errors.ts';
+import { choicesIn, type Loss } from '../../core/losses.ts';
 
 export interface Failure {
   readonly kind:
@@ -24,6 +25,8 @@ export interface Failure {
     | 'other';
   readonly reason: string;
   readonly remedy: string;
+  /** The losses that the machine offers an operator to accept; absent if none. */
+  readonly choices?: readonly Loss[];
 }
 
 const kinds: Partial<Record<ErrorCode, Failure['kind']>> = {
@@ -37,7 +40,9 @@ export function failureOf(error: unknown): Failure {
   const type = cause instanceof ApplicationFailure ? cause.type : null;
   const code = type != null && isCode(type) ? type : null;
   const remedy = code === null ? 'look at the agent’s log' : errorRegistry[code].remedy;
-  return { kind: kindOf(error, cause, code), reason: messageOf(cause), remedy };
+  const details: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : null;
+  const choices = code === 'migration.needs-choice' && { choices: choicesIn(details) };
+  return { kind: kindOf(error, cause, code), reason: messageOf(cause), remedy, ...choices };
 }
 
 function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure['kind'] {

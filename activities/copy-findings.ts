@@ -1,0 +1,106 @@
+/** Compares a copy of a stopped replica with what its migration has recorded of it (CUT-12). */
+import { join } from 'node:path';
+
+import { replicaText } from '../core/ids.ts';
+import type { Side } from '../core/losses.ts';
+import type { MigrationState } from '../schemas/binding-record.ts';
+import { stampOf } from '../storage/binding/generation-stamp.ts';
+import { missingLocations, type MigrationSite } from '../storage/binding/location-marker.ts';
+import {
+  firstValidation,
+  recordedOutline,
+  resultsOf,
+} from '../storage/binding/migration-history.ts';
+import { parkedUris } from '../storage/binding/parking.ts';
+import { replicaDirectory } from '../storage/binding/replica-directory.ts';
+import { outlineText, regression, type StateOutline } from '../storage/binding/state-outline.ts';
+import { readProof } from '../storage/equivalence/proof.ts';
+import type { AgentContext } from './agent-context.ts';
+import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
+
+/** A migration, and the agent that looks at it. */
+export interface Inspection extends MigrationSite {
+  readonly context: AgentContext;
+}
+
+export function inspectionOf(context: AgentContext, migration: MigrationState): Inspection {
+  const { files, families, config } = context;
+  return { context, files, families, stateDir: config.stateDir, migration };
+}
+
+/** The copy at the paths that the migration's input names for this side, in either direction. */
+export function copyOf(migration: MigrationState, side: Side): TaggedCopy {
+  const isRecordSource = (side === 'source') === (migration.direction === 'forward');
+  return isRecordSource
+    ? { uris: migration.source.uris, tag: migration.sourceTag }
+    : { uris: migration.target.uris, tag: migration.targetTag };
+}
+
+/** Names the locations of this side that are not recognised; null if all are. */
+export async function locationDoubt(site: MigrationSite, side: Side): Promise<string | null> {
+  const missing = await missingLocations(site, copyOf(site.migration, side).uris);
+  if (missing.length === 0) return null;
+  return `The ${side}'s disk at ${missing.join(', ')} is not mounted, or was wiped or replaced`;
+}
+
+/** Null if the copy has the stamp that it got when it was last admitted, or never got one. */
+export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
+  const { families, migration } = site;
+  const { uris, tag } = copyOf(migration, side);
+  const admitted = resultsOf(migration, 'admit').findLast(({ info }) => {
+    return info['admitted'] === uris.log && (info['from'] ?? tag) === tag;
+  });
+  if (admitted === undefined) return null;
+  for (const at of [uris, parkedUris(families, uris, tag)]) {
+    const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
+    if (stamp?.replica !== replicaText(migration.input.replica)) continue;
+    if (stamp.generation >= Number(admitted.info['generation'] ?? 0)) return null;
+  }
+  return `The ${side} at ${uris.log} has lost its stamp: it may have been wiped, or restored from a backup`;
+}
+
+/**
+ * The least that this side has to hold; null if nothing was recorded. An earlier release recorded
+ * only the proof, which has neither the vote nor the last entry's term.
+ */
+export async function expectedOutline(
+  { files, stateDir, migration }: MigrationSite,
+  side: Side,
+): Promise<StateOutline | null> {
+  const recorded = recordedOutline(migration, side);
+  const file = firstValidation(migration)?.info['file'];
+  if (recorded !== null || typeof file !== 'string') return recorded;
+  const { proofs } = replicaDirectory(stateDir, migration.input.replica);
+  const proof = await readProof(files, join(proofs, file)).catch(() => null);
+  if (proof === null) return null;
+  const [firstIndex, term] = [BigInt(proof.cut.firstIndex), BigInt(proof.cut.term)];
+  const lastIndex = BigInt(proof.cut.lastIndex);
+  const snapshotIndex = firstIndex - 1n;
+  return { firstIndex, lastIndex, lastTerm: term, snapshotIndex, term, vote: null };
+}
+
+/** What a short read shows that a fenced copy has lost; null if nothing. */
+export async function stateDoubt(
+  inspection: Inspection,
+  { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },
+): Promise<string | null> {
+  const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
+  if ('damage' in reading) return readingText(side, reading);
+  const lost = expected && regression(reading.outline, expected);
+  return lost === null ? null : `The ${side} has gone backwards: ${lost}`;
+}
+
+export function readingText(side: Side, reading: Reading<Outlined>): string {
+  return 'damage' in reading
+    ? `The ${side} cannot be read: ${reading.damage}`
+    : `The ${side} holds ${outlineText(reading.outline)}`;
+}
+
+/** Both states as a short read shows them, for an operator who has to choose. */
+export async function bothStates({ context, migration }: Inspection): Promise<string[]> {
+  const states: string[] = [];
+  for (const side of ['source', 'target'] as const) {
+    states.push(readingText(side, await readOutline(context, copyOf(migration, side))));
+  }
+  return states;
+}

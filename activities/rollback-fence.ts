@@ -1,0 +1,120 @@
+/**
+ * Fences both copies before a rollback reads them (CUT-6, CUT-7). The disks may have changed under
+ * the migration: a fence may have been deleted, hidden by a mount, or replaced by directories from
+ * a backup. Nothing is deleted here, and a directory at a path is parked.
+ */
+import { dirname } from 'node:path';
+
+import { replicaText } from '../core/ids.ts';
+import { sides, type Side } from '../core/losses.ts';
+import type { LeftAside } from '../schemas/binding-record.ts';
+import { lookAt, writeFence } from '../storage/binding/fence-file.ts';
+import { makeFor } from '../storage/binding/instance-access.ts';
+import { unlessFailing } from '../storage/binding/location-marker.ts';
+import { hasAccepted, hasDecidedOn, resultsOf } from '../storage/binding/migration-history.ts';
+import { isSame, ownPaths } from '../storage/binding/parking.ts';
+import {
+  fencePath,
+  parkedName,
+  type FencedPath,
+  type FenceOwner,
+} from '../storage/binding/path-fence.ts';
+import { readFence } from '../storage/fence-text.ts';
+import type { FileLayer } from '../storage/file-layer.ts';
+import { copyOf, locationDoubt } from './copy-findings.ts';
+import { inspect, markSide, replicaAccess } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
+
+export const rollbackFence: StepBody = async (step) => {
+  const aside: LeftAside[] = [];
+  const failed: Side[] = [];
+  for (const side of sides.toReversed()) {
+    if (!(await mayWriteAt(step, side))) continue;
+    const isGivenUp = hasAccepted(step.guard.migration, `${side}-lost`);
+    const fenceIt = () => fenceSide(step, side);
+    const found = await (isGivenUp ? unlessFailing(fenceIt) : fenceIt());
+    if (found === null) failed.push(side);
+    else aside.push(...found);
+  }
+  const { sourceTag, targetTag } = step.guard.migration;
+  return {
+    outcome: 'done',
+    info: { parkedUnder: targetTag, ...(failed.length > 0 && { notFenced: failed.join(' ') }) },
+    change: (record, migration) => {
+      const source = { ...migration.source, parkedTag: sourceTag };
+      const target = { ...migration.target, parkedTag: targetTag };
+      return {
+        ...record,
+        primary: isSame(record.primary, target) ? target : source,
+        migration: { ...migration, source, target, leftAside: [...migration.leftAside, ...aside] },
+      };
+    },
+  };
+};
+
+/** Whether {@link rollbackFence} has nothing left to do. */
+export async function areBothFenced(step: Step): Promise<boolean> {
+  const { files, families } = step.context;
+  const { migration } = step.guard;
+  const failed = String(resultsOf(migration, 'rollback-fence').at(-1)?.info['notFenced']);
+  for (const side of sides) {
+    if (failed.includes(side) || !(await mayWriteAt(step, side))) continue;
+    const { uris, tag } = copyOf(migration, side);
+    for (const path of ownPaths(families, uris)) {
+      const fence = await unlessFailing(() => readFence(files, path));
+      if (fence?.parked !== parkedName(path, tag)) return false;
+    }
+  }
+  return true;
+}
+
+/** At a location that is not recognised, only on the operator's word (CUT-13). */
+async function mayWriteAt(step: Step, side: Side): Promise<boolean> {
+  const isThere = (await locationDoubt(inspect(step), side)) === null;
+  return isThere || hasDecidedOn(step.guard.migration, side);
+}
+
+/**
+ * Durable when resolved, and repeatable.
+ * @returns the directories that were at the paths of a copy that is parked
+ * @throws `fence.unexpected` for a file that is not this replica's fence
+ */
+export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
+  const { files, families } = step.context;
+  const { record, migration } = step.guard;
+  const { uris, tag } = copyOf(migration, side);
+  const owner = { replica: replicaText(record.replica), migration: migration.id };
+  const foundTag = `${migration.id}-found-${record.token.lease}_${record.token.step}`;
+  const access = await replicaAccess(inspect(step));
+  // The node runs on what is at an admitted target's paths, so that is never moved out of the way.
+  const isAdmitted = side === 'target' && migration.target.parkedTag === null;
+  if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
+  let isAside = false;
+  for (const path of ownPaths(families, uris)) {
+    const place = { path, parked: parkedName(path, tag) };
+    const found = parkedName(path, foundTag);
+    await step.guard.effect(async () => {
+      await makeFor(files, dirname(path), access);
+      await standFence(files, { place, owner, aside: isAdmitted ? place.parked : found });
+      isAside ||= (await lookAt(files, found)).kind === 'directory';
+    });
+  }
+  const why = `directories that were found at the paths of the parked ${side}`;
+  return isAside ? [{ kind: 'instance', uris, tag: foundTag, why }] : [];
+}
+
+async function standFence(
+  files: FileLayer,
+  { place, owner, aside }: { place: FencedPath; owner: FenceOwner; aside: string },
+): Promise<void> {
+  const { path, parked } = place;
+  const at = await lookAt(files, path);
+  const isParked = (await lookAt(files, parked)).kind === 'directory';
+  const isOwn = at.kind === 'fence' && at.fence.replica === owner.replica;
+  if (at.kind === 'directory' && isParked) await fencePath(files, { path, parked: aside }, owner);
+  else if (!isOwn && !(at.kind === 'absent' && isParked)) return fencePath(files, place, owner);
+  const isRight = isOwn && at.fence.migration === owner.migration && at.fence.parked === parked;
+  if (isRight) await files.syncDirectory(dirname(path));
+  else
+    await writeFence(files, path, { ...owner, parked, holds: isParked ? 'directory' : 'nothing' });
+}

@@ -1,0 +1,25 @@
+/**
+ * The losses that an operator can accept when a disk was lost, wiped or restored during a migration
+ * (CUT-12, CUT-13). Source and target are those of the migration's input, also in a rollback.
+ */
+export const losses = {
+  'source-lost': 'do without the source; a rollback copies the target back to its paths',
+  'source-behind': 'use the source as it is now, and lose what it lacks',
+  'target-lost': 'do without the target, and lose what the node has written to it',
+  'target-behind': 'use the target as it is now, and lose what it lacks',
+} as const;
+
+export type Loss = keyof typeof losses;
+
+export const sides = ['source', 'target'] as const;
+
+export type Side = (typeof sides)[number];
+
+export const lossNames = Object.keys(losses) as [Loss, ...Loss[]];
+
+/** The choices in the details of `migration.needs-choice`. */
+export function choicesIn(details: unknown): Loss[] {
+  const hasThem = typeof details === 'object' && details !== null && 'choices' in details;
+  const offered = hasThem ? String(details.choices).split(' ') : [];
+  return lossNames.filter((loss) => offered.includes(loss));
+}

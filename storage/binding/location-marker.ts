@@ -1,0 +1,170 @@
+/**
+ * Tells a disk that is not mounted from an empty directory (CUT-13). A location is a directory that
+ * holds paths of the source or the target. The first step of a migration puts a marker file into
+ * each, beside the first such path, and the last step removes it. Device numbers change with a
+ * reboot and the mount table differs between containers, so neither is used.
+ *
+ * The migration's fences, its parked directories and the replica's stamp identify a location too.
+ * A migration that an earlier release began has no markers: there a directory at the instance's
+ * path counts as well. `locations.json` in the state directory says which kind a migration is. It
+ * is written after the markers and removed before them.
+ */
+import { dirname, join } from 'node:path';
+
+import { z } from 'zod';
+
+import { hasCode } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { MigrationState } from '../../schemas/binding-record.ts';
+import type { InstanceUris } from '../contracts.ts';
+import type { FamilyRegistry } from '../family-registry.ts';
+import { readFence } from '../fence-text.ts';
+import type { FileLayer, PathAccess } from '../file-layer.ts';
+import { readWhole, removeDurably, writeDurably, writeSynced } from '../files.ts';
+import { systemFailure } from '../system-failure.ts';
+import { stampOf } from './generation-stamp.ts';
+import { makeFor } from './instance-access.ts';
+import { ownPaths } from './parking.ts';
+import { parkedName } from './path-fence.ts';
+import { replicaDirectory } from './replica-directory.ts';
+
+/** A migration on its machine. */
+export interface MigrationSite {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
+  readonly stateDir: string;
+  readonly migration: MigrationState;
+}
+
+const markingSchema = z.object({
+  format: z.literal('quorumshift-locations/1'),
+  migration: z.string(),
+  /** False where a program upgrade may not write beside the storage. */
+  hasMarkers: z.boolean(),
+  /** Whether the source held any state when the migration began. */
+  hadState: z.boolean(),
+});
+
+export type Marking = Pick<z.infer<typeof markingSchema>, 'hasMarkers' | 'hadState'>;
+
+/** The file has a hundred bytes. */
+const maxMarkingBytes = 4096;
+
+/** Null before the first step, at the very end, and for a migration of an earlier release. */
+export async function readMarking(site: MigrationSite): Promise<Marking | null> {
+  const bytes = await readWhole(site.files, markingFile(site), maxMarkingBytes);
+  if (bytes === null) return null;
+  try {
+    const marking = markingSchema.parse(JSON.parse(bytes.toString('utf8')));
+    return marking.migration === site.migration.id ? marking : null;
+  } catch {
+    // Fences and stamps still identify the locations.
+    return null;
+  }
+}
+
+/** Durable when resolved. The markers must be durable before. */
+export async function writeMarking(site: MigrationSite, marking: Marking): Promise<void> {
+  const json = { format: 'quorumshift-locations/1', migration: site.migration.id, ...marking };
+  await writeDurably(site.files, markingFile(site), Buffer.from(`${JSON.stringify(json)}\n`));
+}
+
+/** Marks the instance's locations, durably. Missing directories are created for `access`. */
+export async function writeMarkers(
+  site: MigrationSite,
+  { uris, access }: { readonly uris: InstanceUris; readonly access: PathAccess | null },
+): Promise<void> {
+  const { id, input } = site.migration;
+  const text = `Migration ${id} of ${replicaText(input.replica)} recognises this disk by this file, and removes it when it ends.\n`;
+  for (const { directory, marker } of locationsOf(site, uris)) {
+    await makeFor(site.files, directory, access);
+    // Only its name counts, so a crash may tear it.
+    await writeSynced(site.files, marker, Buffer.from(text));
+    await site.files.syncDirectory(directory);
+  }
+}
+
+/** Removes the markers that are there, durably. A disk that fails keeps its marker. */
+export async function removeMarkers(site: MigrationSite): Promise<void> {
+  const { files, migration } = site;
+  const marking = markingFile(site);
+  for (const path of [`${marking}.tmp`, marking]) await removeDurably(files, path);
+  for (const { uris } of [migration.source, migration.target]) {
+    for (const { marker } of locationsOf(site, uris)) {
+      await unlessFailing(() => removeDurably(files, marker));
+    }
+  }
+}
+
+/** The instance's locations that are not mounted, were wiped or replaced, or cannot be read. */
+export async function missingLocations(site: MigrationSite, uris: InstanceUris): Promise<string[]> {
+  const hasMarkers = (await readMarking(site))?.hasMarkers ?? false;
+  const missing: string[] = [];
+  for (const [i, location] of locationsOf(site, uris).entries()) {
+    const isThere = await unlessFailing(
+      async () =>
+        (await hasTrace(site, location)) ||
+        (!hasMarkers && (await holdsAnything(site.files, location.paths))) ||
+        (i === 0 && (await hasStamp(site, uris))),
+    );
+    if (isThere !== true) missing.push(location.directory);
+  }
+  return missing;
+}
+
+/** Whether a directory, a fence or anything else is at one of the paths. */
+export async function holdsAnything(files: FileLayer, paths: readonly string[]): Promise<boolean> {
+  for (const path of paths) if ((await files.stat(path)) !== null) return true;
+  return false;
+}
+
+interface Location {
+  readonly directory: string;
+  readonly marker: string;
+  readonly paths: string[];
+}
+
+function locationsOf({ families, migration }: MigrationSite, uris: InstanceUris): Location[] {
+  const locations = new Map<string, Location>();
+  for (const path of ownPaths(families, uris)) {
+    const directory = dirname(path);
+    const marker = `${path}.quorumshift-${migration.id}-location`;
+    const location = locations.get(directory) ?? { directory, marker, paths: [] };
+    location.paths.push(path);
+    locations.set(directory, location);
+  }
+  return [...locations.values()];
+}
+
+async function hasTrace({ files, migration }: MigrationSite, at: Location): Promise<boolean> {
+  const tags = [migration.sourceTag, migration.targetTag];
+  const parked = at.paths.flatMap((path) => tags.map((tag) => parkedName(path, tag)));
+  if (await holdsAnything(files, [at.marker, ...parked])) return true;
+  for (const path of at.paths) {
+    if ((await readFence(files, path))?.migration === migration.id) return true;
+  }
+  return false;
+}
+
+async function hasStamp(site: MigrationSite, uris: InstanceUris): Promise<boolean> {
+  const stamp = await stampOf({ ...site, uris }).catch(() => null);
+  return stamp?.replica === replicaText(site.migration.input.replica);
+}
+
+function markingFile({ stateDir, migration }: MigrationSite): string {
+  return join(replicaDirectory(stateDir, migration.input.replica).root, 'locations.json');
+}
+
+/** Null if a system call fails, as each does on a dead disk. */
+export async function unlessFailing<T>(work: () => Promise<T>): Promise<T | null> {
+  try {
+    return await work();
+  } catch (error) {
+    if (isDiskFailure(error)) return null;
+    throw error;
+  }
+}
+
+function isDiskFailure(error: unknown): boolean {
+  return hasCode(systemFailure(error) ?? error, 'io.failed');
+}
