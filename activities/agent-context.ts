@@ -15,6 +15,8 @@ export interface AgentContext {
   readonly config: AgentConfig;
   /** Persisted uuid of this machine's agent. */
   readonly agentId: string;
+  /** Tells this agent from its clone (core/roll-call.ts). */
+  readonly runsOn?: { readonly computer: string; readonly process: string };
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
   /** Searches the processes of the machine for open files. */
@@ -47,11 +49,15 @@ export function recordStore(
 
 /**
  * Refuses, before any effect, an activity for another agent or of another contract version.
- * @throws `agent.wrong-machine`, `agent.contract-version`
+ * @throws `agent.wrong-machine`, `agent.other-computer`, `agent.contract-version`
  */
 export function checkAddressee(context: AgentContext, request: Addressee): void {
   if (request.agentId !== context.agentId) {
     throw fail('agent.wrong-machine', { wanted: request.agentId, actual: context.agentId });
+  }
+  const actual = context.runsOn?.computer;
+  if (request.computer !== undefined && actual !== undefined && request.computer !== actual) {
+    throw fail('agent.other-computer', { wanted: request.computer, actual });
   }
   if (request.contractVersion !== contractVersion) {
     throw fail('agent.contract-version', {

@@ -9,6 +9,7 @@ import type { ReplicaName } from '../core/ids.ts';
 import type { Loss } from '../core/losses.ts';
 import type { Direction, MigrationMode, Phase, StepPhase } from '../core/phases.ts';
 import type { RaftView } from '../core/raft-view.ts';
+import type { AnsweringAgent } from '../core/roll-call.ts';
 import type { StepResult } from '../schemas/binding-record.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
@@ -21,11 +22,12 @@ export interface Addressee {
   readonly contractVersion: number;
   /** The agent's persisted uuid. */
   readonly agentId: string;
+  /** Only the agent on this computer may act; absent: any that has the id. */
+  readonly computer?: string;
   readonly replica: ReplicaName;
 }
 
-export interface PingAnswer {
-  readonly agentId: string;
+export interface PingAnswer extends AnsweringAgent {
   readonly contractVersions: { readonly min: number; readonly max: number };
 }
 
@@ -51,6 +53,8 @@ export interface PreflightAnswer {
 
 export interface OwnActivityRequest {
   readonly agentId: string;
+  /** As in {@link Addressee}. */
+  readonly computer?: string;
   readonly input: MigrationInput;
   readonly inputDigest: string;
   readonly claim: string;

@@ -133,6 +133,7 @@ export function createControlActivities(context: AgentContext): ControlActivitie
   return {
     ping: async () => ({
       agentId: context.agentId,
+      ...context.runsOn,
       contractVersions: { min: contractVersion, max: contractVersion },
     }),
     readMachine: () => readMachine(context),

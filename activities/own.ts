@@ -31,8 +31,8 @@ import type {
  *   `path.not-allowed`
  */
 export async function own(context: AgentContext, request: OwnActivityRequest): Promise<OwnAnswer> {
-  const { input, agentId } = request;
-  checkAddressee(context, { ...input, agentId });
+  const { input, agentId, computer } = request;
+  checkAddressee(context, { ...input, agentId, ...(computer !== undefined && { computer }) });
   await checkRoots(context, [input.source, input.target]);
   if (inputDigest(input) !== request.inputDigest) {
     throw fail('migration.conflict', {

@@ -24,6 +24,7 @@ export async function readMachine(context: AgentContext): Promise<MachineAnswer>
   const nowMs = now().getTime();
   return {
     agentId,
+    ...context.runsOn,
     contractVersions: { min: contractVersion, max: contractVersion },
     version: await productVersion(),
     nowMs,

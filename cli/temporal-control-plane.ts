@@ -2,6 +2,7 @@
 import { ClusterClient } from '../client/cluster-client.ts';
 import type { ControlPlane } from '../client/control-plane.ts';
 import { FleetClient } from '../client/fleet-client.ts';
+import { MachineClient } from '../client/machine-client.ts';
 import { MigrationClient } from '../client/migration-client.ts';
 import { ScheduleClient } from '../client/schedule-client.ts';
 import type { ClientOptions } from '../client/workflow-calls.ts';
@@ -39,12 +40,21 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
     schedules,
     inventory: async () => null,
     startFleet: async (fleet, rollouts) => {
-      const start = { fleet, ...(await stored(rollouts)) };
+      const start = { fleet, hosts: hostsOf(rollouts), ...(await stored(rollouts)) };
       return { ...(await fleets.start(start)), snapshot: start.snapshot };
     },
+    checkFleet: (fleet, rollouts) =>
+      new MachineClient(given.client).requireOneAgent(
+        hostsOf(rollouts),
+        `plan the rollout of fleet ${fleet}`,
+      ),
     createSchedule: async (schedule, rollouts) => {
       const { rolloutId: _each, ...rest } = await stored(rollouts);
       await schedules.create({ ...schedule, ...rest });
     },
   };
+}
+
+function hostsOf(rollouts: readonly ClusterRollout[]): string[] {
+  return rollouts.flatMap(({ members }) => members.map(({ host }) => host));
 }

@@ -13,6 +13,7 @@ import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { Accepted, ClusterStatus, MigrateClusterResult } from '../workflows/messages.ts';
 import type { migrateCluster } from '../workflows/cluster/workflow.ts';
 import type { ClusterPlan, planCluster } from '../workflows/cluster/plan-cluster.ts';
+import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
 import type { MigrationReport } from './migrations.ts';
 import { runPlan } from './run-plan.ts';
@@ -82,7 +83,7 @@ export class ClusterClient {
   /**
    * Starts the rollout, or finds the one with the same id.
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another input;
-   *   `rollout.illegal-action` when another rollout of the cluster runs
+   *   `rollout.illegal-action` when another rollout of the cluster runs; `agent.duplicate`
    */
   async start(request: ClusterRolloutRequest): Promise<StartedRollout> {
     const input = await this.#inputOf(request);
@@ -96,8 +97,9 @@ export class ClusterClient {
     await this.#untilEnded(cluster);
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: (run) => this.#isSame(run, input),
-      start: () =>
-        this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
+      start: async () => {
+        await this.#requireOneAgent('start', input);
+        await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
           workflowId,
           taskQueue: controlTaskQueue,
           args: [{ rollout, coordinator: null, searchAttributes }],
@@ -105,7 +107,8 @@ export class ClusterClient {
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
           workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-        }),
+        });
+      },
     });
     return { cluster, rolloutId, workflowId, fresh };
   }
@@ -137,17 +140,24 @@ export class ClusterClient {
 
   /**
    * What a start with this input would find; changes nothing.
-   * @throws `usage.invalid`, `agent.unreachable`, `control.unreachable`
+   * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: ClusterRolloutRequest): Promise<ClusterPlan> {
     const input = await this.#inputOf(request);
     const { cluster, members } = input;
+    await this.#requireOneAgent('plan', input);
     return runPlan<typeof planCluster>(this.#client, {
       workflow: 'planCluster',
       input,
       subject: { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` },
       host: members.map(({ host }) => host).join(', '),
     });
+  }
+
+  #requireOneAgent(verb: string, { cluster, members }: ClusterRollout): Promise<void> {
+    const hosts = members.map(({ host }) => host);
+    const action = `${verb} the rollout of cluster ${cluster}`;
+    return new MachineClient(this.#client).requireOneAgent(hosts, action);
   }
 
   /** @throws `rollout.not-found` */

@@ -68,6 +68,11 @@ export interface ControlPlane {
     fleet: string,
     rollouts: readonly ClusterRollout[],
   ): Promise<StartedFleet & { readonly snapshot: string }>;
+  /**
+   * Makes the checks of {@link startFleet} that concern all machines, and changes nothing.
+   * @throws `agent.duplicate`
+   */
+  checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<void>;
   /** @throws as {@link ScheduleClient.create} */
   createSchedule(given: ScheduleGiven, rollouts: readonly ClusterRollout[]): Promise<void>;
 }

@@ -8,6 +8,7 @@ import { fail } from '../core/errors.ts';
 import { controlTaskQueue, fleetWorkflowId, isName } from '../core/ids.ts';
 import { rolloutIdSchema } from '../schemas/names.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../workflows/messages.ts';
+import { MachineClient } from './machine-client.ts';
 import type { migrateFleet } from '../workflows/fleet/workflow.ts';
 import { allOf, runPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
@@ -62,7 +63,7 @@ export class FleetClient {
   /**
    * Starts the rollout, or finds the one with the same id and snapshot.
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another snapshot;
-   *   `rollout.illegal-action` when another rollout of the fleet runs
+   *   `rollout.illegal-action` when another rollout of the fleet runs; `agent.duplicate`
    */
   async start(request: FleetStart): Promise<StartedFleet> {
     // Loaded by who starts a fleet alone: schemas and storage families.
@@ -86,8 +87,10 @@ export class FleetClient {
         // One that failed or was terminated goes on in a new run, with what its clusters have done.
         return standing === 'open' || (standing === 'closed' && run.status.name === 'COMPLETED');
       },
-      start: () =>
-        this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
+      start: async () => {
+        const action = `start the rollout of fleet ${fleet}`;
+        await new MachineClient(this.#client).requireOneAgent(request.hosts ?? [], action);
+        await this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
           workflowId,
           taskQueue: controlTaskQueue,
           args: [{ ...given, searchAttributes }],
@@ -95,7 +98,8 @@ export class FleetClient {
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
           workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-        }),
+        });
+      },
     });
     return { fleet, rolloutId, workflowId, fresh };
   }

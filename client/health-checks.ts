@@ -6,19 +6,18 @@ import { isGrpcServiceError, type Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
 import type { MachineAnswer } from '../activities/contract.ts';
+import { errorRegistry } from '../core/error-registry.ts';
 import { hasCode, messageOf } from '../core/errors.ts';
 import {
   contractVersion,
   controlTaskQueue,
-  hostTaskQueue,
-  polledBy,
   releasedTaskQueue,
   storeTaskQueue,
 } from '../core/ids.ts';
+import { agentsText } from '../core/roll-call.ts';
 import { searchAttributeNames } from '../core/search-attributes.ts';
 import type { Asked } from '../workflows/questions/read-machines.ts';
-import { inParallel } from './in-parallel.ts';
-import { MachineClient } from './machine-client.ts';
+import { MachineClient, type DuplicateAgents } from './machine-client.ts';
 import { recentPollers, type PolledQueue } from './recent-pollers.ts';
 
 export interface HealthCheck {
@@ -37,9 +36,6 @@ export interface ExpectedMachine {
 }
 
 const askTimeoutMs = 5_000;
-
-/** Questions to the server about machines, under way at a time. */
-const askedAtOnce = 50;
 
 /** Clocks matter only for the times of audit lines and for maintenance windows. */
 const clockLimitMs = 2_000;
@@ -155,28 +151,17 @@ export class HealthChecks {
       return [bad('control workers answer', error.message, error.definition.remedy)];
     }
     const between = { beganMs, endedMs: Date.now() };
-    const checks = await inParallel(asked, askedAtOnce, async ({ host, answer, problem }) => {
+    const answering = asked.filter(({ answer }) => answer !== null).map(({ host }) => host);
+    const duplicates = await new MachineClient(this.#client).duplicateAgents(answering);
+    return asked.flatMap(({ host, answer, problem }) => {
       if (answer !== null) {
         const machine = expected.get(host) ?? { host, agentId: null };
-        return [...(await this.#namesakes(host)), ...this.#machine(machine, answer, between)];
+        const namesakes = duplicates.filter((found) => found.host === host).map(namesakesCheck);
+        return [...namesakes, ...this.#machine(machine, answer, between)];
       }
       const remedy = `Start "quorumshift agent" there, with "host": "${host}" in its configuration.`;
       return [bad(`agent of ${host}`, problem, remedy)];
     });
-    return checks.flat();
-  }
-
-  /** Each of a machine's steps reaches one agent or the other, if two use its name. */
-  async #namesakes(host: string): Promise<HealthCheck[]> {
-    const queue = { name: hostTaskQueue(host), kind: 'activity' } as const;
-    const pollers = await this.#ask(() => recentPollers(this.#client, queue));
-    if (typeof pollers === 'string') return [];
-    const agents = new Set(pollers.map(polledBy).filter((agent) => agent !== null));
-    if (agents.size < 2) return [];
-    const measured = `${agents.size} have taken steps of late: ${[...agents].join(', ')}`;
-    const remedy =
-      'Give each machine a "host" and a "stateDir" of its own in its agent.json, and restart its agent. If one has just taken the place of the other, ask again in two minutes.';
-    return [bad(`one agent of the name ${host}`, measured, remedy)];
   }
 
   #machine(
@@ -247,4 +232,10 @@ function good(check: string, measured: string): HealthCheck {
 
 function bad(check: string, measured: string, remedy: string): HealthCheck {
   return { check, ok: false, measured, remedy };
+}
+
+/** Each of a machine's steps reaches one agent or the other, if two use its name. */
+function namesakesCheck({ host, agents }: DuplicateAgents): HealthCheck {
+  const measured = `${agents.length} answer: ${agentsText(agents)}`;
+  return bad(`one agent of the name ${host}`, measured, errorRegistry['agent.duplicate'].remedy);
 }

@@ -20,18 +20,21 @@ import type {
   ReplicaLatency,
   ReplicaPage,
 } from '../activities/contract.ts';
-import { fail } from '../core/errors.ts';
+import { fail, hasCode } from '../core/errors.ts';
 import {
   controlTaskQueue,
   hostControlTaskQueue,
+  polledBy,
   replicaText,
   type ReplicaName,
 } from '../core/ids.ts';
+import { agentsText, callsPerRound, rollCall, type AnsweringAgent } from '../core/roll-call.ts';
 import type {
   Asked,
   listMachineReplicas,
   listReplicaJournal,
   listReplicaProofs,
+  PingMachines,
   readMachines,
   readReplicaLatency,
   readReplicaProof,
@@ -62,6 +65,11 @@ const pageReplicas = 40;
 
 type PageRequest = Parameters<typeof listMachineReplicas>[0]['pages'][number];
 
+export interface DuplicateAgents {
+  readonly host: string;
+  readonly agents: readonly AnsweringAgent[];
+}
+
 export class MachineClient {
   readonly #client: Client;
 
@@ -74,6 +82,56 @@ export class MachineClient {
     return this.#inGroups(hosts, (some) =>
       this.#run<typeof readMachines>('readMachines', { hosts: some }),
     );
+  }
+
+  /**
+   * Refuses while two agents answer for one of the machines. A machine without an agent passes.
+   * @param action for the message: `start the rollout of cluster kv`
+   * @throws `agent.duplicate`
+   */
+  async requireOneAgent(hosts: readonly string[], action: string): Promise<void> {
+    const [first] = await this.duplicateAgents(hosts);
+    if (first === undefined) return;
+    throw fail('agent.duplicate', { action, host: first.host, agents: agentsText(first.agents) });
+  }
+
+  /**
+   * The machines for which several agents answer. Temporal's list of pollers also has agents that
+   * are gone, so it only selects the machines whose agents are asked.
+   */
+  async duplicateAgents(hosts: readonly string[]): Promise<DuplicateAgents[]> {
+    const distinct = [...new Set(hosts)];
+    const listed = await inParallel(distinct, callsAtOnce, (host) => this.#listedAgents(host));
+    const suspects = distinct.filter((_host, i) => (listed[i] ?? 0) > 1);
+    const found = await inParallel(suspects, groupsAtOnce, async (host) => ({
+      host,
+      agents: await rollCall(() => this.#round(host)),
+    }));
+    return found.filter(({ agents }) => agents.length > 1);
+  }
+
+  /** 0 if the server does not say. A migration that meets a second agent notices it itself. */
+  async #listedAgents(host: string): Promise<number> {
+    const pollers = await this.#pollers(host).catch(() => []);
+    return new Set(pollers.map(polledBy).filter((agent) => agent !== null)).size;
+  }
+
+  async #round(host: string): Promise<AnsweringAgent[]> {
+    const hosts = Array.from({ length: callsPerRound }, () => host);
+    try {
+      const asked = await this.#run<PingMachines>('readMachines', { hosts, isPing: true });
+      return asked.flatMap(({ answer }) => answer ?? []);
+    } catch (error) {
+      // A migration may be started while no control worker runs.
+      if (hasCode(error, 'control.no-worker')) return [];
+      throw error;
+    }
+  }
+
+  #pollers(host: string): Promise<string[]> {
+    const queue = { name: hostControlTaskQueue(host), kind: 'activity' } as const;
+    const until = Date.now() + knownWithinMs;
+    return this.#client.withDeadline(until, () => recentPollers(this.#client, queue));
   }
 
   /** All replicas of each machine, in the order of `hosts`. @throws `control.no-worker` */
@@ -157,11 +215,8 @@ export class MachineClient {
   /** Of each machine why its agent need not be asked; null where it may answer. */
   #absences(hosts: readonly string[]): Promise<(string | null)[]> {
     return inParallel(hosts, callsAtOnce, async (host) => {
-      const queue = { name: hostControlTaskQueue(host), kind: 'activity' } as const;
       try {
-        const until = Date.now() + knownWithinMs;
-        const ask = () => recentPollers(this.#client, queue);
-        const isThere = (await this.#client.withDeadline(until, ask)).length > 0;
+        const isThere = (await this.#pollers(host)).length > 0;
         return isThere ? null : 'its agent did not answer: it is not connected to Temporal';
       } catch (error) {
         const isLate = isGrpcServiceError(error) && error.code === status.DEADLINE_EXCEEDED;

@@ -19,6 +19,7 @@ import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../workflo
 import type { migrateReplica } from '../workflows/replica/workflow.ts';
 import type { PlanAnswer, planReplica } from '../workflows/replica/plan-replica.ts';
 import { attemptReport } from './attempt-report.ts';
+import { MachineClient } from './machine-client.ts';
 import type { MigrationRequest } from './migration-request.ts';
 import type {
   AcceptedLoss,
@@ -59,7 +60,7 @@ export class MigrationClient implements Migrations {
   /**
    * Starts the migration, or finds the one with the same id and input.
    * @throws `usage.invalid`; `migration.conflict` when the id was used with another input;
-   *   `migration.illegal-action` when another migration of the replica runs
+   *   `migration.illegal-action` when another migration of the replica runs; `agent.duplicate`
    */
   async start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
     const input = await this.#inputOf(request);
@@ -74,8 +75,9 @@ export class MigrationClient implements Migrations {
         : { by: this.#calls.identity, reason: options.rollback };
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: (run) => this.#isSame(run, input, digest),
-      start: () =>
-        this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
+      start: async () => {
+        await this.#requireOneAgent('start', input);
+        await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
           workflowId,
           taskQueue: controlTaskQueue,
           args: [{ input, inputDigest: digest, searchAttributes, ...(rollback && { rollback }) }],
@@ -83,7 +85,8 @@ export class MigrationClient implements Migrations {
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
           workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-        }),
+        });
+      },
     });
     return { replica, migrationId, workflowId, fresh };
   }
@@ -121,18 +124,24 @@ export class MigrationClient implements Migrations {
 
   /**
    * What a start with this input would find; changes nothing.
-   * @throws `usage.invalid`, `agent.unreachable`, `control.unreachable`
+   * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
     const input = await this.#inputOf(request);
     const { replica, host } = input;
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
+    await this.#requireOneAgent('plan', input);
     return runPlan<typeof planReplica>(this.#client, {
       workflow: 'planReplica',
       input,
       subject,
       host,
     });
+  }
+
+  #requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {
+    const action = `${verb} the migration of ${replicaText(replica)}`;
+    return new MachineClient(this.#client).requireOneAgent([host], action);
   }
 
   /** @throws `migration.not-found` */

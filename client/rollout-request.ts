@@ -94,6 +94,8 @@ export interface FleetStart {
   readonly snapshot: string;
   /** The snapshot's. */
   readonly policy: RolloutPolicyRequest;
+  /** The snapshot's machines. The start is refused while two agents answer for one of them. */
+  readonly hosts?: readonly string[];
   /** Absent: the client's identity. */
   readonly requestedBy?: string;
 }

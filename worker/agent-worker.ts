@@ -46,7 +46,10 @@ export async function createAgentWorkers(options: {
   const shared = {
     connection,
     namespace,
-    identity: agentPoller(context.agentId, { pid: process.pid, hostname: hostname() }),
+    identity: agentPoller(context.agentId, {
+      pid: process.pid,
+      hostname: context.runsOn?.computer ?? hostname(),
+    }),
     activityTaskPollerBehavior: pollers,
     shutdownGraceTime: shutdownGraceMs,
     maxHeartbeatThrottleInterval: heartbeatThrottleMs,

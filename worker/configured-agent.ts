@@ -6,13 +6,14 @@ import type { AgentConfig } from '../schemas/agent-config.ts';
 import { findHolders } from '../storage/binding/open-files.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
 import { nodeFileLayer } from '../storage/node-file-layer.ts';
-import { agentIdentity } from './agent-identity.ts';
+import { agentIdentity, computerIdentity, processText } from './agent-identity.ts';
 
 export async function agentContext(config: AgentConfig, log: Log): Promise<AgentContext> {
   const agentId = await agentIdentity(nodeFileLayer, config.stateDir);
   return {
     config,
     agentId,
+    runsOn: { computer: await computerIdentity(config.stateDir), process: processText() },
     files: nodeFileLayer,
     families: defaultFamilies(),
     findHolders,

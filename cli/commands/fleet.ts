@@ -36,9 +36,10 @@ const shownClusters = 10;
 
 export async function plan(fleet: string, options: InputOptions & { readonly measure: number }) {
   const { measure } = options;
-  const answer = await withRollouts(options, selectionOf(options), ({ clusters }, rollouts) =>
-    planFleet({ fleet, rollouts, measure, clusters }),
-  );
+  const answer = await withRollouts(options, selectionOf(options), async (plane, rollouts) => {
+    await plane.checkFleet?.(fleet, rollouts);
+    return planFleet({ fleet, rollouts, measure, clusters: plane.clusters });
+  });
   const refused = answer.clusters.some(({ refusals }) => refusals.length > 0);
   const end = planEndText({ refused, start: `quorumshift fleet start ${fleet}` });
   print(options.output, { t: 'plan', ...answer }, () =>

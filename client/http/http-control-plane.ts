@@ -74,12 +74,15 @@ export class HttpControlPlane implements ControlPlane {
     fleet: string,
     rollouts: readonly PresentClusterRollout[],
   ): Promise<StartedFleet & { readonly snapshot: string }> {
-    const { rolloutId, policy } = firstOf(rollouts);
-    const id = rolloutId !== undefined && { rolloutId };
-    // The server fills in what is left out of the policy.
-    const body = { fleet, ...id, policy, selection: selectionOf(rollouts) } as StartFleet;
+    const body = startOf(fleet, rollouts);
     const asked = this.#api.calls.POST('/v1/fleets', { params: { header: keyHeader() }, body });
     return (await this.#api.done(asked)) as StartedFleet & { readonly snapshot: string };
+  }
+
+  async checkFleet(fleet: string, rollouts: readonly PresentClusterRollout[]): Promise<void> {
+    const params = { header: keyHeader(), query: { dryRun: 'true' } } as const;
+    const body = startOf(fleet, rollouts);
+    await this.#api.done(this.#api.calls.POST('/v1/fleets', { params, body }));
   }
 
   async createSchedule(given: ScheduleGiven, rollouts: readonly ClusterRollout[]): Promise<void> {
@@ -93,6 +96,13 @@ export class HttpControlPlane implements ControlPlane {
 type CompareInventory = NonNullable<components['schemas']['CompareInventoryOperation']['result']>;
 type StartFleet = components['schemas']['StartFleetInput'];
 type PutInventory = NonNullable<components['schemas']['PutInventoryOperation']['result']>;
+
+function startOf(fleet: string, rollouts: readonly PresentClusterRollout[]): StartFleet {
+  const { rolloutId, policy } = firstOf(rollouts);
+  const id = rolloutId !== undefined && { rolloutId };
+  // The server fills in what is left out of the policy.
+  return { fleet, ...id, policy, selection: selectionOf(rollouts) } as StartFleet;
+}
 
 function firstOf<Rollout>(rollouts: readonly Rollout[]): Rollout {
   const [first] = rollouts;

@@ -8,6 +8,19 @@ export const agentErrors = {
     remedy:
       'Two agents use one machine name. Give each machine a "host" and a "stateDir" of its own in its agent.json, and restart its agent; then "quorumshift resume" the migration. "quorumshift doctor" names both. If the machine was made anew: "quorumshift abandon <replica> --machine-lost <machine>".',
   },
+  'agent.other-computer': {
+    ...refused,
+    message: 'Cannot run activity: it must reach the agent on {wanted}: this one runs on {actual}',
+    remedy:
+      'Nothing was changed. After a reboot, the migration continues by itself. If the machine was cloned, its status names both agents.',
+  },
+  'agent.duplicate': {
+    ...refused,
+    message:
+      'Cannot {action}: one agent must answer for machine {host}: two agents do, as after cloning a machine: {agents}',
+    remedy:
+      'Stop the agent on the clone. Before you start it again, give it its own "host" in agent.json and delete the file "agent-id" in its state directory.',
+  },
   'agent.contract-version': {
     ...refused,
     message: 'Cannot run activity: its contract version must be within {supported}: it is {actual}',

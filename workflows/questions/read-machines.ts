@@ -9,6 +9,7 @@ import type {
   ListProofsRequest,
   ListReplicasRequest,
   MachineAnswer,
+  PingAnswer,
   ProofPage,
   ProofPart,
   ReadProofRequest,
@@ -31,10 +32,21 @@ export type Asked<Answer> = { readonly host: string } & (
   | { readonly answer: null; readonly problem: string }
 );
 
-export function readMachines(given: {
+interface Machines {
   readonly hosts: readonly string[];
-}): Promise<Asked<MachineAnswer>[]> {
-  return askAll(given.hosts, (host) => callsOf(host).readMachine());
+}
+
+/** Asks only who answers. A worker of an earlier release has the machines checked too. */
+export type PingMachines = (
+  given: Machines & { readonly isPing: true },
+) => Promise<Asked<PingAnswer>[]>;
+
+export function readMachines(given: Parameters<PingMachines>[0]): ReturnType<PingMachines>;
+export function readMachines(given: Machines): Promise<Asked<MachineAnswer>[]>;
+export function readMachines(
+  given: Machines & { readonly isPing?: true },
+): Promise<Asked<PingAnswer>[]> {
+  return askAll(given.hosts, (host) => callsOf(host)[given.isPing ? 'ping' : 'readMachine']());
 }
 
 /** A page of each machine's replicas. */

@@ -24,6 +24,7 @@ import {
   afterRollbackCancelled,
   takeView,
 } from './results.ts';
+import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 
@@ -53,7 +54,8 @@ export async function attempt(
   } catch (error) {
     const failure = failureOf(error);
     if (failure.kind === 'cancelled' || afterSilence(state, failure, Date.now())) return null;
-    if (failure.kind === 'superseded') {
+    if (failure.kind === 'other-computer') afterOtherComputer(state);
+    else if (failure.kind === 'superseded') {
       // The record decides who owns the replica: it is read again.
       delete machine.found;
       if (machine.ownership === 'owned') machine.ownership = 'contested';
@@ -93,10 +95,15 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     delete state.machine.found;
   },
 
+  async 'roll-call'({ state, calls }) {
+    afterRollCall(state, await askAgents(calls), Date.now());
+  },
+
   async 'read-record'({ state, calls }) {
     const { machine, input } = state;
-    const { agentId } = await calls.ask.ping();
+    const { agentId, computer } = await calls.ask.ping();
     machine.agentId ??= agentId;
+    if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));
     machine.found = found;
     if (found?.migrationId === input.migrationId) machine.mode = found.mode ?? 'stopped';
@@ -121,6 +128,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     run.claims += 1;
     const answer = await calls.change.own({
       agentId: addresseeOf(state).agentId,
+      ...(machine.computer !== undefined && { computer: machine.computer }),
       input,
       inputDigest,
       // Asked for again under this name, the machine answers the same.
@@ -173,6 +181,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   async probe({ state, calls }) {
     const { input, view, soak } = state;
     const { migrationId } = input;
+    const { probedMs } = soak;
     soak.probedMs = Date.now();
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
@@ -180,6 +189,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     } catch (error) {
       if (isCancellation(error)) throw error;
       const { kind, reason } = failureOf(error);
+      if (kind === 'other-computer') {
+        soak.probedMs = probedMs;
+        throw error;
+      }
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
       // The machine does not answer: that says nothing of how the replica serves.
       soak.problem = reason;

@@ -1,10 +1,17 @@
 /** Keeps the machine informed of pause and rate limit: bulk work that runs there reads them. */
+import { condition } from '@temporalio/workflow';
+
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf } from '../shared/failures.ts';
 import { keepSent } from '../shared/keep-sent.ts';
+import { afterOtherComputer } from './second-agent.ts';
 import type { ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
+
+/** After another computer took the call, it is repeated after this, doubled each time. */
+const firstAgainMs = 500;
+const longestAgainMs = 5 * 60_000;
 
 /** To the end of the workflow, which does not wait for it. */
 export function keepControlled(state: ReplicaState): void {
@@ -17,7 +24,7 @@ export function keepControlled(state: ReplicaState): void {
 
 async function send(state: ReplicaState): Promise<void> {
   const { host } = state.input;
-  for (;;) {
+  for (let againMs = firstAgainMs; ; againMs = Math.min(longestAgainMs, 2 * againMs)) {
     const { paused, bytesPerSecond, controlVersion: version, view } = state;
     const order = { lease: view?.lease ?? 0, version };
     try {
@@ -29,9 +36,14 @@ async function send(state: ReplicaState): Promise<void> {
       });
       return;
     } catch (error) {
+      const { kind } = failureOf(error);
+      if (kind === 'other-computer') {
+        afterOtherComputer(state);
+        state.news += 1;
+        await condition(() => state.machine.doubt === undefined, againMs);
+      } else if (kind === 'agent-away') await untilOneIsBack([host]);
       // A machine that refuses it has another owner by now.
-      if (failureOf(error).kind !== 'agent-away') return;
-      await untilOneIsBack([host]);
+      else return;
     }
   }
 }

@@ -42,6 +42,8 @@ export interface ReplicaActions {
   'wait-for-agent': { readonly waiting: Problem };
   /** An operator moves the replica: its record is read again then. */
   'wait-for-recovery': { readonly waiting: Problem; readonly untilMs: number };
+  /** Finds out whether one agent answers for the machine, or two. */
+  'roll-call': object;
   'read-record': object;
   preflight: object;
   'find-groups': object;
@@ -67,7 +69,11 @@ export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
   if (problem !== null) return waitFor(problem);
   const isOwned = view !== null && machine.ownership === 'owned';
-  return whileAway(state, nowMs) ?? (isOwned ? toMove(state, view, nowMs) : toOwn(state, nowMs));
+  return (
+    whileAway(state, nowMs) ??
+    whileInDoubt(state, nowMs) ??
+    (isOwned ? toMove(state, view, nowMs) : toOwn(state, nowMs))
+  );
 }
 
 function whileAway({ machine, input }: ReplicaState, nowMs: number): ReplicaAction | null {
@@ -81,6 +87,11 @@ function whileAway({ machine, input }: ReplicaState, nowMs: number): ReplicaActi
   return away.retryAtMs === null
     ? { do: 'wait-for-agent', waiting }
     : waitFor(waiting, away.retryAtMs);
+}
+
+function whileInDoubt({ machine: { doubt } }: ReplicaState, nowMs: number): ReplicaAction | null {
+  if (doubt === undefined) return null;
+  return nowMs >= doubt.atMs ? { do: 'roll-call' } : waitFor(doubt.waiting, doubt.atMs);
 }
 
 /** Nothing changes on the machine before the record names this migration. */

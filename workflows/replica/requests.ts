@@ -17,6 +17,7 @@ import {
   statusQuery,
 } from '../messages.ts';
 import { isNew, refuse, serveUpdates, type RequestTable } from '../shared/requests.ts';
+import { askAgentsAgain } from './second-agent.ts';
 import {
   canGoForward,
   canRollBack,
@@ -64,6 +65,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       const isAsked = state.waiting?.kind === 'approval';
       pause(state, false);
       state.resumes += 1;
+      askAgentsAgain(state);
       goOn(state);
       state.cancelled = false;
       // Its rollout is gone: the operator answers for the group.

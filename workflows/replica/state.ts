@@ -94,6 +94,18 @@ export class ReplicaState {
 export class MachineState {
   /** Its agent; null: none has answered yet. */
   agentId: string | null = null;
+  /** Where its agent runs; absent if the agent, or the run, is of an earlier release. */
+  computer?: string;
+  /** Another computer has answered for the machine (second-agent.ts). */
+  doubt?: {
+    /** Null until the first roll call has ended. */
+    readonly waiting: Problem | null;
+    /** When the next roll call is due, and how long that is after the last one. */
+    readonly atMs: number;
+    readonly afterMs: number;
+    /** Computers that have answered side by side with another one. */
+    readonly clones: readonly string[];
+  };
   /** What does not answer. Tried again at `retryAtMs`; null: once the agent is back. */
   away: { readonly what: 'agent' | 'storage host'; readonly retryAtMs: number | null } | null =
     null;

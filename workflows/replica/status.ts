@@ -48,7 +48,7 @@ function actionsOf(state: ReplicaState): string[] {
   const canBegin = stage === 'running' && state.rollback === null && canRollBack(state);
   return [
     ...(paused ? [] : ['pause']),
-    ...(paused || isToStop || stands ? ['resume'] : []),
+    ...(paused || isToStop || stands || state.machine.doubt?.waiting ? ['resume'] : []),
     ...(asks && !isToStop ? ['approve'] : []),
     ...(canBegin ? ['rollback'] : []),
     ...(state.forward === null && canGoForward(state) ? ['rollback --cancel'] : []),

@@ -4,7 +4,9 @@ import { contractVersion } from '../../core/ids.ts';
 import { never, type ReplicaState } from './state.ts';
 
 export function addresseeOf({ machine, input }: ReplicaState): Addressee {
-  return { contractVersion, agentId: machine.agentId ?? '', replica: input.replica };
+  const { agentId, computer } = machine;
+  const on = computer !== undefined && { computer };
+  return { contractVersion, agentId: agentId ?? '', ...on, replica: input.replica };
 }
 
 /** Each request is a step of its own. */

@@ -64,7 +64,7 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
 function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
   if (!('waiting' in action)) {
     // A machine that is away has not answered yet; what is asked now and then is part of a wait.
-    const isPart = ['probe', 'request-lock', 'read-record'].includes(action.do);
+    const isPart = ['probe', 'request-lock', 'read-record', 'roll-call'].includes(action.do);
     if (!isPart && state.machine.away === null) state.waiting = null;
     return;
   }

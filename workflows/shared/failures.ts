@@ -18,6 +18,8 @@ export interface Failure {
     | 'agent-away'
     /** The agent answers, the storage host beside it does not. */
     | 'host-away'
+    /** The agent that took the call is a clone, or has rebooted; nothing has changed. */
+    | 'other-computer'
     /** A newer attempt, or another owner, has changed the replica. */
     | 'superseded'
     /** The window has ended that the cutover was approved for; nothing has changed. */
@@ -30,6 +32,7 @@ export interface Failure {
 }
 
 const kinds: Partial<Record<ErrorCode, Failure['kind']>> = {
+  'agent.other-computer': 'other-computer',
   'host.unreachable': 'host-away',
   'record.superseded': 'superseded',
   'cutover.too-late': 'too-late',
