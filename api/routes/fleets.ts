@@ -109,11 +109,14 @@ function addStart(app: ApiApp, context: ApiContext): void {
   async function plan(given: StartFleet, as: Asker) {
     const rollouts = await rolloutsOf(context, given, as);
     const members = rollouts.flatMap((rollout) => rollout.members);
+    const hosts = [...new Set(members.map(({ host }) => host))];
+    const action = `plan the rollout of fleet ${given.fleet}`;
+    await clients(as.by).machines.requireOneAgent(hosts, action);
     const waves = planWaves(given.policy.waves, rollouts.length);
     return {
       clusters: rollouts.length,
       members: members.length,
-      hosts: new Set(members.map(({ host }) => host)).size,
+      hosts: hosts.length,
       waves: waves.map(({ name, to }) => ({ name, upTo: to })),
     };
   }
@@ -135,7 +138,8 @@ function addStart(app: ApiApp, context: ApiContext): void {
         // It stands for nothing before a rollout names it.
         const snapshot = await store.snapshots.put(rollouts);
         const { rolloutId, policy, requestedBy } = first;
-        const start = { fleet, rolloutId, snapshot, policy, requestedBy };
+        const hosts = rollouts.flatMap(({ members }) => members.map(({ host }) => host));
+        const start = { fleet, rolloutId, snapshot, policy, requestedBy, hosts };
         return {
           digests: [snapshot],
           run: async () => ({ ...(await clients(as.by).fleets.start(start)), snapshot }),

@@ -7,6 +7,7 @@ import { MachineClient } from '../../client/machine-client.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import { eventually } from '../e2e/eventually.ts';
 import { ReadyProcesses } from '../e2e/ready-processes.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { missing } from '../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
@@ -16,7 +17,7 @@ describe.skipIf(missing('temporal'))('a cloned machine', () => {
 
   beforeAll(async () => {
     environment = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c'] });
-    await environment.run();
+    await environment.run([...environment.processes, 'api']);
   });
 
   afterAll(() => environment.close());
@@ -76,6 +77,15 @@ describe.skipIf(missing('temporal'))('a cloned machine', () => {
         code: 3,
         stderr: expect.stringContaining('two agents'),
       });
+    }
+
+    const token = await environment.cli('token', 'create', 't', '--role', 'admin', '-o', 'json');
+    const { secret }: { secret: string } = JSON.parse(token);
+    const env = { QUORUMSHIFT_API: environment.apiUrl, QUORUMSHIFT_API_TOKEN: secret };
+    await runCli(['inventory', 'put', environment.path('inventory.yaml')], { env });
+    for (const command of [['plan', '--measure', '0'], ['start']]) {
+      const { stderr } = await runCli(['fleet', ...command, 'f', ...files], { env });
+      expect(stderr).toContain('agent.duplicate');
     }
 
     // Temporal lists it for minutes more.
