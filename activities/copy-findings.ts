@@ -11,7 +11,7 @@ import {
   recordedOutline,
   resultsOf,
 } from '../storage/binding/migration-history.ts';
-import { parkedUris } from '../storage/binding/parking.ts';
+import { ownPaths, parkedUris } from '../storage/binding/parking.ts';
 import { replicaDirectory } from '../storage/binding/replica-directory.ts';
 import { outlineText, regression, type StateOutline } from '../storage/binding/state-outline.ts';
 import { readProof } from '../storage/equivalence/proof.ts';
@@ -50,7 +50,7 @@ export async function stampDoubt(site: MigrationSite, side: Side): Promise<strin
   const admitted = resultsOf(migration, 'admit').findLast(({ info }) => {
     return info['admitted'] === uris.log && (info['from'] ?? tag) === tag;
   });
-  if (admitted === undefined) return null;
+  if (admitted === undefined || ownPaths(families, uris).length === 0) return null;
   for (const at of [uris, parkedUris(families, uris, tag)]) {
     const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
     if (stamp?.replica !== replicaText(migration.input.replica)) continue;
@@ -79,21 +79,20 @@ export async function expectedOutline(
   return { firstIndex, lastIndex, lastTerm: term, snapshotIndex, term, vote: null };
 }
 
-/** What a short read shows that a fenced copy has lost; null if nothing. */
+/** What a short read shows that a copy has lost; null if nothing, or if a node has locked it. */
 export async function stateDoubt(
   inspection: Inspection,
   { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },
 ): Promise<string | null> {
   const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
-  if ('damage' in reading) return readingText(side, reading);
+  if ('damage' in reading) return reading.isInUse === true ? null : readingText(side, reading);
   const lost = expected && regression(reading.outline, expected);
   return lost === null ? null : `The ${side} has gone backwards: ${lost}`;
 }
 
 export function readingText(side: Side, reading: Reading<Outlined>): string {
-  return 'damage' in reading
-    ? `The ${side} cannot be read: ${reading.damage}`
-    : `The ${side} holds ${outlineText(reading.outline)}`;
+  if ('outline' in reading) return `The ${side} holds ${outlineText(reading.outline)}`;
+  return `The ${side} cannot be read: ${reading.isInUse === true ? 'a process has it open' : reading.damage}`;
 }
 
 /** Both states as a short read shows them, for an operator who has to choose. */

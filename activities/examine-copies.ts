@@ -1,4 +1,5 @@
 /** Reads the fenced source and target of a rollback completely, and says how fit each one is. */
+import { hasCode } from '../core/errors.ts';
 import type { CopyFinding } from '../core/rollback-verdict.ts';
 import type { Side } from '../core/losses.ts';
 import { firstValidation, recordedOutline } from '../storage/binding/migration-history.ts';
@@ -15,7 +16,7 @@ import {
   readingText,
   stampDoubt,
 } from './copy-findings.ts';
-import { readAll, type Digested } from './read-copy.ts';
+import { asDamage, readAll, type Digested } from './read-copy.ts';
 import { inspect } from './step-locations.ts';
 import type { Step } from './step.ts';
 
@@ -90,7 +91,13 @@ async function examine(
   judge: (read: Digested) => Judgement,
 ): Promise<Examined> {
   const missing = await locationDoubt(inspect(step), side);
-  const reading = await readAll(step, copyOf(step.guard.migration, side));
+  const reading = await readAll(step, copyOf(step.guard.migration, side)).catch(
+    (error: unknown) => {
+      // A node that has begun anew on a wiped disk holds it.
+      if (hasCode(error, 'instance.locked')) return asDamage(error);
+      throw error;
+    },
+  );
   const isMissing = missing !== null;
   const holds = readingText(side, reading);
   if ('damage' in reading) {

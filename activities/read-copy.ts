@@ -13,7 +13,13 @@ import { underControl } from './bulk-work.ts';
 import { stateBytes } from './state-size.ts';
 import type { Step } from './step.ts';
 
-export type Reading<Found> = Found | { readonly damage: string };
+export type Reading<Found> = Found | Damaged;
+
+interface Damaged {
+  readonly damage: string;
+  /** It may be whole, but a node has locked it. */
+  readonly isInUse?: boolean;
+}
 
 export interface Outlined {
   readonly outline: StateOutline;
@@ -29,7 +35,7 @@ export interface TaggedCopy {
   readonly tag: string;
 }
 
-/** Opens it and reads its last entry. An instance that a node has locked counts as damaged. */
+/** Opens it and its snapshot, and reads its last entry. */
 export async function readOutline(
   context: AgentContext,
   copy: TaggedCopy,
@@ -37,6 +43,7 @@ export async function readOutline(
   return withCopy(context, copy, async (instance) => {
     const { problems } = StateJudge.of(instance);
     if (problems.length > 0) return { damage: problems.join('; ') };
+    await (await instance.snapshots.latest())?.close();
     return { outline: await outlineOf(instance) };
   }).catch(asDamage);
 }
@@ -62,10 +69,10 @@ export async function readAll(step: Step, copy: TaggedCopy): Promise<Reading<Dig
   }
 }
 
-function asDamage(thrown: unknown): { readonly damage: string } {
+export function asDamage(thrown: unknown): Damaged {
   const error = systemFailure(thrown) ?? thrown;
   if (error instanceof InvariantError || hasCode(error, 'io.too-many-open-files')) throw thrown;
-  return { damage: messageOf(error) };
+  return { damage: messageOf(error), isInUse: hasCode(error, 'instance.locked') };
 }
 
 /** A step that was interrupted may have left some directories parked, and others at their paths. */

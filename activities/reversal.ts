@@ -40,11 +40,28 @@ export function ifPrimaryIsSound(body: StepBody): StepBody {
       return body(step);
     }
     const doubt = await primaryDoubt(step);
-    if (doubt === null) return body(step);
+    if (doubt === null) return unlessCopyIsDamaged(body)(step);
     const isThere = (await locationDoubt(inspect(step), 'source')) === null;
     const isUnused = isThere && step.phase === 'admit' && (await isFenced(step));
     return isUnused ? giveUp(step, doubt) : withoutFreshCopy(step, doubt);
   };
+}
+
+/** For `probe` too. The node may be running, so the fresh instance is read only if a hook fails. */
+export function unlessCopyIsDamaged(body: StepBody): StepBody {
+  return (step) =>
+    body(step).catch(async (error: unknown) => {
+      const { mode, direction } = step.guard.migration;
+      const isFailure = hasCode(error, 'hook.failed') || hasCode(error, 'fence.unexpected');
+      if (mode !== 'stopped' || direction === 'forward' || !isFailure) throw error;
+      const expected = recordedOutline(step.guard.migration, 'target');
+      const doubt =
+        (await primaryDoubt(step)) ??
+        (await stateDoubt(inspect(step), { side: 'source', expected })) ??
+        (error.code === 'fence.unexpected' ? error.message : null);
+      if (doubt === null) throw error;
+      return withoutFreshCopy(step, doubt);
+    });
 }
 
 /** What a short read shows that the target has lost since it was fenced; null if nothing. */

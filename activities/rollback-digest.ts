@@ -13,15 +13,18 @@ import { outlineToJson } from '../storage/binding/state-outline.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import { examineBoth, type Examined } from './examine-copies.ts';
 import { pointFences } from './fence.ts';
-import { areBothFenced } from './rollback-fence.ts';
+import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
 import type { Step, StepBody } from './step.ts';
+
+const notFenced: StepEnding = {
+  outcome: 'stale',
+  info: { reason: 'a path of the source or target is not fenced' },
+};
 
 /** @throws `migration.needs-choice`, `migration.no-copy` */
 export const rollbackDigest: StepBody = async (step) => {
   const { record, migration } = step.guard;
-  if (!(await areBothFenced(step))) {
-    return { outcome: 'stale', info: { reason: 'a path of the source or target is not fenced' } };
-  }
+  if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
   const verdict = rollbackVerdict({ source, target, accepted, ranOn: ranOn(record, migration) });
@@ -29,7 +32,9 @@ export const rollbackDigest: StepBody = async (step) => {
     const found = [...target.found, ...source.found];
     throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
   }
-  if (verdict.do === 'copy-back') return copyBack(step, { source, target });
+  if (verdict.do === 'copy-back') {
+    return hasFailedOnTarget(migration) ? notFenced : copyBack(step, { source, target });
+  }
   return {
     outcome: 'done',
     info: {

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 
 import { replicaText } from '../core/ids.ts';
 import { sides, type Side } from '../core/losses.ts';
-import type { LeftAside } from '../schemas/binding-record.ts';
+import type { LeftAside, MigrationState } from '../schemas/binding-record.ts';
 import { lookAt, writeFence } from '../storage/binding/fence-file.ts';
 import { makeFor } from '../storage/binding/instance-access.ts';
 import { unlessFailing } from '../storage/binding/location-marker.ts';
@@ -27,19 +27,20 @@ import type { Step, StepBody } from './step.ts';
 
 export const rollbackFence: StepBody = async (step) => {
   const aside: LeftAside[] = [];
-  const failed: Side[] = [];
+  let isFenced = true;
   for (const side of sides.toReversed()) {
     if (!(await mayWriteAt(step, side))) continue;
-    const isGivenUp = hasAccepted(step.guard.migration, `${side}-lost`);
+    // A dead disk must not keep the node from returning to its source.
+    const isGivenUp = side === 'target' && hasAccepted(step.guard.migration, 'target-lost');
     const fenceIt = () => fenceSide(step, side);
     const found = await (isGivenUp ? unlessFailing(fenceIt) : fenceIt());
-    if (found === null) failed.push(side);
-    else aside.push(...found);
+    isFenced &&= found !== null;
+    aside.push(...(found ?? []));
   }
   const { sourceTag, targetTag } = step.guard.migration;
   return {
     outcome: 'done',
-    info: { parkedUnder: targetTag, ...(failed.length > 0 && { notFenced: failed.join(' ') }) },
+    info: { parkedUnder: isFenced ? targetTag : null },
     change: (record, migration) => {
       const source = { ...migration.source, parkedTag: sourceTag };
       const target = { ...migration.target, parkedTag: targetTag };
@@ -56,9 +57,9 @@ export const rollbackFence: StepBody = async (step) => {
 export async function areBothFenced(step: Step): Promise<boolean> {
   const { files, families } = step.context;
   const { migration } = step.guard;
-  const failed = String(resultsOf(migration, 'rollback-fence').at(-1)?.info['notFenced']);
   for (const side of sides) {
-    if (failed.includes(side) || !(await mayWriteAt(step, side))) continue;
+    if ((side === 'target' && hasFailedOnTarget(migration)) || !(await mayWriteAt(step, side)))
+      continue;
     const { uris, tag } = copyOf(migration, side);
     for (const path of ownPaths(families, uris)) {
       const fence = await unlessFailing(() => readFence(files, path));
@@ -66,6 +67,11 @@ export async function areBothFenced(step: Step): Promise<boolean> {
     }
   }
   return true;
+}
+
+/** Whether {@link rollbackFence} could not write to the disk of a target that is given up. */
+export function hasFailedOnTarget(migration: MigrationState): boolean {
+  return resultsOf(migration, 'rollback-fence').at(-1)?.info['parkedUnder'] === null;
 }
 
 /** At a location that is not recognised, only on the operator's word (CUT-13). */

@@ -2,7 +2,7 @@
  * The steps by which a stopped replica returns to its source. Each looks at the source first. If
  * that is damaged or gone, the step ends as `lost`, and `rollback-digest` decides anew (CUT-11).
  */
-import { fail } from '../core/errors.ts';
+import { fail, hasCode } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import { firstValidation, recordedOutline } from '../storage/binding/migration-history.ts';
 import { needsChoice } from '../storage/binding/needs-choice.ts';
@@ -30,20 +30,38 @@ export function ifSourceIsWhole(body: StepBody): StepBody {
   return async (step) => {
     const inspection = inspect(step);
     let doubt = await locationDoubt(inspection, 'source');
-    if (doubt === null && wasCopied(step) && (await isSourceClosed(step))) {
-      const expected = await expectedOutline(inspection, 'source');
-      doubt = await stateDoubt(inspection, { side: 'source', expected });
-    }
-    return doubt === null ? body(step) : sourceLost(step, doubt);
+    if (await isSourceClosed(step)) doubt ??= await damageOfSource(step);
+    if (doubt !== null) return sourceLost(step, doubt);
+    return body(step).catch((error: unknown) => {
+      if (!hasCode(error, 'fence.unexpected') || !wasCopied(step)) throw error;
+      return sourceLost(step, error.message);
+    });
   };
 }
 
-/** Runs `body` unless a node would start empty at the source's paths. */
+/**
+ * Runs `body` unless a node would start empty at the source's paths. The node may be running, so
+ * the source is read only if a hook fails.
+ */
 export function ifSourceIsThere(body: StepBody): StepBody {
   return async (step) => {
     const doubt = await emptySourceDoubt(inspect(step));
-    return doubt === null ? body(step) : sourceLost(step, doubt);
+    if (doubt !== null) return sourceLost(step, doubt);
+    return body(step).catch(async (error: unknown) => {
+      if (!hasCode(error, 'hook.failed') || !wasCopied(step)) throw error;
+      const isClosed = await isSourceClosed(step);
+      const damage = isClosed ? 'The source is not at its paths' : await damageOfSource(step);
+      if (damage === null) throw error;
+      return sourceLost(step, damage);
+    });
   };
+}
+
+async function damageOfSource(step: Step): Promise<string | null> {
+  if (!wasCopied(step)) return null;
+  const inspection = inspect(step);
+  const expected = await expectedOutline(inspection, 'source');
+  return stateDoubt(inspection, { side: 'source', expected });
 }
 
 /** @throws `location.missing`, `migration.no-copy` if the migration has made no other copy */

@@ -22,7 +22,8 @@ import {
 } from './live-steps.ts';
 import { lookAtSource, lookAtTarget } from './look.ts';
 import { publish } from './publish.ts';
-import { ifPrimaryIsSound, whileCopyingBack } from './reversal.ts';
+import { repoint } from './repoint.ts';
+import { ifPrimaryIsSound, unlessCopyIsDamaged, whileCopyingBack } from './reversal.ts';
 import { rollbackDigest } from './rollback-digest.ts';
 import { afterReadingSource, ifSourceIsThere, ifSourceIsWhole } from './source-return.ts';
 import { swap, swapBack } from './swap.ts';
@@ -44,11 +45,11 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
   'digest-again': whileCopyingBack(digestAgain),
   swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
-  repoint: hookStep('repoint', 'target'),
+  repoint: repoint('target'),
   admit: ifPrimaryIsSound(admit),
   replace: hookStep('replace', 'target'),
   start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifSourceIsThere(start) }),
-  probe: hookStep('probe', 'target'),
+  probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
   'rollback-stop': hookStep('stop', 'target'),
@@ -59,7 +60,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'rollback-digest': rollbackDigest,
   'rollback-swap': byMode({ live: cutBack, stopped: swapBack }),
   discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
-  'repoint-back': hookStep('repoint', 'source'),
+  'repoint-back': repoint('source'),
   unfence: ifSourceIsWhole(unfence),
   'replace-back': hookStep('replace', 'source'),
   'start-back': ifSourceIsThere(hookStep('start', 'source')),

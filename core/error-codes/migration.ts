@@ -31,7 +31,8 @@ export const migrationErrors = {
   'location.missing': {
     ...needsOperator,
     message: 'Cannot continue with {replica}: its disks must be there: {found}',
-    remedy: 'Nothing was written there. Mount the disk, then resume.',
+    remedy:
+      'Nothing was written there. Mount the disk, then resume. If it is lost for good and no rollback is offered, abandon the migration and replace the member by Raft’s own means.',
   },
   'target.damaged': {
     ...needsOperator,

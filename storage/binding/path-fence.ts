@@ -132,6 +132,11 @@ export async function unfencePath(files: FileLayer, place: FencedPath): Promise<
   if (found.path.kind === 'directory' && (isFree(found, 'directory') || isFree(found, 'nothing'))) {
     return files.syncDirectory(dirname(path));
   }
+  if (found.path.kind === 'absent' && found.parked.kind === 'directory') {
+    // Somebody has deleted the fence.
+    await files.rename(parked, path);
+    return files.syncDirectory(dirname(path));
+  }
   if (isReserved(found, 'nothing')) await files.makeDirectory(parked);
   else if (!isFenced(found)) throw unexpected(found);
   // What lies at the parked name must be there for sure before the path names it.
