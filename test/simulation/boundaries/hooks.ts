@@ -1,0 +1,28 @@
+/** The operator's commands, without child processes: the simulated machine carries them out. */
+import type { HookResult, HookRun } from '../../../activities/hook-runner.ts';
+import { fail } from '../../../core/errors.ts';
+import type { FileLayer } from '../../../storage/file-layer.ts';
+
+/** @returns how the command has failed; null for exit code 0 */
+export type Shell = (run: HookRun) => Promise<string | null>;
+
+/** By the files of the agent's process, which is all that a hook's run says of its machine. */
+export const shells = new WeakMap<FileLayer, Shell>();
+
+export async function runHook(run: HookRun): Promise<HookResult> {
+  const { hook, replica, files, guard = (launch) => launch() } = run;
+  const shell = shells.get(files);
+  if (shell === undefined) throw new Error('the agent has no machine');
+  // The launch is under the record's lock, and the wait for its end is not.
+  const { ended } = await guard(async () => ({ ended: shell(run) }));
+  const actual = await ended;
+  if (actual !== null) throw fail('hook.failed', { hook, replica, actual });
+  return { stdoutTail: '', stderrTail: '', durationMs: 0 };
+}
+
+/** The machine runs one command after another by itself. */
+export async function waitForPreviousHook(): Promise<void> {}
+
+export async function commandProblem(): Promise<null> {
+  return null;
+}

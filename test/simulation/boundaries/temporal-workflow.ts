@@ -1,0 +1,124 @@
+/**
+ * As much of `@temporalio/workflow` as the workflows use, on the simulated server. There is no
+ * replay: `test/e2e/replay.test.ts` checks determinism with the real SDK.
+ */
+import { ActivityFailure, CancelledFailure, type ActivityOptions } from '@temporalio/common';
+
+import {
+  ContinueAsNew,
+  WorkflowRun,
+  type Handler,
+  type StartOptions,
+} from '../temporal/workflow-run.ts';
+
+export {
+  ActivityFailure,
+  ApplicationFailure,
+  ChildWorkflowFailure,
+  TerminatedFailure,
+  TimeoutFailure,
+  WorkflowExecutionAlreadyStartedError,
+} from '@temporalio/common';
+
+export const ParentClosePolicy = { ABANDON: 'ABANDON' } as const;
+
+interface Definition {
+  readonly name: string;
+}
+
+const define = (name: string): Definition => ({ name });
+export { define as defineQuery, define as defineSignal, define as defineUpdate };
+
+export function setHandler(
+  { name }: Definition,
+  handle: Handler['handle'],
+  { validator }: Pick<Handler, 'validator'> = {},
+): void {
+  WorkflowRun.active.setHandler(name, { handle, validator });
+}
+
+export function workflowInfo(): WorkflowRun['info'] {
+  return WorkflowRun.active.info;
+}
+
+/** Every run is one of today's code. */
+export function patched(): boolean {
+  return true;
+}
+
+export function upsertSearchAttributes(): void {}
+
+export function uuid4(): string {
+  return WorkflowRun.active.server.newId();
+}
+
+export function condition(holds: () => boolean, timeoutMs?: number): Promise<boolean> {
+  return WorkflowRun.active.until(holds, timeoutMs);
+}
+
+export async function sleep(delayMs: number): Promise<void> {
+  await condition(() => false, delayMs);
+}
+
+export async function continueAsNew(...args: unknown[]): Promise<never> {
+  throw new ContinueAsNew(args);
+}
+
+export function isCancellation(error: unknown): boolean {
+  const cause = error instanceof ActivityFailure ? error.cause : error;
+  return cause instanceof CancelledFailure;
+}
+
+/** A scope holds the activities that `run` starts before its first `await`. */
+export class CancellationScope {
+  static #entered: AbortController | null = null;
+  readonly #cancelled = new AbortController();
+
+  static get signal(): AbortSignal | undefined {
+    return CancellationScope.#entered?.signal;
+  }
+
+  static current(): { readonly cancelRequested: Promise<never> } {
+    return WorkflowRun.active;
+  }
+
+  static nonCancellable<Result>(work: () => Result): Result {
+    return work();
+  }
+
+  run<Result>(work: () => Result): Result {
+    CancellationScope.#entered = this.#cancelled;
+    try {
+      return work();
+    } finally {
+      CancellationScope.#entered = null;
+    }
+  }
+
+  cancel(): void {
+    this.#cancelled.abort();
+  }
+}
+
+export function proxyActivities(options: ActivityOptions): object {
+  const call = (name: string, request: unknown) => {
+    const run = WorkflowRun.active;
+    const { signal } = CancellationScope;
+    return run.awaitServer(run.server.activities.execute({ name, request, options, signal, run }));
+  };
+  return new Proxy({}, { get: (_, name: string) => (request: unknown) => call(name, request) });
+}
+
+export function getExternalWorkflowHandle(workflowId: string) {
+  const run = WorkflowRun.active;
+  return {
+    signal: ({ name }: Definition, given: unknown) =>
+      run.awaitServer(run.server.signal(workflowId, { name, given })),
+  };
+}
+
+export async function startChild(type: string, options: Omit<StartOptions, 'type'>) {
+  const run = WorkflowRun.active;
+  const child = await run.awaitServer(run.server.startChild({ ...options, type }));
+  return { workflowId: options.workflowId, result: () => run.awaitServer(child.result()) };
+}

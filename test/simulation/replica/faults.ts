@@ -1,0 +1,190 @@
+/**
+ * Strikes the faults of a plan. A disk is exchanged or unmounted only while the machine is off, and
+ * loses a file only between two steps: no program can guard against a change in the middle of one.
+ */
+import { dirname } from 'node:path';
+
+import type { HookRun } from '../../../activities/hook-runner.ts';
+import type { Disk, Tree } from '../machine/disks.ts';
+import type { Machine } from '../machine/machine.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import { directories, sideOf, type Model } from './model.ts';
+import type { Operator } from './operator.ts';
+import type { Fault, FaultKind } from './plan.ts';
+
+interface Parts {
+  readonly server: Server;
+  readonly machine: Machine;
+  readonly model: Model;
+  readonly operator: Operator;
+}
+
+interface Backup {
+  readonly tree: Tree;
+  /** It has the files by which the migration knows the disk, and the instance that ran there. */
+  readonly isOfOpenCopy: boolean;
+}
+
+/** A step makes some twenty to a hundred changes. */
+const changesOfStep = 60;
+
+export class Faults {
+  readonly #parts: Parts;
+  readonly #world: World;
+  readonly #waiting: { readonly fault: Fault; skip: number }[];
+  /** By the fault that will restore one of them. */
+  readonly #backups = new Map<Fault, Backup[]>();
+  /** Strike when so many more changes have been made. */
+  #armed: { changes: number; readonly strike: () => unknown }[] = [];
+  readonly #hookFaults: FaultKind[] = [];
+  /** Faults that will end by themselves. */
+  #passing = 0;
+
+  constructor(parts: Parts, faults: readonly Fault[]) {
+    this.#parts = parts;
+    this.#world = parts.server.world;
+    this.#waiting = faults.map((fault) => ({ fault, skip: fault.skip }));
+  }
+
+  get isCalm(): boolean {
+    return this.#passing === 0;
+  }
+
+  async beforeTask(task: ActivityTask): Promise<void> {
+    const phase = task.name === 'checkSoak' ? 'soak' : task.name;
+    await this.#backUp();
+    for (const planned of this.#waiting.filter(({ fault }) => fault.at === phase)) {
+      planned.skip -= 1;
+      if (planned.skip >= 0) continue;
+      this.#waiting.splice(this.#waiting.indexOf(planned), 1);
+      const { kind, disk } = planned.fault;
+      this.#world.reached.add(`fault ${kind}`);
+      if (!kind.startsWith('operator')) {
+        this.#world.note('fault', `before ${phase}: ${kind.replace('disk', `disk /${disk}`)}`);
+      }
+      await this.#effects[kind](planned.fault, task);
+    }
+  }
+
+  async beforeChange(): Promise<void> {
+    if (this.#armed.length === 0) return;
+    const due = this.#armed.filter((armed) => (armed.changes -= 1) < 0);
+    this.#armed = this.#armed.filter((armed) => !due.includes(armed));
+    for (const { strike } of due) await strike();
+  }
+
+  async beforeHook({ timeoutMs }: HookRun): Promise<string | null> {
+    const kind = this.#hookFaults.shift();
+    if (kind !== 'hook hangs') return kind === undefined ? null : 'exit code 1';
+    await this.#world.sleep(timeoutMs);
+    return 'timed out';
+  }
+
+  readonly #effects: Record<FaultKind, (fault: Fault, task: ActivityTask) => unknown> = {
+    'agent is killed': (fault) => this.#arm(fault, () => this.#parts.machine.killAgent()),
+    'power is lost': (fault) => this.#arm(fault, () => this.#parts.machine.losePower()),
+    'attempt is late': (fault, task) =>
+      this.#arm(fault, () => {
+        task.loseContact();
+        return this.#pass(fault, () => {});
+      }),
+    'answer is lost': (_, task) => task.loseContact(),
+    'workflow is terminated': () => this.#parts.server.terminate(this.#parts.operator.workflowId),
+    'workflow is cancelled': () =>
+      this.#parts.server.runOf(this.#parts.operator.workflowId)?.cancel(),
+    'history is long': () =>
+      this.#parts.server.suggestContinueAsNew(this.#parts.operator.workflowId),
+    'hook fails': ({ kind, choice }) =>
+      this.#hookFaults.push(...Array.from({ length: 1 + (choice % 4) }, () => kind)),
+    'hook hangs': ({ kind }) => this.#hookFaults.push(kind),
+    'supervisor restarts the node': (fault) =>
+      this.#arm(fault, () => this.#parts.machine.supervise()),
+    'disk is unmounted for a while': (fault) => this.#unmount(fault),
+    'disk is wiped': ({ disk }) => {
+      this.#parts.machine.losePower();
+      this.#parts.model.struck(disk);
+      return this.#parts.machine.disks.replace(disk, new Map());
+    },
+    'disk is restored': (fault) => this.#restore(fault),
+    'disk loses a file': (fault) => this.#loseFile(fault),
+    'disk is full for a while': (fault) => this.#refuse(fault, 'ENOSPC'),
+    'disk is read-only for a while': (fault) => this.#refuse(fault, 'EROFS'),
+    'operator does something': () => this.#parts.operator.doAnything(),
+    'operator rolls back': () => this.#parts.operator.request('rollback'),
+    'operator cancels the rollback': () => this.#parts.operator.request('rollback --cancel'),
+  };
+
+  #arm({ choice }: Fault, strike: () => unknown): void {
+    this.#armed.push({ changes: choice % changesOfStep, strike });
+  }
+
+  /** Ends a fault after up to seventeen minutes. */
+  async #pass({ choice }: Fault, end: () => void): Promise<void> {
+    this.#passing += 1;
+    await this.#world.sleep(choice * 1000);
+    this.#passing -= 1;
+    end();
+  }
+
+  #unmount(fault: Fault): void {
+    const { machine } = this.#parts;
+    const disk = machine.disks.disk(fault.disk);
+    machine.losePower();
+    disk.isMounted = false;
+    void this.#pass(fault, () => {
+      this.#world.note('fault', `disk /${fault.disk} is mounted again`);
+      machine.losePower();
+      disk.isMounted = true;
+    });
+  }
+
+  #refuse(fault: Fault, code: Disk['refuses']): void {
+    const disk = this.#parts.machine.disks.disk(fault.choice % 3 === 0 ? 'state' : fault.disk);
+    this.#arm(fault, () => {
+      disk.refuses = code;
+      void this.#pass(fault, () => (disk.refuses = null));
+    });
+  }
+
+  async #backUp(): Promise<void> {
+    const { machine, model } = this.#parts;
+    for (const { fault } of this.#waiting) {
+      if (fault.kind !== 'disk is restored') continue;
+      const tree = await machine.disks.content(fault.disk);
+      const isKnown = [...tree.keys()].some((path) => /-location$|generation\.json$/.test(path));
+      const side = sideOf(`/${fault.disk}`);
+      const hasLog = tree.get(`${directories[side]}/log`) === null;
+      const isOfOpenCopy = isKnown && hasLog && (await model.isOpen(side));
+      this.#backups.set(fault, [...(this.#backups.get(fault) ?? []), { tree, isOfOpenCopy }]);
+    }
+  }
+
+  async #restore(fault: Fault): Promise<void> {
+    const { machine, model } = this.#parts;
+    const backups = this.#backups.get(fault) ?? [];
+    const backup = backups[fault.choice % backups.length];
+    if (backup === undefined) return;
+    machine.losePower();
+    model.struck(fault.disk);
+    const before = await machine.disks.content(fault.disk);
+    await machine.disks.replace(fault.disk, backup.tree);
+    const side = sideOf(`/${fault.disk}`);
+    if (backup.isOfOpenCopy) await model.damaged(side, { before, after: backup.tree });
+  }
+
+  async #loseFile({ disk, choice }: Fault): Promise<void> {
+    const { machine, model } = this.#parts;
+    const found = [...(await machine.disks.content(disk))].filter(([, bytes]) => bytes !== null);
+    const [path, content] = found[choice % found.length] ?? [];
+    if (path === undefined) return;
+    this.#world.note('fault', `${path} is gone`);
+    model.struck(disk);
+    const { files } = machine.disks.disk(disk);
+    await files.removeFile(path);
+    await files.syncDirectory(dirname(path));
+    const side = sideOf(path);
+    await model.lostFile(side, content ?? null, machine.node.runsOn === directories[side]);
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * What the node has acknowledged, and what the product may therefore do. It knows the disks, the
+ * node's writes and the operator's words. It reads no record and uses no rule of the product.
+ */
+import type { Loss, Side } from '../../../core/losses.ts';
+import { readWhole } from '../../../storage/files.ts';
+import type { Disks, Tree } from '../machine/disks.ts';
+import type { Change } from '../machine/process-files.ts';
+import { pathsOf, tokensAt, tokensIn, type Acknowledged } from '../machine/raft-node.ts';
+import type { World } from '../world.ts';
+
+export const directories = { source: '/old/a', target: '/new/b' } as const;
+
+export class Model {
+  readonly #world: World;
+  readonly #disks: Disks;
+  /** Acknowledged, and not replaced by Raft since. */
+  readonly #needed = new Set<string>();
+  /** What the product has copied; null before it has. */
+  #proven: ReadonlySet<string> | null = null;
+  /** Needed, but lost in a way that CUT-12 says a migration cannot see. */
+  readonly #unseen = new Set<string>();
+  /** Lost from a copy that a node may run on. The product cannot read that one. */
+  readonly #lostWhileOpen = new Set<string>();
+  readonly #struck = new Set<string>();
+  #isPublished = false;
+  readonly #accepted = new Set<Loss>();
+  /** The node runs on a disk that was wiped or is not mounted: its writes count for nothing. */
+  #isAstray = false;
+  /** The node runs on a state that has lost something, and writes on top of it. */
+  #forgotten: readonly string[] = [];
+  /** A file that the running node has open is gone, so its writes may reach no disk. */
+  #writesToNothing = false;
+
+  constructor(world: World, disks: Disks) {
+    this.#world = world;
+    this.#disks = disks;
+  }
+
+  acknowledge({ added, dropped }: Acknowledged): void {
+    if (this.#isAstray) return;
+    for (const token of [...this.#forgotten, ...(this.#writesToNothing ? added : [])]) {
+      this.#unseen.add(token);
+    }
+    for (const token of dropped) this.#needed.delete(token);
+    for (const token of added) this.#needed.add(token);
+  }
+
+  /** The product has read the whole source for the first time. */
+  copied(): void {
+    this.#proven ??= new Set(this.#needed);
+  }
+
+  published(): void {
+    this.#isPublished = true;
+  }
+
+  /** The disk has lost something for good. */
+  struck(disk: 'old' | 'new'): void {
+    this.#struck.add(disk);
+  }
+
+  /** Whether a disk that no fault has damaged holds a complete copy of what was proven. */
+  async hasSoundCopy(): Promise<boolean> {
+    const wanted = [...this.#needed].filter((token) => this.#proven?.has(token) ?? true);
+    for (const disk of ['old', 'new'] as const) {
+      if (this.#struck.has(disk) || (disk === 'new' && !this.#isPublished)) continue;
+      const found = tokensIn((await this.#disks.content(disk)).values());
+      if (found.size > 0 && wanted.every((token) => found.has(token))) return true;
+    }
+    return false;
+  }
+
+  accept(loss: Loss): void {
+    this.#accepted.add(loss);
+  }
+
+  /** A disk has changed, and has kept whatever identifies it. */
+  async damaged(side: Side, { before, after }: { before: Tree; after: Tree }): Promise<void> {
+    const left = tokensIn(after.values());
+    const isOpen = await this.isOpen(side);
+    for (const token of tokensIn(before.values())) {
+      if (left.has(token)) continue;
+      if (this.#proven?.has(token) !== true) this.#unseen.add(token);
+      if (isOpen) this.#lostWhileOpen.add(token);
+    }
+  }
+
+  /** As {@link damaged}, for one file; a node that runs there may have it open. */
+  async lostFile(side: Side, content: Buffer | null, isInUse: boolean): Promise<void> {
+    await this.damaged(side, { before: new Map([['', content]]), after: new Map() });
+    this.#writesToNothing ||= isInUse;
+  }
+
+  /** Checks that the product starts no node that finds nothing. */
+  async beforeStart(directory: string, by: 'hook' | 'supervisor'): Promise<void> {
+    const side = sideOf(directory);
+    const found = await tokensAt(this.#disks, directory);
+    const missing = this.#missingIn(found);
+    const hasNothing = missing.length > 0 && ![...this.#needed].some((token) => found.has(token));
+    this.#isAstray = hasNothing && !(await this.#hasOtherFiles(directory));
+    this.#forgotten = missing;
+    this.#writesToNothing = false;
+    if (!this.#isAstray || by === 'supervisor' || this.#mayLose(side)) return;
+    this.#world.violate('a node is started empty', `on ${directory}`);
+  }
+
+  /** Makes a change of the agent, and checks what it has done. */
+  async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
+    if (path.startsWith('/state') || (call !== 'remove' && call !== 'exchange')) return make();
+    const side = sideOf(path);
+    const { files } = this.#disks.at(path);
+    const isFile = call === 'remove' && (await files.stat(path))?.kind === 'file';
+    const removed = isFile ? await readWhole(files, path, 2 ** 20) : null;
+    const wasOpen = await this.isOpen(side);
+    await make();
+    if (removed !== null) await this.#checkRemoval(side, path, removed);
+    else if (!wasOpen && (await this.isOpen(side))) await this.#checkOpening(side);
+  }
+
+  /** Whether no fence keeps a node from starting there. */
+  async isOpen(side: Side): Promise<boolean> {
+    for (const path of pathsOf(directories[side])) {
+      if ((await this.#disks.at(path).files.stat(path))?.kind === 'file') return false;
+    }
+    return true;
+  }
+
+  async #checkRemoval(side: Side, path: string, content: Buffer): Promise<void> {
+    const held = [...tokensIn([content])].filter((token) => this.#needed.has(token));
+    if (held.length === 0) return;
+    const elsewhere = tokensIn(await this.#disks.dataFiles());
+    const last = held.filter((token) => !elsewhere.has(token) && !this.#lostWhileOpen.has(token));
+    const isChosen = side === 'source' && this.#accepted.has('target-behind');
+    if (last.length === 0 || isChosen) return;
+    this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
+  }
+
+  async #checkOpening(side: Side): Promise<void> {
+    const missing = this.#missingIn(await tokensAt(this.#disks, directories[side]));
+    if (missing.length === 0) return;
+    if (this.#proven === null || this.#mayLose(side)) {
+      for (const token of missing) this.#needed.delete(token);
+    } else {
+      this.#world.violate(
+        'a copy that is behind is unfenced',
+        `the ${side} lacks ${missing.join(' ')}`,
+      );
+    }
+  }
+
+  #missingIn(found: ReadonlySet<string>): string[] {
+    return [...this.#needed].filter((token) => !found.has(token) && !this.#unseen.has(token));
+  }
+
+  /** A copy back carries the target's state to the source, so every word may concern the source. */
+  #mayLose(side: Side): boolean {
+    return side === 'source' ? this.#accepted.size > 0 : this.#accepted.has('target-behind');
+  }
+
+  /** A directory that has only lost files still has those of the migration in it or beside it. */
+  async #hasOtherFiles(directory: string): Promise<boolean> {
+    const { files } = this.#disks.at(directory);
+    const names = await files.list(directory).catch(() => []);
+    return names.some((name) => name.includes('quorumshift'));
+  }
+}
+
+export function sideOf(path: string): Side {
+  return path.startsWith('/old') ? 'source' : 'target';
+}

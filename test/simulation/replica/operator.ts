@@ -1,0 +1,116 @@
+/**
+ * An operator who reads the status and acts on it. While faults strike, the operator may do
+ * anything that the status offers. Afterwards the operator only follows the printed remedy.
+ */
+import { ApplicationFailure } from '@temporalio/common';
+
+import { messageOf } from '../../../core/errors.ts';
+import { replicaWorkflowId } from '../../../core/ids.ts';
+import type { Loss } from '../../../core/losses.ts';
+import { inputDigest } from '../../../schemas/input-digest.ts';
+import type { MigrationInput } from '../../../schemas/migration.ts';
+import type { MigrationStatus, Waiting } from '../../../workflows/messages.ts';
+import type { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import type { Model } from './model.ts';
+
+/** The update behind each action of a status, where its name differs. */
+const updates: Readonly<Record<string, string>> = {
+  approve: 'approveCutover',
+  'rollback --cancel': 'cancelRollback',
+};
+
+/** Before a remedy that gives something up, the same wait is resumed so often. */
+const resumesFirst = 4;
+
+export class Operator {
+  readonly workflowId: string;
+  /** No sound copy is left, and the operator replaces the member. */
+  hasGivenUp = false;
+  readonly #server: Server;
+  readonly #world: World;
+  readonly #input: MigrationInput;
+  readonly #model: Model;
+  /** By the reason of the wait. */
+  readonly #resumes = new Map<string, number>();
+  #shown = '';
+
+  constructor(server: Server, { input, model }: { input: MigrationInput; model: Model }) {
+    this.#server = server;
+    this.#world = server.world;
+    this.#input = input;
+    this.#model = model;
+    this.workflowId = replicaWorkflowId(input.replica);
+  }
+
+  /** Also `resume --from-record`. */
+  start(): void {
+    const input = this.#input;
+    const args = [{ input, inputDigest: inputDigest(input) }];
+    void this.#server.start({ type: 'migrateReplica', workflowId: this.workflowId, args });
+  }
+
+  status(): MigrationStatus | undefined {
+    return this.#server.runOf(this.workflowId)?.query('status') as MigrationStatus | undefined;
+  }
+
+  /** Any action that the status offers. */
+  async doAnything(): Promise<void> {
+    const { actions = [] } = this.status() ?? {};
+    if (actions.length > 0) await this.request(this.#world.pick(actions));
+  }
+
+  /** Does nothing unless the status offers it. What it offers must be taken. */
+  async request(action: string): Promise<void> {
+    const status = this.status();
+    if (status?.actions.includes(action) !== true) return;
+    const [verb = '', loss] = action.split(' ');
+    const by = { operationId: this.#server.newId(), by: 'operator', reason: 'simulated' };
+    const given = { ...by, ...status.view?.proof, loss, bytesPerSecond: null };
+    this.#world.note('operator', action);
+    this.#world.reached.add(`request ${action}`);
+    if (verb === 'accept') this.#model.accept(loss as Loss);
+    try {
+      await this.#server.update(this.workflowId, { name: updates[action] ?? verb, given });
+    } catch (error) {
+      const isOffered = this.status()?.actions.includes(action) === true;
+      if (!(error instanceof ApplicationFailure) || !isOffered) return;
+      this.#world.violate('an offered action is refused', `${action}: ${messageOf(error)}`);
+    }
+  }
+
+  /** @param isCalm no disk is about to come back, and no fault is in force */
+  async look(isCalm: boolean): Promise<void> {
+    const { waiting, actions = [] } = this.status() ?? {};
+    if (waiting == null) return;
+    this.#show(waiting);
+    if (waiting.kind === 'approval') await this.request('approve');
+    else if (waiting.kind === 'paused' || waiting.kind === 'held') await this.request('resume');
+    else if (waiting.kind === 'failed' && isCalm) await this.#followRemedy(waiting, actions);
+    else if (waiting.kind === 'failed' && this.#world.oneIn(4)) await this.doAnything();
+    else if (waiting.kind === 'finalize' || waiting.kind === 'cancelled') {
+      await this.request('complete');
+    }
+  }
+
+  async #followRemedy({ reason, remedy }: Waiting, actions: readonly string[]): Promise<void> {
+    const resumes = this.#resumes.get(reason) ?? 0;
+    this.#resumes.set(reason, resumes + 1);
+    if (resumes < resumesFirst) return this.request('resume');
+    const losses = actions.filter((action) => action.startsWith('accept'));
+    if (losses.length > 0) return this.request(this.#world.pick(losses));
+    if (remedy.includes('"quorumshift rollback')) return this.request('rollback');
+    // What is left takes repairs by hand, or a new member.
+    if (await this.#model.hasSoundCopy()) {
+      return this.#world.violate('the remedy does not help', `${reason}; ${remedy}`);
+    }
+    this.hasGivenUp = true;
+    return this.request('abandon');
+  }
+
+  #show({ kind, reason }: Waiting): void {
+    this.#world.reached.add(`wait ${kind}`);
+    if (this.#shown !== reason) this.#world.note('status', `waiting, ${kind}: ${reason}`);
+    this.#shown = reason;
+  }
+}

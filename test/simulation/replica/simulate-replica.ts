@@ -1,0 +1,148 @@
+/** One stopped migration from its start to its end, under the faults of a plan. */
+import { ApplicationFailure } from '@temporalio/common';
+
+import type { StepAnswer } from '../../../activities/contract.ts';
+import { InvariantError, messageOf } from '../../../core/errors.ts';
+import { contractVersion } from '../../../core/ids.ts';
+import { isPhase } from '../../../core/phases.ts';
+import { migrationInputSchema } from '../../../schemas/migration.ts';
+import { host, Machine, type MachineObserver } from '../machine/machine.ts';
+import { families } from '../machine/raft-node.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import { Faults } from './faults.ts';
+import { directories, Model } from './model.ts';
+import { Operator } from './operator.ts';
+import type { Plan } from './plan.ts';
+import { checkOutcome, checkResult } from './true-status.ts';
+
+/** Far longer than all faults of a plan and their remedies take. */
+const limitMs = 6 * 60 * 60_000;
+
+/** A failed run is started again from its record so often. */
+const restarts = 8;
+
+export async function simulateReplica(world: World, plan: Plan): Promise<void> {
+  await new ReplicaSimulation(world, plan).run();
+}
+
+class ReplicaSimulation implements MachineObserver {
+  readonly #world: World;
+  readonly #server: Server;
+  readonly #machine: Machine;
+  readonly #model: Model;
+  readonly #operator: Operator;
+  readonly #faults: Faults;
+  #failedRuns = 0;
+  #isOver = false;
+
+  constructor(world: World, { policy, faults }: Plan) {
+    const server = new Server(world);
+    const machine = new Machine(server, directories.source, () => this);
+    const model = new Model(world, machine.disks);
+    const input = migrationInputSchema.parse({
+      contractVersion,
+      migrationId: 'm1',
+      replica: { cluster: 'kv', member: 'n1' },
+      host,
+      source: families.expand(`local://${directories.source}`),
+      target: families.expand(`local://${directories.target}`),
+      policy,
+      requestedBy: 'operator',
+    });
+    const operator = new Operator(server, { input, model });
+    this.#world = world;
+    this.#server = server;
+    this.#machine = machine;
+    this.#model = model;
+    this.#operator = operator;
+    this.#faults = new Faults({ server, machine, model, operator }, faults);
+    machine.node.onWrite = (write) => model.acknowledge(write);
+  }
+
+  async run(): Promise<void> {
+    const [world, machine] = [this.#world, this.#machine];
+    world.after(0, async () => {
+      await machine.disks.format();
+      await machine.node.start();
+      for (let writes = world.between(3, 12); writes > 0; writes -= 1) await machine.node.work();
+      machine.startAgent();
+      this.#operator.start();
+    });
+    // Some nodes are idle, so that a target may still equal its proof.
+    const writeEveryMs = world.pick([8_000, 60_000, 1_000_000]);
+    this.#repeat(writeEveryMs, () => machine.tick());
+    this.#repeat(40_000, () => this.#look());
+    world.after(limitMs, () => {
+      const { phase, waiting } = this.#operator.status() ?? {};
+      world.violate('the migration does not end', `in ${phase}: ${waiting?.reason ?? 'no wait'}`);
+    });
+    await world.run(() => this.#isOver);
+  }
+
+  beforeTask(task: ActivityTask): Promise<void> {
+    return this.#faults.beforeTask(task);
+  }
+
+  afterTask({ name }: ActivityTask, ending: { result: unknown } | { error: unknown }): void {
+    const world = this.#world;
+    if ('error' in ending) {
+      const { error } = ending;
+      const code = error instanceof ApplicationFailure ? error.type : null;
+      world.reached.add(`error ${code ?? 'without a code'}`);
+      this.#noteOnce(`${name} fails: ${code ?? messageOf(error)}`);
+      const isBug = error instanceof InvariantError || error instanceof TypeError;
+      if (isBug) world.violate('the agent has a bug', error.stack ?? '');
+    } else if (isPhase(name)) {
+      const { result } = ending.result as StepAnswer;
+      world.reached.add(`phase ${name}`);
+      this.#noteOnce(result.outcome === 'done' ? name : `${name}: ${result.outcome}`);
+      if (name === 'copy') this.#model.copied();
+      if (name === 'publish') this.#model.published();
+      void checkResult(world, this.#machine, result);
+    } else if (name === 'checkSoak') world.reached.add('phase soak');
+  }
+
+  readonly watch: MachineObserver['watch'] = async (change, make) => {
+    await this.#faults.beforeChange();
+    await this.#model.around(change, make);
+  };
+
+  beforeHook: MachineObserver['beforeHook'] = (run) => this.#faults.beforeHook(run);
+
+  beforeStart(by: 'hook' | 'supervisor'): Promise<void> {
+    return this.#model.beforeStart(this.#machine.node.directory, by);
+  }
+
+  async #look(): Promise<void> {
+    const [world, operator] = [this.#world, this.#operator];
+    const closing = this.#server.runOf(operator.workflowId)?.closing;
+    if (closing == null) return operator.look(this.#faults.isCalm);
+    const status = operator.status();
+    const outcome = closing.as === 'completed' ? status?.outcome : closing.as;
+    const reason =
+      closing.as === 'failed' ? `: ${messageOf(closing.error.cause ?? closing.error)}` : '';
+    this.#noteOnce(`the run has ended as ${outcome}${reason}`, 'status');
+    world.reached.add(`outcome ${outcome}`);
+    if (status !== undefined) checkOutcome(world, this.#machine, status);
+    this.#isOver = outcome === 'finalized' || outcome === 'rolled-back' || operator.hasGivenUp;
+    if (this.#isOver || !this.#faults.isCalm) return;
+    this.#failedRuns += closing.as === 'failed' ? 1 : 0;
+    if (this.#failedRuns > restarts) world.violate('the migration cannot be continued', reason);
+    world.note('operator', 'resume --from-record');
+    operator.start();
+  }
+
+  #repeat(aboutMs: number, work: () => Promise<void>): void {
+    this.#world.after(this.#world.between(aboutMs / 4, aboutMs), async () => {
+      await work();
+      this.#repeat(aboutMs, work);
+    });
+  }
+
+  /** Retries of a step say the same again and again. */
+  #noteOnce(what: string, who = 'agent'): void {
+    if (this.#world.trace.at(-1)?.endsWith(` ${what}`) !== true) this.#world.note(who, what);
+  }
+}

@@ -1,0 +1,26 @@
+/** What can be simulated. Each kind makes a plan from a seed, runs it, and can make it smaller. */
+import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.ts';
+import { simulateReplica } from './replica/simulate-replica.ts';
+import type { World } from './world.ts';
+
+export interface Scenario<Plan extends { readonly seed: number }> {
+  planOf(seed: number): Plan;
+  run(world: World, plan: Plan): Promise<void>;
+  smallerPlans(plan: Plan): Plan[];
+  /** What enough seeds should add to `World.reached`. */
+  readonly reachable: readonly string[];
+}
+
+export type AnyScenario = Scenario<{ readonly seed: number }>;
+
+export const scenarios: Readonly<Record<string, AnyScenario>> = {
+  stopped: {
+    planOf,
+    run: simulateReplica,
+    smallerPlans,
+    reachable: [
+      ...stoppedPhases.map((phase) => `phase ${phase}`),
+      ...faultKinds.map((kind) => `fault ${kind}`),
+    ],
+  },
+};

@@ -1,0 +1,136 @@
+/** Temporal's server, as workflows and operators see it: runs by id, and their messages. */
+import {
+  ChildWorkflowFailure,
+  TerminatedFailure,
+  WorkflowExecutionAlreadyStartedError,
+} from '@temporalio/common';
+
+import * as workflows from '../../../workflows/index.ts';
+import type { World } from '../world.ts';
+import { ActivityQueues } from './activity-queues.ts';
+import {
+  overTheWire,
+  WorkflowRun,
+  type Closing,
+  type Message,
+  type ServerOfRun,
+  type StartOptions,
+} from './workflow-run.ts';
+
+type Workflow = (...args: unknown[]) => Promise<unknown>;
+
+export class Server implements ServerOfRun {
+  readonly world: World;
+  readonly activities: ActivityQueues;
+  /** How long a message between workflows takes. */
+  latencyMs: () => number;
+  /** The newest of each id. */
+  readonly #runs = new Map<string, WorkflowRun>();
+  #ids = 0;
+
+  constructor(world: World) {
+    this.world = world;
+    this.activities = new ActivityQueues(world);
+    this.latencyMs = () => (world.oneIn(20) ? world.between(100, 8_000) : world.between(1, 30));
+  }
+
+  newId(): string {
+    this.#ids += 1;
+    return `00000000-0000-4000-8000-${String(this.#ids).padStart(12, '0')}`;
+  }
+
+  /** The newest run, also if it is closed. */
+  runOf(workflowId: string): WorkflowRun | undefined {
+    return this.#runs.get(workflowId);
+  }
+
+  isRunning(workflowId: string): boolean {
+    return this.runOf(workflowId)?.closing === null;
+  }
+
+  /**
+   * @returns how its last run closes
+   * @throws `WorkflowExecutionAlreadyStartedError`
+   */
+  start(options: StartOptions): Promise<Closing> {
+    const { workflowId, type, workflowIdReusePolicy: policy } = options;
+    const before = this.runOf(workflowId)?.closing;
+    const isRefused =
+      before === null ||
+      (before !== undefined && policy === 'REJECT_DUPLICATE') ||
+      (before?.as === 'completed' && policy === 'ALLOW_DUPLICATE_FAILED_ONLY');
+    if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
+    return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
+  }
+
+  async startChild(options: StartOptions): Promise<{ result(): Promise<unknown> }> {
+    const sent = overTheWire(options);
+    await this.world.sleep(this.latencyMs());
+    const closed = this.start(sent);
+    return {
+      result: async () => {
+        const closing = await closed;
+        await this.world.sleep(this.latencyMs());
+        if (closing.as === 'completed') return closing.result;
+        const cause = closing.as === 'failed' ? closing.error : new TerminatedFailure('terminated');
+        const { workflowId, type } = options;
+        throw new ChildWorkflowFailure('default', { workflowId }, type, undefined, cause);
+      },
+    };
+  }
+
+  /** @throws if no workflow runs under the id when the signal arrives */
+  async signal(workflowId: string, message: Message): Promise<void> {
+    const sent = overTheWire(message);
+    await this.world.sleep(this.latencyMs());
+    await this.update(workflowId, sent);
+    await this.world.sleep(this.latencyMs());
+  }
+
+  /** @throws what the validator throws, and if no workflow runs under the id */
+  update(workflowId: string, message: Message): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.world.after(0, () => {
+        const run = this.runOf(workflowId);
+        if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
+        return run.activateNow(() => {
+          try {
+            resolve(run.receive(overTheWire(message)));
+          } catch (error) {
+            reject(error);
+          }
+        });
+      });
+    });
+  }
+
+  terminate(workflowId: string): void {
+    this.runOf(workflowId)?.close({ as: 'terminated' });
+  }
+
+  /** As when its history has grown long. */
+  suggestContinueAsNew(workflowId: string): void {
+    const run = this.runOf(workflowId);
+    run?.activate(0, () => (run.info.continueAsNewSuggested = true));
+  }
+
+  #begin(
+    options: StartOptions,
+    { firstRunId, onEnd }: { firstRunId: string | null; onEnd: (closing: Closing) => void },
+  ): void {
+    const { workflowId, type, args } = options;
+    const runId = this.newId();
+    const firstExecutionRunId = firstRunId ?? runId;
+    const info = { workflowId, runId, firstExecutionRunId, continueAsNewSuggested: false };
+    const onClose = (closing: Closing) => {
+      if (closing.as !== 'continued') return onEnd(closing);
+      this.world.reached.add('continue-as-new');
+      this.#begin({ ...options, args: closing.args }, { firstRunId: firstExecutionRunId, onEnd });
+    };
+    const run = new WorkflowRun({ server: this, info, onClose });
+    this.#runs.set(workflowId, run);
+    const workflow = (workflows as Record<string, unknown>)[type] as Workflow;
+    const sent = overTheWire(args);
+    run.start(() => workflow(...sent));
+  }
+}

@@ -1,0 +1,186 @@
+/** One run of a real workflow function. Its code runs only in activations, one run at a time. */
+import { CancelledFailure, TemporalFailure, type ActivityOptions } from '@temporalio/common';
+
+import { Activation, type World } from '../world.ts';
+
+export interface Handler {
+  readonly handle: (given: unknown) => unknown;
+  readonly validator?: ((given: unknown) => void) | undefined;
+}
+
+export class ContinueAsNew extends Error {
+  readonly args: unknown[];
+
+  constructor(args: unknown[]) {
+    super('continue as new');
+    this.args = args;
+  }
+}
+
+export type Closing =
+  | { readonly as: 'completed'; readonly result: unknown }
+  | { readonly as: 'failed'; readonly error: Error }
+  | { readonly as: 'continued'; readonly args: unknown[] }
+  | { readonly as: 'terminated' };
+
+export interface Message {
+  readonly name: string;
+  readonly given: unknown;
+}
+
+export interface ActivityCall {
+  readonly name: string;
+  readonly request: unknown;
+  readonly options: ActivityOptions;
+  readonly signal: AbortSignal | undefined;
+  readonly run: WorkflowRun;
+}
+
+/** What a workflow's code may ask of the server. */
+export interface ServerOfRun {
+  readonly world: World;
+  readonly activities: { execute(call: ActivityCall): Promise<unknown> };
+  newId(): string;
+  signal(workflowId: string, message: Message): Promise<void>;
+  startChild(options: StartOptions): Promise<{ result(): Promise<unknown> }>;
+}
+
+export interface StartOptions {
+  readonly type: string;
+  readonly workflowId: string;
+  readonly args: unknown[];
+  readonly workflowIdReusePolicy?: string;
+}
+
+/** Whatever crosses the server is JSON. */
+export function overTheWire<Value>(value: Value): Value {
+  return value === undefined ? value : (JSON.parse(JSON.stringify(value)) as Value);
+}
+
+export class WorkflowRun {
+  static #active: WorkflowRun | null = null;
+
+  readonly server: ServerOfRun;
+  readonly info: {
+    readonly workflowId: string;
+    readonly runId: string;
+    readonly firstExecutionRunId: string;
+    continueAsNewSuggested: boolean;
+  };
+  readonly cancelRequested: Promise<never>;
+  closing: Closing | null = null;
+  readonly #onClose: (closing: Closing) => void;
+  readonly #handlers = new Map<string, Handler>();
+  readonly #conditions = new Map<() => void, () => boolean>();
+  #buffered: Message[] = [];
+  #cancel: (error: Error) => void = () => {};
+
+  static get active(): WorkflowRun {
+    if (WorkflowRun.#active === null) throw new Error('workflow code runs outside an activation');
+    return WorkflowRun.#active;
+  }
+
+  constructor(given: {
+    readonly server: ServerOfRun;
+    readonly info: WorkflowRun['info'];
+    readonly onClose: (closing: Closing) => void;
+  }) {
+    this.server = given.server;
+    this.info = given.info;
+    this.#onClose = given.onClose;
+    this.cancelRequested = new Promise((_, reject) => (this.#cancel = reject));
+    this.cancelRequested.catch(() => {});
+  }
+
+  /** A real run whose code throws anything but a failure would be stuck. */
+  start(workflow: () => Promise<unknown>): void {
+    this.activate(0, () => {
+      workflow().then(
+        (result) => this.close({ as: 'completed', result: overTheWire(result) }),
+        (error: unknown) => {
+          if (error instanceof ContinueAsNew) this.close({ as: 'continued', args: error.args });
+          else if (error instanceof TemporalFailure) this.close({ as: 'failed', error });
+          else this.server.world.violate('a workflow task fails', String(error));
+        },
+      );
+    });
+  }
+
+  close(closing: Closing): void {
+    if (this.closing !== null) return;
+    this.closing = closing;
+    this.#onClose(closing);
+  }
+
+  cancel(): void {
+    this.activate(0, () => this.#cancel(new CancelledFailure('the workflow was cancelled')));
+  }
+
+  /** Schedules {@link activateNow}. */
+  activate(delayMs: number, job: () => void) {
+    return this.server.world.after(delayMs, () => this.activateNow(job));
+  }
+
+  /** For an event: runs `job`, and then the workflow's code until all of it waits. */
+  activateNow(job: () => void): Activation {
+    return new Activation(async (settle) => {
+      if (this.closing !== null) return;
+      WorkflowRun.#active = this;
+      job();
+      do await settle();
+      while (this.closing === null && this.#unblock());
+      WorkflowRun.#active = null;
+    });
+  }
+
+  /** Makes the server's answer arrive in an activation. */
+  awaitServer<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      answer.then(
+        (value) => this.activate(0, () => resolve(value)),
+        (error: unknown) => this.activate(0, () => reject(error)),
+      );
+    });
+  }
+
+  /** @returns false after the time-out */
+  until(holds: () => boolean, timeoutMs: number | undefined): Promise<boolean> {
+    if (holds()) return Promise.resolve(true);
+    return new Promise((resolve) => {
+      const end = (hasHeld: boolean) => {
+        this.#conditions.delete(unblock);
+        timer?.cancel();
+        resolve(hasHeld);
+      };
+      const unblock = () => end(true);
+      const timer = timeoutMs === undefined ? null : this.activate(timeoutMs, () => end(false));
+      this.#conditions.set(unblock, holds);
+    });
+  }
+
+  setHandler(name: string, handler: Handler): void {
+    this.#handlers.set(name, handler);
+    const waiting = this.#buffered.filter((message) => message.name === name);
+    this.#buffered = this.#buffered.filter((message) => message.name !== name);
+    for (const { given } of waiting) handler.handle(given);
+  }
+
+  /** Within an activation. A signal waits for its handler. @throws what a validator throws */
+  receive(message: Message): unknown {
+    const handler = this.#handlers.get(message.name);
+    if (handler === undefined) return void this.#buffered.push(message);
+    handler.validator?.(message.given);
+    return handler.handle(message.given);
+  }
+
+  /** Undefined before the run's first activation. */
+  query(name: string): unknown {
+    return overTheWire(this.#handlers.get(name)?.handle(undefined));
+  }
+
+  #unblock(): boolean {
+    const ready = [...this.#conditions].filter(([, holds]) => holds());
+    for (const [unblock] of ready) unblock();
+    return ready.length > 0;
+  }
+}
