@@ -96,7 +96,10 @@ export function storageHostAdminCalls({
     finalize: answered(async ({ replica, caller, deletes }) => {
       const { mirror } = find(replica);
       const options = { deletes };
-      return { retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))) };
+      return {
+        retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))),
+        missing: [],
+      };
     }),
     promote: answered(async ({ replica, caller, reason, primary }) => {
       const by = operatorOf(caller, reason, 'a side is promoted');
@@ -105,11 +108,8 @@ export function storageHostAdminCalls({
       return { primaryLogUri: uris.log };
     }),
     delete: answered(async ({ replica, caller, reason }) => {
-      await hosted.delete(replica, {
-        by: operatorOf(caller, reason, 'a replica is deleted'),
-        reason,
-      });
-      return {};
+      const by = operatorOf(caller, reason, 'a replica is deleted');
+      return { kept: await hosted.delete(replica, { by, reason, isOperator: true }) };
     }),
     release: answered(async ({ replica, caller }) => {
       const { by } = callerOf(caller);
@@ -118,7 +118,7 @@ export function storageHostAdminCalls({
     drop: answered(async ({ replica, caller }) => {
       const { mirror } = find(replica);
       await mirror.inTurn(() => mirror.drop(callerOf(caller)));
-      return {};
+      return { missing: [] };
     }),
   };
 }

@@ -6,6 +6,7 @@ import type { InstanceUris } from '../storage/contracts.ts';
 import type {
   Caller,
   CutOverResponse,
+  DeleteResponse,
   Progress,
   PromoteResponse,
   Proof,
@@ -147,8 +148,12 @@ export class AdminClient {
     return uris;
   }
 
-  async delete(asked: Asked & { readonly reason: string }): Promise<void> {
-    await this.#asked<object>((answer) => this.#client.delete(asked, answer));
+  /** @returns what was not deleted, and why, in words */
+  async delete(asked: Asked & { readonly reason: string }): Promise<readonly string[]> {
+    const { kept } = await this.#asked<DeleteResponse>((answer) =>
+      this.#client.delete(asked, answer),
+    );
+    return kept;
   }
 
   #asked<Response>(ask: Ask<Response>): Promise<Response> {

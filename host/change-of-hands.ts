@@ -5,10 +5,12 @@
  */
 import { fail } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
+import { instanceText } from '../core/instance-text.ts';
 import type { BindingRecord, InstanceRef } from '../schemas/binding-record.ts';
 import { removeFence } from '../storage/binding/fence-file.ts';
 import { heldTag, readHolder, writeHolder } from '../storage/binding/holder-file.ts';
 import { instanceWriter } from '../storage/binding/instance-writer.ts';
+import { missingStorage } from '../storage/binding/missing-storage.ts';
 import { ownPaths, urisNow } from '../storage/binding/parking.ts';
 import { fencePath, parkedName, prepareFence, unfencePath } from '../storage/binding/path-fence.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
@@ -34,6 +36,20 @@ export async function requireWithHost({ store, families, by }: Hands): Promise<v
   await leaveWithProcess({ store, families, by });
   const actual = 'its process has it';
   throw fail('replica.with-process', { replica: replicaText(replica), actual });
+}
+
+/**
+ * The storage of a replica that had state is still there (CUT-14).
+ * @throws `replica.storage-lost`
+ */
+export async function requireStorage(
+  { store, families }: Omit<Hands, 'by'>,
+  uris: InstanceUris,
+): Promise<void> {
+  const actual = await missingStorage({ files: store.files, families }, uris);
+  if (actual === null) return;
+  const replica = replicaText(store.replica);
+  throw fail('replica.storage-lost', { replica, instance: instanceText(uris), actual });
 }
 
 /**
@@ -119,6 +135,7 @@ export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
   if (record === null) throw new Error('a replica that is given back has a record');
   const { primary } = record;
   if (primary.parkedTag === heldTag) {
+    await requireStorage(hands, primary.uris);
     for (const place of heldPlaces(families, primary)) await unfencePath(files, place);
   }
   await writeHolder(files, directory.holder, { by: 'process', uris: primary.uris });
@@ -130,6 +147,7 @@ export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
 export async function leaveWithProcess({ store, families, by }: Hands): Promise<void> {
   await store.locked(async ({ record, write }) => {
     if (record?.primary.parkedTag !== heldTag) return;
+    await requireStorage({ store, families }, record.primary.uris);
     for (const { parked } of heldPlaces(families, record.primary)) {
       await removeFence(store.files, parked);
     }

@@ -1,19 +1,31 @@
 /**
- * Deletes a replica with all its data. The journal, which stays, says first who deletes it. The
- * record goes last: if a crash interrupts this, the host refuses the replica, and deleting it again
- * completes it. The epoch stays too, because no session of the deleted replica may write to one
- * that is made under its name later (CUT-3).
+ * Deletes a replica with all its data. This is also how an operator wipes a node on purpose
+ * (CUT-14). The journal, which stays, says first who deletes it, and what is not deleted (CUT-13).
+ * The record goes last: if a crash interrupts this, the host refuses the replica, and deleting it
+ * again completes it. The epoch stays too, because no session of the deleted replica may write to
+ * one that is made under its name later (CUT-3).
  */
+import { join } from 'node:path';
+
 import { fail } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
+import { instanceText } from '../core/instance-text.ts';
 import type { BindingRecord, InstanceRef } from '../schemas/binding-record.ts';
+import { urisBehindFences } from '../storage/binding/behind-fence.ts';
 import { removeFence } from '../storage/binding/fence-file.ts';
-import { discardInstance } from '../storage/binding/former-mirror.ts';
-import { readHolder } from '../storage/binding/holder-file.ts';
+import { firstRecord } from '../storage/binding/first-record.ts';
+import { discardDirectory } from '../storage/binding/former-mirror.ts';
+import { generationStampName } from '../storage/binding/generation-stamp.ts';
+import { hasFiles, missingStorage } from '../storage/binding/missing-storage.ts';
 import { ownPaths, urisNow } from '../storage/binding/parking.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
+import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
+import { readFence } from '../storage/fence-text.ts';
+import type { FileLayer } from '../storage/file-layer.ts';
+import { removeDurably } from '../storage/files.ts';
 import { whyInUse } from './change-of-hands.ts';
+import { knownLocation } from './registered-location.ts';
 import { removeRegistration } from './registration.ts';
 import { lockReplica } from './replica-record.ts';
 
@@ -21,47 +33,144 @@ export interface Deletion {
   /** For the journal: who requested it, and why. */
   readonly by: string;
   readonly reason: string;
+  /** An operator may also make the host forget a replica that was released, or is lost. */
+  readonly isOperator?: boolean;
+}
+
+interface Host {
+  readonly families: FamilyRegistry;
+  readonly stateDir: string;
+}
+
+interface Where {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
 }
 
 /**
  * Nobody serves the replica. Durable when resolved.
+ * @returns what was not deleted, and why, in words
  * @throws `replica.in-use`: nothing has changed then; `instance.locked`
  */
-export async function deleteReplica(
+export function deleteReplica(
   store: RecordStore,
-  { families, stateDir }: { readonly families: FamilyRegistry; readonly stateDir: string },
-  { by, reason }: Deletion,
-): Promise<void> {
+  host: Host,
+  deletion: Deletion,
+): Promise<string[]> {
+  const where = { files: store.files, families: host.families };
+  return removing(store, host, async (record) => {
+    requireUnused(record);
+    const { uris } = record.primary;
+    const missing = await missingStorage(where, uris);
+    const kept = missing === null ? [] : [`${missing}, so nothing was deleted there`];
+    await journal(store, record, { ...deletion, kept });
+    await removeRegistration({ ...host, ...where }, store.replica);
+    await host.families.familyOf(uris).withdraw?.(uris, where);
+    await deleteData(where, record.primary, missing === null);
+    return kept;
+  });
+}
+
+/**
+ * As {@link deleteReplica}, but no data is deleted: it belongs to another program now, or it is all
+ * that remains of the replica. A migration that owns the replica ends as abandoned.
+ */
+export function forgetReplica(
+  store: RecordStore,
+  host: Host,
+  deletion: Deletion,
+): Promise<string[]> {
+  const where = { files: store.files, families: host.families };
+  return removing(store, host, async (record) => {
+    const kept: string[] = [];
+    for (const ref of instancesOf(record)) {
+      const uris = urisNow(host.families, ref);
+      const missing = await missingStorage(where, uris);
+      const stays = `${instanceText(uris)} was kept: a node that is configured with it starts on it`;
+      kept.push(missing === null ? stays : `${missing}, so nothing was deleted there`);
+    }
+    await journal(store, record, { ...deletion, kept });
+    await removeRegistration({ ...host, ...where }, store.replica);
+    return kept;
+  });
+}
+
+/** Runs `remove` under the replica's lock. Then removes the stamps and the record. */
+async function removing(
+  store: RecordStore,
+  { families, stateDir }: Host,
+  remove: (record: BindingRecord) => Promise<string[]>,
+): Promise<string[]> {
   const { files, replica } = store;
   const lock = await lockReplica(store);
   try {
-    const record = await store.locked(async ({ record: present, write }) => {
-      if (present === null) return null;
-      requireUnused(present);
-      return write({ next: present, audit: { event: 'delete', by, details: { reason } } });
-    });
-    await removeRegistration({ files, stateDir }, replica);
-    const holder = await readHolder(files, store.directory.holder);
-    // Of one that only its process ever had there is no record.
-    const uris = record === null ? holder?.uris : urisNow(families, record.primary);
-    if (uris === undefined) return;
-    await families.familyOf(uris).withdraw?.(uris, { files });
-    await discardInstance({ files, families }, uris);
-    if (record !== null) await removeFences(store, families, record.primary);
+    const uris = await knownLocation(store);
+    if (uris === null) {
+      await removeRegistration({ files, stateDir }, replica);
+      return [];
+    }
+    // A replica that only its process ever had has no record.
+    const record = (await store.read()) ?? firstRecord(replica, uris);
+    const kept = await remove(record);
+    for (const ref of instancesOf(record)) {
+      for (const at of [ref.uris, urisNow(families, ref)]) {
+        await removeStamps({ files, families }, at);
+      }
+    }
     await store.remove();
+    return kept;
   } finally {
     await lock.release();
   }
 }
 
-/** Those that stood at its places while it lay beside them. */
-async function removeFences(
-  { files }: RecordStore,
-  families: FamilyRegistry,
-  { uris, parkedTag }: InstanceRef,
+function instancesOf({ primary, mirror, former }: BindingRecord): InstanceRef[] {
+  return [primary, ...(mirror ? [mirror.ref] : []), ...(former ? [former.ref] : [])];
+}
+
+/** @throws `replica.in-use` when a migration has taken the replica since `read` was read */
+async function journal(
+  store: RecordStore,
+  read: BindingRecord,
+  { by, reason, kept }: Deletion & { readonly kept: readonly string[] },
 ): Promise<void> {
-  if (parkedTag === null) return;
-  for (const path of ownPaths(families, uris)) await removeFence(files, path);
+  await store.locked(async ({ record, write }) => {
+    const next = record ?? read;
+    if (next.migration?.id !== read.migration?.id) requireUnused(next);
+    const { migration } = next;
+    const ended = migration && {
+      endedMigration: migration.id,
+      inputDigest: migration.inputDigest,
+      result: 'abandoned',
+    };
+    const event = kept.length === 0 ? 'delete' : 'forget';
+    await write({ next, audit: { event, by, details: { reason, kept, ...ended } } });
+  });
+}
+
+/** With the fences that stood at its paths while it was parked. */
+async function deleteData(where: Where, { uris }: InstanceRef, isThere: boolean): Promise<void> {
+  const { files, families } = where;
+  const behind = (await urisBehindFences(where, uris)) ?? uris;
+  for (const path of ownPaths(families, behind)) {
+    // An empty directory may be the mount point of the missing disk.
+    const mayBeMountPoint = (await files.stat(path)) !== null && !(await hasFiles(files, path));
+    if (isThere || !mayBeMountPoint) await discardDirectory(files, path);
+  }
+  for (const path of ownPaths(families, uris)) {
+    if ((await readFence(files, path)) !== null) await removeFence(files, path);
+  }
+}
+
+/** They would be newer than the first record of the next replica of this name (CUT-2). */
+async function removeStamps({ files, families }: Where, uris: InstanceUris): Promise<void> {
+  const [path] = ownPaths(families, uris);
+  if (path === undefined) return;
+  const isDirectory = (await files.stat(path))?.kind === 'directory';
+  const inside = isDirectory ? [join(path, generationStampName)] : [];
+  for (const stamp of [...inside, `${path}.${generationStampName}`]) {
+    if ((await files.stat(stamp)) !== null) await removeDurably(files, stamp);
+  }
 }
 
 /** @throws `replica.in-use` */

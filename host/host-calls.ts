@@ -53,10 +53,10 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
   const find = (replica: ReplicaName) => findReplica(replicas, replica);
   const registrationOf = async (request: RegisterRequest): Promise<Registration> => {
     const registration = parseRegistration(request, families);
-    // Of one that the host knows, what is given does not count.
     if (!hosted.knows(replicaText(registration.replica))) {
       await requireUnderRoots(options.places, [registration.uris()]);
     }
+    await processes.locate(registration, options);
     return registration;
   };
   return {

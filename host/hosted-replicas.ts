@@ -12,11 +12,14 @@ import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
 import type { FileLayer } from '../storage/file-layer.ts';
 import { makeDirectories } from '../storage/files.ts';
-import { deleteReplica, requireUnused, type Deletion } from './delete-replica.ts';
+import { whyInUse } from './change-of-hands.ts';
+import { deleteReplica, forgetReplica, requireUnused, type Deletion } from './delete-replica.ts';
 import { eachInTime, type Patience } from './each-in-time.ts';
 import type { ServedReplicas } from './find-replica.ts';
+import { isLoss } from './lost-state.ts';
 import { promoteSide, type Promotion } from './promote-side.ts';
 import { NamingBatches } from './naming-batches.ts';
+import { knownLocation } from './registered-location.ts';
 import { removeRegistration, writeRegistration, type Registration } from './registration.ts';
 import { adviceFor } from './replica-advice.ts';
 import { prepareTaking } from './replica-record.ts';
@@ -149,10 +152,11 @@ export class HostedReplicas {
 
   /** Its record, whether it is served or not. @throws `session.unknown-replica` */
   recordOf(name: string): RecordStore {
-    return this.#storeOf(this.#find(name).replica);
+    return this.storeOf(this.#find(name).replica);
   }
 
-  #storeOf(replica: ReplicaName): RecordStore {
+  /** The same, also of a replica that the host does not have. */
+  storeOf(replica: ReplicaName): RecordStore {
     const { files, stateDir } = this.#options;
     return new RecordStore({ files, stateDir, replica, now: () => new Date() });
   }
@@ -217,32 +221,40 @@ export class HostedReplicas {
 
   /**
    * Deletes a replica and its data (delete-replica.ts).
+   * @returns what was not deleted, and why, in words
    * @throws `session.unknown-replica`, `replica.in-use`, `replica.opening`
    */
-  delete(name: string, deletion: Deletion): Promise<void> {
+  delete(name: string, deletion: Deletion): Promise<string[]> {
     return this.inTurn(name, async () => {
+      const store = this.storeOf(parseReplica(name));
+      if (deletion.isOperator === true && !this.knows(name) && (await knownLocation(store))) {
+        return forgetReplica(store, this.#options, deletion);
+      }
       this.#find(name);
-      const store = this.recordOf(name);
       const record = await store.read();
-      if (record !== null) requireUnused(record);
       const found = this.#all.get(name);
+      const isUsed = record !== null && whyInUse(record) !== null;
+      // Otherwise nothing could end the migration of a replica that no side can continue.
+      const isGivenUp = isUsed && deletion.isOperator === true && (await isLost(found));
+      if (isUsed && !isGivenUp) requireUnused(record);
       if (hasCode(found, 'replica.opening')) throw found;
       if (found instanceof ServedReplica) {
         const actual = 'a client has it open';
         if (found.hasSession) throw fail('replica.in-use', { replica: name, actual });
-        await found.close();
+        // Storage that is gone cannot be closed cleanly; what matters is that its locks are gone.
+        await found.close().catch(() => {});
       }
       try {
-        await deleteReplica(store, this.#options, deletion);
+        const remove = isGivenUp ? forgetReplica : deleteReplica;
+        const kept = await remove(store, this.#options, deletion);
+        this.forget(name);
+        const line = [`${name} was deleted: ${deletion.reason}`, ...kept].join('; ');
+        this.#options.log(line, { replica: name, by: deletion.by });
+        return kept;
       } catch (error) {
         await this.#start(name);
         throw error;
       }
-      this.forget(name);
-      this.#options.log(`${name} was deleted: ${deletion.reason}`, {
-        replica: name,
-        by: deletion.by,
-      });
     });
   }
 
@@ -251,11 +263,22 @@ export class HostedReplicas {
     return this.#replicas.has(name);
   }
 
+  /** The location that the configuration or a registration names; null if neither names it. */
+  namedLocation(name: string): InstanceUris | null {
+    try {
+      return this.#replicas.get(name)?.options().uris ?? null;
+    } catch (error) {
+      // A damaged registration is reported when the replica is opened.
+      if (hasCode(error, 'data.corrupt')) return null;
+      throw error;
+    }
+  }
+
   /** From now on it is a replica of this host, also after a restart. It is not opened. */
   async add(registration: Registration): Promise<void> {
     const name = replicaText(registration.replica);
     if (this.#replicas.has(name)) return;
-    await makeDirectories(this.#options.files, this.#storeOf(registration.replica).directory.root);
+    await makeDirectories(this.#options.files, this.storeOf(registration.replica).directory.root);
     await writeRegistration(this.#options, registration);
     this.#replicas.set(name, this.#options.hostedOf(registration));
   }
@@ -348,4 +371,10 @@ export class HostedReplicas {
       for (const command of next) log(`${name}: next: ${command}`, parts, 'error');
     }
   }
+}
+
+/** Whether its state is gone or damaged. A replica that is refused for another reason is not. */
+async function isLost(found: ServedReplica | Error | undefined): Promise<boolean> {
+  const reason = found instanceof ServedReplica ? found.refusal : found;
+  return isLoss(reason);
 }

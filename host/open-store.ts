@@ -21,6 +21,7 @@ import { defaultWindow } from '../storage/replication/pair-window.ts';
 import { requireAcknowledged } from '../storage/replication/plan-recovery.ts';
 import { Watermark } from '../storage/replication/watermark.ts';
 import { requireStartable } from '../storage/state-judge.ts';
+import { noteDirectories } from './replaced-files.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /** A replica's store while it is open. */
@@ -81,12 +82,14 @@ export async function openStore(
   }
 }
 
-function openRef(
+async function openRef(
   { files, families, checked }: ServedReplicaOptions,
   ref: InstanceRef,
 ): Promise<Instance> {
   const context = { files, ...(checked && { checked }) };
-  return families.open(urisNow(families, ref), 'read-write', context);
+  const instance = await families.open(urisNow(families, ref), 'read-write', context);
+  await noteDirectories({ files, families }, instance);
+  return instance;
 }
 
 /**

@@ -6,8 +6,10 @@ import { setTimeout } from 'node:timers/promises';
 
 import { fail, hasCode, messageOf } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
+import { instanceText } from '../core/instance-text.ts';
 import type { Log } from '../core/log.ts';
 import { readHolder, writeHolder } from '../storage/binding/holder-file.ts';
+import { missingStorage } from '../storage/binding/missing-storage.ts';
 import { sameUris } from '../storage/binding/parking.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
@@ -16,12 +18,14 @@ import {
   completeWrites,
   giveToProcess,
   leaveWithProcess,
+  requireStorage,
   requireUnwritten,
   whyInUse,
   whyKept,
   type Hands,
 } from './change-of-hands.ts';
 import type { HostedReplicas, Taking } from './hosted-replicas.ts';
+import { followLocation, knownLocation, type Locating } from './registered-location.ts';
 import type { Registration } from './registration.ts';
 import { underReplicaLock } from './replica-record.ts';
 import { ServedReplica, type OpenedSession, type SessionOpener } from './served-replica.ts';
@@ -41,6 +45,9 @@ const passesAhead = 3;
 /** How often the host looks for a process that has not connected yet. */
 const reconnectionMs = 50;
 
+/** For the journal. */
+const by = `storage host (pid ${process.pid})`;
+
 export class ProcessReplicas {
   readonly #hosted: HostedReplicas;
   readonly #families: FamilyRegistry;
@@ -51,6 +58,12 @@ export class ProcessReplicas {
   /** What was checked of a replica's storage while its process had it still. */
   readonly #checked = new Map<string, Map<string, unknown>>();
 
+  /**
+   * New replicas whose processes have not created their storage yet. Only these may start empty
+   * (CUT-14). After a restart the host cannot know that any more, and refuses them.
+   */
+  readonly #uncreated = new Set<string>();
+
   constructor(hosted: HostedReplicas, { families, log }: { families: FamilyRegistry; log: Log }) {
     this.#hosted = hosted;
     this.#families = families;
@@ -58,8 +71,31 @@ export class ProcessReplicas {
   }
 
   /**
+   * Before a registration counts: compares its location with the known one, and follows a
+   * directory that was moved (registered-location.ts).
+   */
+  locate(
+    { replica, uris }: Registration,
+    { places, stateDir }: Pick<Locating, 'places' | 'stateDir'>,
+  ): Promise<void> {
+    const name = replicaText(replica);
+    return this.#hosted.inTurn(name, async () => {
+      const present = this.#hosted.all.get(name);
+      if (hasCode(present, 'replica.opening')) throw present;
+      const store = this.#hosted.storeOf(replica);
+      const named = this.#hosted.namedLocation(name);
+      const locating = { store, families: this.#families, by, places, stateDir, named };
+      if (!(await followLocation(locating, uris()))) return;
+      this.#log(`${name} was moved to ${instanceText(uris())}`, { replica: name }, 'warn');
+      // It is registered anew, with its new location.
+      if (named !== null) await this.#hosted.leave(name);
+    });
+  }
+
+  /**
    * At the start of a replica's process: gives it the replica if that is possible. Ends all earlier
    * sessions.
+   * @throws `replica.storage-lost`, `pair.below-watermark`
    */
   keep(registration: Registration, schemes: readonly string[]): Promise<Kept> {
     const name = replicaText(registration.replica);
@@ -72,16 +108,19 @@ export class ProcessReplicas {
       const record = await hands.store.read();
       if (holder?.by === 'process') {
         this.#hosted.refuse(name, withProcess(name));
-        const isAsBefore = record === null || sameUris(record.primary.uris, holder.uris);
-        if (isAsBefore) return given(holder.uris);
+        const uris = record?.primary.uris ?? holder.uris;
+        if (!(await this.#isUncreated(name))) await requireStorage(hands, uris);
+        if (sameUris(uris, holder.uris)) return given(holder.uris);
       }
       const why = record && whyKept(this.#families, record, schemes);
       if (record === null || (holder?.by === 'process' && why === null)) {
         // It is new, or was moved while it was stopped.
-        const uris = record?.primary.uris ?? registration.uris();
+        const uris =
+          record?.primary.uris ?? this.#hosted.namedLocation(name) ?? registration.uris();
         await underReplicaLock(hands.store, () =>
           writeHolder(files, directory.holder, { by: 'process', uris }),
         );
+        if (record === null) this.#uncreated.add(name);
         this.#hosted.refuse(name, withProcess(name));
         return given(uris);
       }
@@ -91,13 +130,39 @@ export class ProcessReplicas {
       }
       const served = this.#hosted.all.get(name);
       if (hasCode(served, 'replica.opening')) throw served;
+      await requireStorage(hands, record.primary.uris);
+      await requireNotBehind(served);
       return given(await this.#give(name, served));
     });
+  }
+
+  /** False for good once the storage has been seen. */
+  async #isUncreated(name: string): Promise<boolean> {
+    if (!this.#uncreated.has(name)) return false;
+    const { store, families } = this.#handsOf(name);
+    const uris = await knownLocation(store);
+    const missing = uris && (await missingStorage({ files: store.files, families }, uris));
+    if (missing === null) this.#uncreated.delete(name);
+    return missing !== null;
+  }
+
+  /** Looks until the process has created its storage, or has gone. */
+  async #awaitCreation(name: string): Promise<void> {
+    try {
+      for (let isThere = true; (await this.#isUncreated(name)) && isThere;) {
+        await setTimeout(reconnectionMs, undefined, { ref: false });
+        isThere = this.#processes.isConnected(name);
+      }
+    } catch {
+      // A location that cannot be read may have state.
+      this.#uncreated.delete(name);
+    }
   }
 
   /** Notes the process that has called {@link keep}. @returns to be called when it has gone */
   connected(name: string, ask: () => void): () => void {
     const left = this.#processes.connected(name, ask);
+    void this.#awaitCreation(name);
     return () => {
       if (left() && this.#processes.isAwaited(name)) void this.#takeAlone(name);
     };
@@ -127,8 +192,14 @@ export class ProcessReplicas {
     const name = replicaText(registration.replica);
     return this.#hosted.inTurn(name, async () => {
       await this.#hosted.add(registration);
+      const { store, families } = this.#handsOf(name);
+      if (registration.create && (await this.#isUncreated(name))) {
+        const uris = (await knownLocation(store)) ?? registration.uris();
+        await (await families.open(uris, 'create', { files: store.files })).close();
+        this.#uncreated.delete(name);
+      }
       await this.#take(name);
-      const record = await this.#handsOf(name).store.read();
+      const record = await store.read();
       return record?.primary.uris ?? registration.uris();
     });
   }
@@ -226,7 +297,7 @@ export class ProcessReplicas {
    * @returns where its storage is
    * @throws `replica.in-use`
    */
-  release(name: string, by: string): Promise<InstanceUris> {
+  release(name: string, operator: string): Promise<InstanceUris> {
     return this.#hosted.inTurn(name, async () => {
       const { store } = this.#handsOf(name);
       const record = await store.read();
@@ -234,8 +305,10 @@ export class ProcessReplicas {
       const isOpen = served instanceof ServedReplica && served.hasSession;
       const actual = (record && whyInUse(record)) ?? (isOpen ? 'a client has it open' : null);
       if (actual !== null) throw fail('replica.in-use', { replica: name, actual });
+      if (served instanceof ServedReplica) await served.lookAtDisk();
       const holder = await readHolder(store.files, store.directory.holder);
-      const uris = holder?.by === 'process' ? holder.uris : await this.#give(name, served, by);
+      const uris =
+        holder?.by === 'process' ? holder.uris : await this.#give(name, served, operator);
       await this.#hosted.leave(name);
       return uris;
     });
@@ -263,21 +336,27 @@ export class ProcessReplicas {
   async #give(
     name: string,
     served: ServedReplica | Error | undefined,
-    by?: string,
+    operator?: string,
   ): Promise<InstanceUris> {
-    const hands = { ...this.#handsOf(name), ...(by !== undefined && { by }) };
+    const hands = { ...this.#handsOf(name), ...(operator !== undefined && { by: operator }) };
     let uris: InstanceUris | null = null;
     const give = async () => {
       uris = await giveToProcess(hands);
     };
-    if (served instanceof ServedReplica && !served.isPoisoned) await served.close(give);
+    // A replica that was closed stays refused if it cannot be given.
+    const refuse = (error: unknown) => {
+      if (error instanceof Error) this.#hosted.refuse(name, error);
+      throw error;
+    };
+    if (served instanceof ServedReplica && !served.isPoisoned)
+      await served.close(give).catch(refuse);
     else {
       // What is wrong with it is known: what it could not write is completed below.
       if (served instanceof ServedReplica) await served.close().catch(() => {});
       await underReplicaLock(hands.store, async () => {
         await this.#completeWrites(name, hands);
         await give();
-      });
+      }).catch(refuse);
     }
     this.#hosted.refuse(name, withProcess(name));
     if (uris === null) throw new Error(`${name} was closed before`);
@@ -295,9 +374,17 @@ export class ProcessReplicas {
   }
 
   #handsOf(name: string): Hands {
-    const by = `storage host (pid ${process.pid})`;
     return { store: this.#hosted.recordOf(name), families: this.#families, by };
   }
+}
+
+/**
+ * The process would not notice that its storage was restored from an older copy (CUT-12).
+ * @throws `pair.below-watermark`
+ */
+async function requireNotBehind(served: ServedReplica | Error | undefined): Promise<void> {
+  const refusal = served instanceof ServedReplica ? await served.lookAtDisk() : served;
+  if (hasCode(refusal, 'pair.below-watermark')) throw refusal;
 }
 
 function withProcess(name: string, actual = 'its process has it'): Error {

@@ -50,6 +50,14 @@ export async function readRegistrations({ files, stateDir }: Place): Promise<Reg
   return found;
 }
 
+/** False for a replica of the host's configuration, and for one that was released. */
+export async function isRegistered(
+  { files, stateDir }: Place,
+  replica: ReplicaName,
+): Promise<boolean> {
+  return (await files.stat(pathOf(stateDir, replica))) !== null;
+}
+
 /** Durable when resolved. */
 export function writeRegistration(
   { files, stateDir }: Place,

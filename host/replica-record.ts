@@ -15,7 +15,7 @@ import { RecordStore } from '../storage/binding/record-store.ts';
 import type { PathLock } from '../storage/file-layer.ts';
 import { lockInstance } from '../storage/instance-lock.ts';
 import { openNamed, requireOwnName } from '../storage/open-named.ts';
-import { prepareFences, takeFromProcess } from './change-of-hands.ts';
+import { prepareFences, requireStorage, takeFromProcess } from './change-of-hands.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /**
@@ -53,7 +53,8 @@ export async function underReplicaLock<Result>(
 }
 
 /**
- * The record, or the first one; it must leave the replica to its process.
+ * The record, or the first one; it must leave the replica to its process, and its primary must be
+ * there. Nothing is written at a location before this has resolved (CUT-13).
  * @param mirrorIsLate its disk does not answer: this process has had it open, as the record says
  */
 export async function recordOf(
@@ -65,6 +66,7 @@ export async function recordOf(
   return store.locked(async ({ record, write, confirm }) => {
     if (record !== null) {
       requireFree(record);
+      await requireStorage({ store, families }, record.primary.uris);
       // A restored record from before a promotion would take its primary for a mirror.
       const mirror = record.mirror?.stage === 'dual' && !mirrorIsLate ? record.mirror : null;
       const named = mirror === null ? [] : [urisNow(families, mirror.ref)];
@@ -77,7 +79,8 @@ export async function recordOf(
     await named.claim(replica, uris);
     await requireNotNewer({ files, families, replica, record, named: [uris] });
     // One that its process gives was there, and the process may have it open still.
-    if (options.takes !== true) await makePrimary(options);
+    if (options.takes === true) await requireStorage({ store, families }, uris);
+    else await makePrimary(options);
     const next = firstRecord(replica, uris);
     return write({ next, audit: { event: 'serve', by, details: { primary: uris } } });
   });

@@ -23,7 +23,7 @@ import { LatencyWindow, type LatencySummary } from '../storage/replication/laten
 import { PairLatencies } from '../storage/replication/pair-engine.ts';
 import type { WatchedAppends } from './append-guard.ts';
 import { holdByHost, requireWithHost, takeFromProcess } from './change-of-hands.ts';
-import { isAsLeft } from './as-left.ts';
+import { changeOnDisk } from './as-left.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientPresence } from './client-presence.ts';
 import { EntryRate } from './entry-rate.ts';
@@ -202,6 +202,23 @@ export class ServedReplica {
     return opened;
   }
 
+  /**
+   * Ends all sessions, and reads the disk again if the storage is not as the host has left it.
+   * @returns why it cannot be served then
+   */
+  lookAtDisk(): Promise<Error | null> {
+    const looked = this.#opening.then(async () => {
+      if (this.#closed) return;
+      this.#admitted = 0n;
+      await this.#serving.commits.drained();
+      await this.#requireAsLeft();
+      // Its failure becomes the refusal.
+      if (this.#serving.instance.isPoisoned) await this.#reopen().catch(() => {});
+    });
+    this.#opening = looked.catch(() => {});
+    return looked.then(() => this.#refusal);
+  }
+
   /** Ends the session, after all of its operations. @throws `session.fenced` */
   async closeSession(epoch: bigint): Promise<void> {
     this.requireAdmitted(epoch);
@@ -350,16 +367,23 @@ export class ServedReplica {
 
   /**
    * Before a new client: the one before may have run without the host for a while, and written the
-   * storage itself. Then what is on disk counts, and not what the host remembers.
+   * storage itself. Then what is on disk counts, and not what the host remembers. Storage that was
+   * wiped or restored meanwhile must still hold what the watermark says (CUT-12).
    */
   async #requireAsLeft(): Promise<void> {
     const { engine, instance } = this.#serving;
-    if (instance.isPoisoned || (await isAsLeft(this.#options, engine))) return;
+    const change = instance.isPoisoned ? null : await changeOnDisk(this.#options, engine);
+    if (change === null) return;
     const name = replicaText(this.replica);
-    const line = `${name}: another process has written its storage, which is opened anew`;
+    const what =
+      change === 'written'
+        ? 'another process has written its storage'
+        : 'files were removed or replaced in its storage';
+    const line = `${name}: ${what}, which is opened anew`;
     this.#options.log(line, { replica: name }, 'warn');
+    if (change === 'replaced') await engine.watermark.advance();
     instance.poison(new Error(line));
-    this.#isRewritten = true;
+    this.#isRewritten = change === 'written';
   }
 
   async #reopen(): Promise<void> {

@@ -134,10 +134,12 @@ export async function deleteReplica(
   if (yes !== true) {
     await confirmName(name, { command: 'delete', before, without: 'nothing is deleted' });
   }
-  await asked(socket, (client) => client.delete({ ...byHand(name), reason }));
-  print(output, { replica: name, deleted: true }, () =>
+  const kept = await asked(socket, (client) => client.delete({ ...byHand(name), reason }));
+  const done = kept.length === 0 ? `${name} is deleted` : `The storage host has forgotten ${name}`;
+  print(output, { replica: name, deleted: true, kept }, () =>
     [
-      `${name} is deleted. Its journal stays in the state directory.`,
+      `${done}. Its journal stays in the state directory.`,
+      ...kept.map((line) => `${line}.`),
       "If the host's configuration names it, remove it there: the next start would make it anew.",
     ].join('\n'),
   );

@@ -63,7 +63,7 @@ export function addCommands(program: Command): void {
   );
   named(
     'delete',
-    'delete a replica that no process uses, with all its data',
+    'delete a replica that no process uses, with all its data; its node starts empty then',
     'kv/n1 --reason "its group was removed"',
   )
     .requiredOption('--reason <text>', 'for the audit log')

@@ -66,6 +66,18 @@ export const hostErrors = {
     remedy:
       'Nothing is wrong: the process opens its storage itself. It gives the replica to the host when a migration begins ("quorumshift start", or "replica mirror").',
   },
+  'replica.storage-lost': {
+    ...refused,
+    message: 'Cannot use {replica}: its state must be at {instance}: {actual}',
+    remedy:
+      'Mount the disk, or put the directory back, and start the node or the storage host again. If the state is lost and the replica has a mirror, continue from that: "quorumshift replica promote <replica> --reason …". Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …", after which it starts empty.',
+  },
+  'replica.other-location': {
+    ...refused,
+    message: 'Cannot open {replica} at {given}: the storage host knows it at {known}, and {actual}',
+    remedy:
+      'Start the node with the known location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is at the known location, and then move the directory. For a new node, choose another name, or delete the old replica: "quorumshift replica delete <replica> --reason …".',
+  },
   'replica.in-use': {
     ...refused,
     message: 'Cannot delete {replica}: nobody may use it: {actual}',

@@ -102,10 +102,13 @@ export async function discardInstance(
   { files, families }: Places,
   uris: InstanceUris,
 ): Promise<void> {
-  for (const path of ownPaths(families, uris)) {
-    const trash = trashName(path, 'discarded');
-    await removeTrash(files, trash);
-    await moveToTrash(files, { parked: path, trash });
-    await removeTrash(files, trash);
-  }
+  for (const path of ownPaths(families, uris)) await discardDirectory(files, path);
+}
+
+/** Deletes the directory, and what an interrupted deletion has left of it. */
+export async function discardDirectory(files: FileLayer, path: string): Promise<void> {
+  const trash = trashName(path, 'discarded');
+  await removeTrash(files, trash);
+  await moveToTrash(files, { parked: path, trash });
+  await removeTrash(files, trash);
 }

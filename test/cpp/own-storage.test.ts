@@ -1,4 +1,4 @@
-import { rm, writeFile } from 'node:fs/promises';
+import { rename, rm, stat, writeFile } from 'node:fs/promises';
 
 import { beforeAll, describe, expect, test } from 'vitest';
 
@@ -17,12 +17,20 @@ const mirror = (place: HostPlace) =>
   new Operator(place).mirror(`rocksdb://${place.directory}/data/mirror`);
 
 /** A process that opens the node's storage itself if it has it. */
-async function node({ directory, socket }: HostPlace) {
+async function node({ directory, socket }: HostPlace, data = 'n1') {
   const driver = await StoreDriver.start();
-  const open = () =>
-    driver.ok('open-node', 'n', socket, 'kv/n1', `local://${directory}/data/n1`, `${directory}/n1`);
+  const words = [
+    'open-node',
+    'n',
+    socket,
+    'kv/n1',
+    `local://${directory}/data/${data}`,
+    `${directory}/n1`,
+  ];
+  const open = () => driver.ok(...words);
+  const tryOpen = () => driver.ask(...words);
   const append = (index: number) => driver.ok('append-to-node', 'n', index);
-  return { driver, open, append, state: () => driver.ok('node', 'n') };
+  return { driver, open, tryOpen, append, state: () => driver.ok('node', 'n') };
 }
 
 describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', () => {
@@ -116,6 +124,35 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
     await mirror(place);
     await second.append(2);
     expect(await second.state()).toBe('host 2');
+  });
+
+  test('does not start empty after its directory was moved, with or without a host [CUT-14]', async () => {
+    const place = await makePlace();
+    const data = `${place.directory}/data`;
+    let host = await started(place);
+    const first = await node(place);
+    await first.open();
+    await first.append(1);
+    await first.driver.end();
+    await host.end('SIGKILL');
+
+    const reused = await node(place, 'other');
+    void reused.tryOpen();
+    await expect
+      .poll(() => reused.driver.lines.join())
+      .toMatch(/at \S+other now, and was at \S+n1/);
+    await reused.driver.kill();
+
+    await rename(`${data}/n1`, `${data}/moved`);
+    const unchanged = await node(place);
+    const refused = unchanged.tryOpen();
+    await expect.poll(() => unchanged.driver.lines.join()).toContain('n1/log is missing or empty');
+    host = await started(place);
+    expect(await refused).toMatch(/^replica.storage-lost: /);
+    await unchanged.driver.end();
+
+    expect(await (await node(place, 'moved')).open()).toBe('process 1');
+    await expect(stat(`${data}/n1`)).rejects.toThrow('ENOENT');
   });
 
   test.each([

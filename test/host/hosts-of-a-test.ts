@@ -51,6 +51,15 @@ export class Operator {
     return this.ask((client, n1) => client.finalize({ ...n1, deletes: false }));
   }
 
+  release(): Promise<unknown> {
+    return this.ask((client, n1) => client.release(n1));
+  }
+
+  /** @returns what was not deleted */
+  delete(): Promise<readonly string[]> {
+    return this.ask((client, n1) => client.delete({ ...n1, reason: 'a test' }));
+  }
+
   drop(): Promise<void> {
     return this.ask((client, n1) => client.drop(n1));
   }

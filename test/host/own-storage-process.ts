@@ -46,8 +46,8 @@ export class OwnStorageProcess {
   }
 
   /** kv/n1 of a host that lets replicas lie below `data`. */
-  static in({ directory }: HostPlace, client: StorageHostClient): OwnStorageProcess {
-    const [stateDir, uri] = [`${directory}/state`, `local://${directory}/data/n1`];
+  static in({ directory }: HostPlace, client: StorageHostClient, data = 'n1'): OwnStorageProcess {
+    const [stateDir, uri] = [`${directory}/state`, `local://${directory}/data/${data}`];
     return new OwnStorageProcess({ client, replica: replica('n1'), stateDir, uri });
   }
 

@@ -65,10 +65,7 @@ describe('a replica that its process registers', () => {
 
       host = await started(place);
       expect(await servedBy(host.client)).toEqual(['n1']);
-      // Where its record says, whatever the process is still configured with.
-      expect(await register(host.client, `local://${place.directory}/data/other`)).toEqual({
-        uris,
-      });
+      expect(await register(host.client, uri)).toEqual({ uris });
       expect((await stateOf(host.client, 'n1')).lastIndex).toBe(5n);
       expect(await deleted(host.client, 'n1')).toEqual({});
       expect(await deleted(host.client, 'n1')).toBe('session.unknown-replica');

@@ -225,11 +225,15 @@ export interface FinalizeRequest {
   replica: string;
   caller: Caller | undefined;
   deletes: boolean;
+  /** The operator accepts that the previous primary is lost: go on if its location is not recognised. */
+  lost?: boolean | undefined;
 }
 
 export interface FinalizeResponse {
   /** Where what was primary lies now; empty when it was deleted or there was none. */
   retired: string[];
+  /** Its paths at which nothing was found, so that nothing was moved or deleted there. */
+  missing: string[];
 }
 
 export interface PromoteRequest {
@@ -249,10 +253,16 @@ export interface PromoteResponse {
 
 export interface DropRequest {
   replica: string;
-  caller: Caller | undefined;
+  caller:
+    | Caller
+    | undefined;
+  /** As in FinalizeRequest. */
+  lost?: boolean | undefined;
 }
 
 export interface DropResponse {
+  /** As in FinalizeResponse. */
+  missing: string[];
 }
 
 export interface DeleteRequest {
@@ -265,6 +275,8 @@ export interface DeleteRequest {
 }
 
 export interface DeleteResponse {
+  /** What was not deleted, and why, in words. */
+  kept: string[];
 }
 
 export interface ReleaseRequest {
@@ -1850,7 +1862,7 @@ export const CutOverResponse: MessageFns<CutOverResponse> = {
 };
 
 function createBaseFinalizeRequest(): FinalizeRequest {
-  return { replica: "", caller: undefined, deletes: false };
+  return { replica: "", caller: undefined, deletes: false, lost: undefined };
 }
 
 export const FinalizeRequest: MessageFns<FinalizeRequest> = {
@@ -1863,6 +1875,9 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
     }
     if (message.deletes !== false) {
       writer.uint32(24).bool(message.deletes);
+    }
+    if (message.lost !== undefined) {
+      writer.uint32(32).bool(message.lost);
     }
     return writer;
   },
@@ -1904,6 +1919,14 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
             message.deletes = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lost = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1918,13 +1941,16 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
 };
 
 function createBaseFinalizeResponse(): FinalizeResponse {
-  return { retired: [] };
+  return { retired: [], missing: [] };
 }
 
 export const FinalizeResponse: MessageFns<FinalizeResponse> = {
   encode(message: FinalizeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.retired) {
       writer.uint32(10).string(v!);
+    }
+    for (const v of message.missing) {
+      writer.uint32(18).string(v!);
     }
     return writer;
   },
@@ -1948,6 +1974,14 @@ export const FinalizeResponse: MessageFns<FinalizeResponse> = {
             }
 
             message.retired.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.missing.push(reader.string());
             continue;
           }
         }
@@ -2089,7 +2123,7 @@ export const PromoteResponse: MessageFns<PromoteResponse> = {
 };
 
 function createBaseDropRequest(): DropRequest {
-  return { replica: "", caller: undefined };
+  return { replica: "", caller: undefined, lost: undefined };
 }
 
 export const DropRequest: MessageFns<DropRequest> = {
@@ -2099,6 +2133,9 @@ export const DropRequest: MessageFns<DropRequest> = {
     }
     if (message.caller !== undefined) {
       Caller.encode(message.caller, writer.uint32(18).fork()).join();
+    }
+    if (message.lost !== undefined) {
+      writer.uint32(24).bool(message.lost);
     }
     return writer;
   },
@@ -2132,6 +2169,14 @@ export const DropRequest: MessageFns<DropRequest> = {
             message.caller = Caller.decode(reader, reader.uint32());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lost = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2146,11 +2191,14 @@ export const DropRequest: MessageFns<DropRequest> = {
 };
 
 function createBaseDropResponse(): DropResponse {
-  return {};
+  return { missing: [] };
 }
 
 export const DropResponse: MessageFns<DropResponse> = {
-  encode(_: DropResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DropResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.missing) {
+      writer.uint32(10).string(v!);
+    }
     return writer;
   },
 
@@ -2167,6 +2215,14 @@ export const DropResponse: MessageFns<DropResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.missing.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2249,11 +2305,14 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
 };
 
 function createBaseDeleteResponse(): DeleteResponse {
-  return {};
+  return { kept: [] };
 }
 
 export const DeleteResponse: MessageFns<DeleteResponse> = {
-  encode(_: DeleteResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeleteResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.kept) {
+      writer.uint32(10).string(v!);
+    }
     return writer;
   },
 
@@ -2270,6 +2329,14 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kept.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

@@ -1,13 +1,16 @@
 #include "quorumshift/own_storage.h"
 
+#include <dirent.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <iterator>
 #include <mutex>
+#include <set>
 #include <utility>
 
 #include "errors.h"
@@ -24,6 +27,8 @@ using By = Holder::By;
 // How long a start waits for a host that does not answer, while the process has the replica.
 constexpr std::chrono::milliseconds kHostPatience{2000};
 
+const char kNeedsHost[] = "client.needs-host";
+
 // Between attempts to give the replica.
 const std::chrono::milliseconds kFirstPause{1000}, kLongestPause{10000};
 
@@ -35,6 +40,31 @@ Status point(const std::string& link, const std::string& directory) {
     return Status();
   }
   return io_failed("link", link, errno);
+}
+
+// Empty where there is no link.
+std::string read_link(const std::string& link) {
+  char target[PATH_MAX];
+  const ssize_t size = readlink(link.c_str(), target, sizeof target);
+  return size < 0 ? "" : std::string(target, static_cast<size_t>(size));
+}
+
+// Whether the directory has more than a generation stamp in it.
+bool has_files(const std::string& path) {
+  DIR* const directory = opendir(path.c_str());
+  if (directory == nullptr) return false;
+  const std::set<std::string> no_data = {".", "..", "lost+found", "quorumshift-generation.json"};
+  const dirent* entry = readdir(directory);
+  while (entry != nullptr && no_data.count(entry->d_name) > 0) entry = readdir(directory);
+  const bool is_found = entry != nullptr;
+  closedir(directory);
+  return is_found;
+}
+
+Status needs_host(const std::string& actual) {
+  return failed(kNeedsHost, "Cannot open the storage without the storage host: " + actual,
+                "Mount the disk, or start the storage host, which decides whether the node may "
+                "start there.");
 }
 
 Options with_exclusive(Options options, bool is_exclusive) {
@@ -77,13 +107,14 @@ class OwnStorage::Impl {
       if (asked.ok()) asked = ask(patience, &is_with_host);
       if (is_with_host || is_unimplemented(asked.status)) return Status();
       if (asked.outcome == Outcome::kRefused) return asked.status;
-      const Status locked = asked.status.is(kLocked) ? asked.status : lock();
+      const Status locked = asked.status.is(kLocked) ? asked.status : lock(asked.ok());
       if (locks_.are_held()) return Status();
       if (asked.ok() && !locked.ok() && !locked.is(kLocked)) {
         notices_.say(LogLevel::kWarning, "leaves its storage to the host: " + locked.text());
         return Status();
       }
-      const Answer waited = wait(&pauses, asked.ok() ? locked : asked.status, limit);
+      const Answer waited =
+          wait(&pauses, asked.ok() || locked.is(kNeedsHost) ? locked : asked.status, limit);
       if (!waited.ok()) return waited.status;
     }
   }
@@ -108,7 +139,7 @@ class OwnStorage::Impl {
     for (Pauses pauses; !taken.ok() && !has_ended_;) {
       // It may have taken the replica before its answer was lost.
       if (holder().by == By::kHost) return open_store(left, false, store);
-      const Status locked = lock();
+      const Status locked = lock(false);
       if (locks_.are_held()) return taken;
       wait(&pauses, locked.ok() ? taken : locked, session_.limit());
     }
@@ -168,14 +199,16 @@ class OwnStorage::Impl {
   Holder holder() const { return read_holder(means_.link + "/holder"); }
 
   // Takes the locks if the holder file says that this process has the replica, then too.
-  Status lock() {
+  // `is_confirmed`: the host has just compared the registration with the storage.
+  Status lock(bool is_confirmed) {
     const Holder before = holder();
     if (before.by == By::kUnknown) {
       const std::string file = means_.link + "/holder";
       return io_failed("read", file, access(file.c_str(), R_OK) != 0 ? errno : EIO);
     }
     if (before.by != By::kProcess) return Status();
-    Status status = session_.exclude_others(means_.link);
+    Status status = is_confirmed ? Status() : require_as_before(before.places);
+    if (status.ok()) status = session_.exclude_others(means_.link);
     if (status.ok()) status = locks_.take(means_.link + "/lock", path_of(before.places.log));
     if (!status.ok()) return status;
     const Holder holder = this->holder();
@@ -187,13 +220,29 @@ class OwnStorage::Impl {
     return Status();
   }
 
+  // Without the host, a process starts only where it had state, and with the registration that the
+  // host has accepted (CUT-14).
+  Status require_as_before(const Registration& places) const {
+    const std::string path = path_of(places.log), given = options_.registration->log;
+    const std::string accepted = read_link(registration_link());
+    if (!accepted.empty() && accepted != given) {
+      return needs_host("it is registered at " + given + " now, and was at " + accepted);
+    }
+    return has_files(path) ? Status() : needs_host(path + " is missing or empty");
+  }
+
+  // Its target is the URI of the registration that the host has accepted last.
+  std::string registration_link() const { return means_.link + ".registered"; }
+
   // Asks the host who has the replica, and notes where its files are.
   Answer ask(const WaitLimit& limit, bool* is_with_host) {
     Status noted;
     const auto take = [&](const protocol::KeepResponse& event) {
       // A host of an earlier release does not say where its files are.
       *is_with_host = event.has_served() || event.directory().empty();
-      if (!*is_with_host) noted = point(means_.link, event.directory());
+      if (*is_with_host) return false;
+      noted = point(means_.link, event.directory());
+      if (noted.ok()) noted = point(registration_link(), options_.registration->log);
       return false;
     };
     const Answer answer = keep(limit, take);
