@@ -93,13 +93,10 @@ export function storageHostAdminCalls({
       const pauseMs = await mirror.inTurn(() => mirror.cutOver(on, callerOf(caller)));
       return { pauseMs, primaryLogUri: mirror.sides.primary.uris.log };
     }),
-    finalize: answered(async ({ replica, caller, deletes }) => {
+    finalize: answered(async ({ replica, caller, deletes, parks = false, lost = false }) => {
       const { mirror } = find(replica);
-      const options = { deletes };
-      return {
-        retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))),
-        missing: [],
-      };
+      const options = { deletes, parks, lost };
+      return { retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))) };
     }),
     promote: answered(async ({ replica, caller, reason, primary }) => {
       const by = operatorOf(caller, reason, 'a side is promoted');
@@ -115,10 +112,10 @@ export function storageHostAdminCalls({
       const { by } = callerOf(caller);
       return { uris: urisMessage(await processes.release(replicaText(parseReplica(replica)), by)) };
     }),
-    drop: answered(async ({ replica, caller }) => {
+    drop: answered(async ({ replica, caller, lost = false }) => {
       const { mirror } = find(replica);
-      await mirror.inTurn(() => mirror.drop(callerOf(caller)));
-      return { missing: [] };
+      await mirror.inTurn(() => mirror.drop(callerOf(caller), { lost }));
+      return {};
     }),
   };
 }

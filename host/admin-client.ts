@@ -7,6 +7,8 @@ import type {
   Caller,
   CutOverResponse,
   DeleteResponse,
+  DropRequest,
+  FinalizeRequest,
   Progress,
   PromoteResponse,
   Proof,
@@ -117,7 +119,9 @@ export class AdminClient {
   }
 
   /** @returns where what was primary lies now */
-  async finalize(asked: Asked & { readonly deletes: boolean }): Promise<readonly string[]> {
+  async finalize(
+    asked: Asked & Pick<FinalizeRequest, 'deletes' | 'parks' | 'lost'>,
+  ): Promise<readonly string[]> {
     const { retired } = await this.#asked<{ retired: string[] }>((answer) =>
       this.#client.finalize(asked, answer),
     );
@@ -136,7 +140,7 @@ export class AdminClient {
     return primaryLogUri;
   }
 
-  async drop(asked: Asked): Promise<void> {
+  async drop(asked: Asked & Pick<DropRequest, 'lost'>): Promise<void> {
     await this.#asked<object>((answer) => this.#client.drop(asked, answer));
   }
 

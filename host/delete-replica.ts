@@ -40,6 +40,8 @@ export interface Deletion {
 interface Host {
   readonly families: FamilyRegistry;
   readonly stateDir: string;
+  /** Where its node will start empty: a migration may have left fences there. */
+  readonly named?: InstanceUris | null;
 }
 
 interface Where {
@@ -67,6 +69,7 @@ export function deleteReplica(
     await removeRegistration({ ...host, ...where }, store.replica);
     await host.families.familyOf(uris).withdraw?.(uris, where);
     await deleteData(where, record.primary, missing === null);
+    await removeFences(store, host.families, uris);
     return kept;
   });
 }
@@ -86,7 +89,8 @@ export function forgetReplica(
     for (const ref of instancesOf(record)) {
       const uris = urisNow(host.families, ref);
       const missing = await missingStorage(where, uris);
-      const stays = `${instanceText(uris)} was kept: a node that is configured with it starts on it`;
+      const but = ref.parkedTag === null ? ': a node that is configured with it starts on it' : '';
+      const stays = `${instanceText(uris)} was kept${but}`;
       kept.push(missing === null ? stays : `${missing}, so nothing was deleted there`);
     }
     await journal(store, record, { ...deletion, kept });
@@ -98,7 +102,7 @@ export function forgetReplica(
 /** Runs `remove` under the replica's lock. Then removes the stamps and the record. */
 async function removing(
   store: RecordStore,
-  { families, stateDir }: Host,
+  { families, stateDir, named }: Host,
   remove: (record: BindingRecord) => Promise<string[]>,
 ): Promise<string[]> {
   const { files, replica } = store;
@@ -117,6 +121,7 @@ async function removing(
         await removeStamps({ files, families }, at);
       }
     }
+    if (named) await removeFences(store, families, named);
     await store.remove();
     return kept;
   } finally {
@@ -148,7 +153,6 @@ async function journal(
   });
 }
 
-/** With the fences that stood at its paths while it was parked. */
 async function deleteData(where: Where, { uris }: InstanceRef, isThere: boolean): Promise<void> {
   const { files, families } = where;
   const behind = (await urisBehindFences(where, uris)) ?? uris;
@@ -157,8 +161,16 @@ async function deleteData(where: Where, { uris }: InstanceRef, isThere: boolean)
     const mayBeMountPoint = (await files.stat(path)) !== null && !(await hasFiles(files, path));
     if (isThere || !mayBeMountPoint) await discardDirectory(files, path);
   }
+}
+
+async function removeFences(
+  { files, replica }: RecordStore,
+  families: FamilyRegistry,
+  uris: InstanceUris,
+): Promise<void> {
   for (const path of ownPaths(families, uris)) {
-    if ((await readFence(files, path)) !== null) await removeFence(files, path);
+    if ((await readFence(files, path))?.replica === replicaText(replica))
+      await removeFence(files, path);
   }
 }
 

@@ -174,7 +174,8 @@ export class HostedReplicas {
       if (found instanceof ServedReplica) {
         const actual = 'its host must refuse it: it is served ("cutover" changes sides then)';
         const { side } = promotion;
-        if (!found.isPoisoned) throw fail('promotion.refused', { replica: name, side, actual });
+        if (!found.isPoisoned && !(await isLost(found)))
+          throw fail('promotion.refused', { replica: name, side, actual });
         // It has failed already; what matters is that its locks are gone.
         await found.close().catch(() => {});
       }
@@ -246,7 +247,8 @@ export class HostedReplicas {
       }
       try {
         const remove = isGivenUp ? forgetReplica : deleteReplica;
-        const kept = await remove(store, this.#options, deletion);
+        const named = this.namedLocation(name);
+        const kept = await remove(store, { ...this.#options, named }, deletion);
         this.forget(name);
         const line = [`${name} was deleted: ${deletion.reason}`, ...kept].join('; ');
         this.#options.log(line, { replica: name, by: deletion.by });
@@ -375,6 +377,7 @@ export class HostedReplicas {
 
 /** Whether its state is gone or damaged. A replica that is refused for another reason is not. */
 async function isLost(found: ServedReplica | Error | undefined): Promise<boolean> {
-  const reason = found instanceof ServedReplica ? found.refusal : found;
-  return isLoss(reason);
+  if (!(found instanceof ServedReplica)) return isLoss(found);
+  if (found.refusal !== null) return isLoss(found.refusal);
+  return (await found.mirror.primaryLoss()) !== null;
 }

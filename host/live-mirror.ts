@@ -5,16 +5,18 @@
  *     single(A) → bootstrapping(A, B) → dual(A→B) ⇄ dual(B→A) → single(B)
  *
  * Each change of the record is durable before it takes effect. The work between two changes can be
- * interrupted anywhere and requested again.
+ * interrupted anywhere and requested again. No side is given up before the primary was found on
+ * disk (side-checks.ts).
  */
 import { join } from 'node:path';
 
-import { assert, fail } from '../core/errors.ts';
+import { assert, fail, hasCode, messageOf } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { BindingRecord, FormerMirror, MirrorState } from '../schemas/binding-record.ts';
 import type { EquivalenceReport } from '../schemas/equivalence-report.ts';
 import type { Proof } from '../schemas/proof.ts';
-import { settleFormer } from '../storage/binding/former-mirror.ts';
+import { requireRecognised } from '../storage/binding/former-location.ts';
+import { parkFormer, settleFormer } from '../storage/binding/former-mirror.ts';
 import { ownPaths, urisNow } from '../storage/binding/parking.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
 import { requireCaller } from '../storage/binding/step-guard.ts';
@@ -27,13 +29,16 @@ import type { Pair } from '../storage/replication/open-pair.ts';
 import { withPinned } from '../storage/replication/pinned-pair.ts';
 import { within } from './each-in-time.ts';
 import { HeldProof } from './held-proof.ts';
+import { isLoss, isUnreadable } from './lost-state.ts';
 import { barrierBytes, MirrorBootstrap } from './mirror-bootstrap.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import { MirrorRecord, type PreparedChange } from './mirror-record.ts';
 import { nameMirror } from './name-mirror.ts';
 import { requireClosed, requireNoNewerSnapshot, requireOwnSnapshots } from './own-snapshots.ts';
 import { PairValidation, type Validated, type ValidateOptions } from './pair-validation.ts';
+import type { ReopenElsewhere } from './reopen-check.ts';
 import type { DigestElsewhere } from './restart-check.ts';
+import { SideChecks, type Depth } from './side-checks.ts';
 
 export interface LiveMirrorOptions {
   readonly families: FamilyRegistry;
@@ -44,6 +49,8 @@ export interface LiveMirrorOptions {
   readonly giveWay: GiveWay;
   /** Shows that a mirror restarts, before dual write begins. */
   readonly digestElsewhere?: DigestElsewhere | undefined;
+  /** Shows what a restart would find of the open sides. */
+  readonly reopenElsewhere?: ReopenElsewhere | undefined;
   /** How often a validation reads all of both sides (pair-validation.ts). */
   readonly fullValidationEverySeconds: number;
   /** For the audit log. */
@@ -56,6 +63,15 @@ export interface ProofOnFile {
   readonly file: string;
   /** Of both sides, for it. */
   readonly bytesRead: number;
+}
+
+export interface Finalizing {
+  /** Deletes the previous primary instead of moving it aside. */
+  readonly deletes: boolean;
+  /** For a rollback: the record keeps naming it, behind its fences, until it is dropped. */
+  readonly parks?: boolean;
+  /** The operator's word that it is lost: a location that is not recognised is skipped. */
+  readonly lost?: boolean;
 }
 
 /** How long writes to a detached mirror may take to return. */
@@ -72,6 +88,7 @@ export class LiveMirror {
   readonly #options: LiveMirrorOptions;
   readonly #record: MirrorRecord;
   readonly #validation: PairValidation;
+  readonly #checks: SideChecks;
   #held: HeldProof | null = null;
   /** One operation at a time: each begins with the state that the one before has left. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -82,6 +99,13 @@ export class LiveMirror {
     this.#record = new MirrorRecord(options);
     const { fullValidationEverySeconds: fullEverySeconds, store } = options;
     this.#validation = new PairValidation({ fullEverySeconds, now: () => store.now() });
+    const whileStill = (work: () => Promise<void>) => this.#whileStill(work);
+    this.#checks = new SideChecks({ ...options, whileStill, signal: this.#stopping.signal });
+  }
+
+  /** Why the replica cannot rely on its primary, although that is open; null if it can. */
+  primaryLoss(): Promise<string | null> {
+    return this.#checks.primaryLoss();
   }
 
   /** Both instances as they stand now. */
@@ -128,7 +152,9 @@ export class LiveMirror {
   /** Names `uris` as the mirror to be, or finds it named (name-mirror.ts). */
   async begin(uris: InstanceUris, caller = this.#byHand): Promise<void> {
     const { families, store } = this.#options;
-    await settleFormer(store, families, caller.by);
+    const next = (await store.read())?.former?.next;
+    if (next === 'delete') await this.drop(caller);
+    else await settleFormer(store, families, caller.by);
     await nameMirror(this.#options, uris, caller);
   }
 
@@ -161,7 +187,8 @@ export class LiveMirror {
    * Reads both instances back at one cut while writes go on, except for what an earlier validation
    * has read (pair-validation.ts).
    * @returns the proof that they were equal there
-   * @throws `state.different`; `image.source-changed` if the cut was rewritten meanwhile: then
+   * @throws `state.different`, also if the mirror has lost something; `replica.storage-lost` if the
+   *   primary has; `image.source-changed` if the cut was rewritten meanwhile: then
    *   try again
    */
   async prove(options: ValidateOptions = {}, caller = this.#byHand): Promise<ProofOnFile> {
@@ -172,9 +199,28 @@ export class LiveMirror {
       throw conflict(store, 'prove', 'it has no mirror in dual write');
     // A rollback needs a proof whatever the process does with its snapshots.
     if (!record.mirror.wasPrimary) await this.#requireOwnSnapshots('prove');
-    const migrationId = record.migration?.id ?? 'none';
     this.#held?.release();
     this.#held = null;
+    const loss = await this.#checks.mirrorLoss('reopen');
+    if (loss !== null) throw this.#mirrorDiffers(loss);
+    try {
+      return await this.#compare(record, options, caller);
+    } catch (error) {
+      if (!isUnreadable(error) && !hasCode(error, 'state.different')) throw error;
+      // Whoever hears of a difference gives the mirror up.
+      await this.#checks.requirePrimary('read');
+      throw isLoss(error) ? this.#mirrorDiffers(messageOf(error)) : error;
+    }
+  }
+
+  #mirrorDiffers(loss: string): Error {
+    this.#validation.forget();
+    return fail('state.different', { summary: `the mirror is not as it was written: ${loss}` });
+  }
+
+  #compare(record: BindingRecord, options: ValidateOptions, caller: Caller): Promise<ProofOnFile> {
+    const { store } = this.#options;
+    const migrationId = record.migration?.id ?? 'none';
     const pair = this.#options.pair();
     return withPinned(pair, async (pinned) => {
       const { primary, mirror, keep } = pinned;
@@ -238,6 +284,8 @@ export class LiveMirror {
     if (digest !== undefined && held.proof.source.digest !== digest) {
       throw stale(held.proof.source.digest, digest);
     }
+    const loss = await this.#checks.mirrorLoss('names');
+    if (loss !== null) throw stale(`void, because ${loss}`, held.proof.source.digest);
     await held.bringForward();
     const prepared = await this.#prepareCutover(held, caller);
     let pauseMs = 0;
@@ -283,30 +331,57 @@ export class LiveMirror {
    * After a cutover: ends dual write, durably. Then the previous primary is moved aside, or deleted
    * on request, and fences are put at its places (CUT-8). Call it again after an interruption.
    * @returns where it lies now, by place
-   * @throws `record.conflict` before a cutover, `instance.locked`
+   * @throws `record.conflict` before a cutover, `instance.locked`, `replica.storage-lost`,
+   *   `mirror.location-missing`
    */
-  async finalize(options: { deletes: boolean }, caller = this.#byHand): Promise<string[]> {
+  async finalize(options: Finalizing, caller = this.#byHand): Promise<string[]> {
     const { families, store } = this.#options;
-    const next = options.deletes ? 'delete' : 'retire';
-    await this.#requireLeftClosed();
-    await this.#requireLeftUnused();
-    await this.#leave('finalize', caller, ({ wasPrimary }) => {
-      if (wasPrimary) return { next, why: 'finalized' };
-      throw conflict(store, 'finalize', 'it has not been cut over; "drop" gives a mirror up');
+    const { deletes, parks = false, lost = false } = options;
+    await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
+    await this.#leave(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
+      if (!wasPrimary) {
+        throw conflict(store, 'finalize', 'it has not been cut over; "drop" gives a mirror up');
+      }
+      if (parks) return { next: 'keep', why: 'rolled back' };
+      return { next: deletes ? 'delete' : 'retire', why: 'finalized' };
     });
-    return settleFormer(store, families, caller.by);
+    if (parks) return parkFormer(store, families, { by: caller.by, lost });
+    return settleFormer(store, families, caller.by, false, lost);
   }
 
-  /** Removes and deletes the mirror, or what a failed one left. */
-  async drop(caller = this.#byHand): Promise<void> {
+  /**
+   * Removes and deletes the mirror, or what a failed one left.
+   * @throws as {@link finalize}
+   */
+  async drop(caller = this.#byHand, { lost = false } = {}): Promise<void> {
     const { families, store } = this.#options;
-    await this.#requireLeftClosed();
-    await this.#requireLeftUnused();
+    await this.#requireDispensable(caller, { depth: 'read', lost });
     const { mirror, former } = presentOf(store, await store.read());
     // Only one in dual write is detached, and kept.
     const wasWhole = mirror === null ? former?.next === 'keep' : mirror.stage === 'dual';
     await this.#leave('mirror-drop', caller, () => ({ next: 'delete', why: 'dropped' }));
-    await settleFormer(store, families, caller.by, wasWhole);
+    await settleFormer(store, families, caller.by, wasWhole, lost);
+  }
+
+  /**
+   * The replica can do without its second instance, and nothing else uses that (CUT-11, CUT-13).
+   * Also when an interrupted deletion continues.
+   */
+  async #requireDispensable(
+    caller: Caller,
+    { depth, lost }: { readonly depth: Depth; readonly lost: boolean },
+  ): Promise<void> {
+    const { families, store } = this.#options;
+    await this.#requireLeftClosed();
+    const record = presentOf(store, await store.read());
+    requireCaller(record, caller.claim);
+    const second = record.mirror ?? record.former;
+    if (second === null) return;
+    // The primary has no stamp before dual write, and an unfinished copy could not replace it.
+    if (isUnfinished(record)) await this.#checks.mirrorLoss('names');
+    else await this.#checks.requirePrimary(depth);
+    if (!lost) await requireRecognised(store, families, second);
+    await this.#requireLeftUnused();
   }
 
   /** @throws `instance.locked`: earlier writes to a failed mirror may still reach its files */
@@ -373,6 +448,12 @@ export class LiveMirror {
 /** The mirror, or what a failed one left and nobody has dropped. */
 function leftBy({ mirror, former }: BindingRecord): MirrorState | FormerMirror | null {
   return mirror ?? (former?.next === 'keep' ? former : null);
+}
+
+/** Whether the second instance is not known to have been in dual write. */
+function isUnfinished({ mirror, former }: BindingRecord): boolean {
+  if (mirror !== null) return mirror.stage === 'bootstrapping';
+  return former?.next === 'delete' && !former.wasPrimary;
 }
 
 /** @throws `proof.stale` when the record is of another generation than the proof */

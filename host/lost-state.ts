@@ -1,5 +1,6 @@
 /** Tells the errors of an instance that has lost state from those of a busy or failing machine. */
 import { hasCode } from '../core/errors.ts';
+import { systemFailure } from '../storage/system-failure.ts';
 
 const losses = [
   'replica.storage-lost',
@@ -12,4 +13,9 @@ const losses = [
 
 export function isLoss(error: unknown): boolean {
   return losses.some((code) => hasCode(error, code));
+}
+
+/** A read has failed because of the instance or its disk. */
+export function isUnreadable(error: unknown): boolean {
+  return isLoss(error) || hasCode(systemFailure(error) ?? error, 'io.failed');
 }

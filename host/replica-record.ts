@@ -96,7 +96,10 @@ function requireFree({ replica, migration }: BindingRecord): void {
   });
 }
 
-/** Completes what a kill left of a detached mirror. It does not delay serving. */
+/**
+ * Completes what a kill left of a detached mirror. Its failure does not prevent serving. The primary
+ * must have been opened before (CUT-11).
+ */
 export async function settleLeft(store: RecordStore, options: ServedReplicaOptions): Promise<void> {
   const { families, by, log } = options;
   try {

@@ -6,6 +6,7 @@ import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
 import type { FileLayer } from '../storage/file-layer.ts';
 import type { MirrorPolicy } from '../storage/replication/pair-engine.ts';
+import type { ReopenElsewhere } from './reopen-check.ts';
 import type { DigestElsewhere } from './restart-check.ts';
 
 export interface ServedReplicaOptions {
@@ -31,6 +32,8 @@ export interface ServedReplicaOptions {
   readonly fullValidationEverySeconds: number;
   /** Shows that a mirror restarts; absent where no other process can see the instances. */
   readonly digestElsewhere?: DigestElsewhere;
+  /** Shows what a restart would find; absent likewise. */
+  readonly reopenElsewhere?: ReopenElsewhere;
   /** For the journal: what serves it. */
   readonly by: string;
   /** Told how long each append took, in milliseconds. */

@@ -130,6 +130,7 @@ export class ServedReplica {
       giveWay,
       by,
       digestElsewhere,
+      reopenElsewhere: parts.options.reopenElsewhere,
       fullValidationEverySeconds,
     });
   }
@@ -157,13 +158,13 @@ export class ServedReplica {
       let record = await recordOf(store, options, { mirrorIsLate: false });
       if (takes) record = await takeFromProcess(hands, record);
       await holdByHost(hands, record);
-      await settleLeft(store, options);
       const epoch = await EpochFile.open(given.files, store.directory.epoch);
       first = opener === undefined ? null : { opener, epoch: epoch.raise(opener) };
       // Its failure is that of the session, which begins next.
       first?.epoch.catch(() => {});
       const latencies = new Latencies();
       const serving = await openStore(store, options, { record, latencies, before: null });
+      await settleLeft(store, options);
       await late?.end();
       return new ServedReplica({ options: given, store, lock, epoch, latencies, serving, first });
     } catch (error) {

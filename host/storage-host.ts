@@ -28,6 +28,7 @@ import { servedService } from './read-answers.ts';
 import { StorageHostAdminService } from './proto/gen/storage_host_admin.ts';
 import { ProcessReplicas } from './process-replicas.ts';
 import { readRegistrations, type Registration } from './registration.ts';
+import { reopenElsewhere } from './reopen-check.ts';
 import { digestElsewhere } from './restart-check.ts';
 import { ServedReplica } from './served-replica.ts';
 
@@ -217,8 +218,18 @@ function hostedReplicas(
     const watched = appended === undefined ? {} : { appended };
     const options = () => {
       const uris = urisOf();
-      const shared = { policy, fullValidationEverySeconds, digestElsewhere, by, log, ...watched };
-      return { files, families, stateDir, replica, uris, create, ...shared };
+      const shared = { policy, fullValidationEverySeconds, by, log, ...watched };
+      return {
+        files,
+        families,
+        stateDir,
+        replica,
+        uris,
+        create,
+        digestElsewhere,
+        reopenElsewhere,
+        ...shared,
+      };
     };
     return { replica, options };
   };

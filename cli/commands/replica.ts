@@ -15,6 +15,10 @@ interface ReplicaOptions {
   readonly limit?: number;
 }
 
+interface LeavingOptions extends ReplicaOptions {
+  readonly lost?: boolean;
+}
+
 export async function list({ socket, output }: ReplicaOptions): Promise<void> {
   const replicas = await asked(socket, (client) => client.list());
   if (output !== 'jsonl') print(output, replicas, () => tableOf(replicas));
@@ -73,9 +77,11 @@ export async function cutover(name: string, { socket, output }: ReplicaOptions):
 
 export async function finalize(
   name: string,
-  { socket, output, delete: deletes = false }: ReplicaOptions & { readonly delete?: boolean },
+  { socket, output, delete: deletes = false, lost }: LeavingOptions & { readonly delete?: boolean },
 ): Promise<void> {
-  const retired = await asked(socket, (client) => client.finalize({ ...byHand(name), deletes }));
+  const retired = await asked(socket, (client) =>
+    client.finalize({ ...byHand(name), deletes, lost }),
+  );
   print(output, { replica: name, retired }, () =>
     [
       `${name} has no mirror any more.`,
@@ -104,8 +110,8 @@ export async function promote(
   );
 }
 
-export async function drop(name: string, { socket, output }: ReplicaOptions): Promise<void> {
-  await asked(socket, (client) => client.drop(byHand(name)));
+export async function drop(name: string, { socket, output, lost }: LeavingOptions): Promise<void> {
+  await asked(socket, (client) => client.drop({ ...byHand(name), lost }));
   print(output, { replica: name, mirror: null }, () => `${name} has no mirror any more.`);
 }
 

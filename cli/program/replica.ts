@@ -6,6 +6,8 @@ import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/replica.ts'));
 
+const lostHelp = "the previous primary's disk is lost for good: continue without it";
+
 export function addCommands(program: Command): void {
   const replica = program
     .command('replica')
@@ -42,6 +44,7 @@ export function addCommands(program: Command): void {
   );
   named('finalize', 'end dual write and move the previous primary aside')
     .option('--delete', 'delete it instead')
+    .option('--lost', lostHelp)
     .action(run(({ finalize }) => finalize));
   named(
     'promote',
@@ -55,9 +58,9 @@ export function addCommands(program: Command): void {
         .default('mirror'),
     )
     .action(run(({ promote }) => promote));
-  named('drop', 'remove and delete the mirror, or what a failed one left').action(
-    run(({ drop }) => drop),
-  );
+  named('drop', 'remove and delete the mirror, or what a failed one left')
+    .option('--lost', lostHelp)
+    .action(run(({ drop }) => drop));
   named('release', 'give a replica back to its process for good, and print where it lies').action(
     run(({ release }) => release),
   );

@@ -41,6 +41,13 @@ export const hostErrors = {
     remedy:
       'Check its disk. Then remove the mirror (roll back, or "replica drop") and make it again.',
   },
+  'mirror.location-missing': {
+    ...refused,
+    message:
+      'Cannot put away the previous primary of {replica}: its disk must be there: {paths} is not mounted, or was wiped',
+    remedy:
+      'Nothing was written there. Mount the disk and try again. If it is lost for good, add --lost to "replica finalize" or "replica drop".',
+  },
   'mirror.behind': {
     retryable: true,
     httpStatus: 503,

@@ -1,7 +1,8 @@
 /**
  * Moves aside, deletes or keeps a detached mirror (CUT-8). The record names it first (`former`),
  * and what has to be done with it. So if a crash interrupts this, the next opening of the replica
- * completes it. Each function first checks what is done, and does only the rest.
+ * completes it. Each function first checks what is done, and does only the rest. Nothing is written
+ * at a location that is not recognised (former-location.ts).
  */
 import { dirname } from 'node:path';
 
@@ -12,45 +13,92 @@ import type { FamilyRegistry } from '../family-registry.ts';
 import { readFence } from '../fence-text.ts';
 import type { FileLayer } from '../file-layer.ts';
 import { writeFence } from './fence-file.ts';
+import { findFormer, requireRecognised, retiredTag } from './former-location.ts';
+import { readJournal } from './journal.ts';
 import { ownPaths, urisNow } from './parking.ts';
 import { fencePath, moveToTrash, parkedName, removeTrash, trashName } from './path-fence.ts';
-import type { RecordStore } from './record-store.ts';
+import type { AuditNote, RecordStore } from './record-store.ts';
 
 interface Places {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
 }
 
+/** The journal's events for a former mirror that the record has stopped naming. */
+const endings = { retire: 'mirror-retired', delete: 'mirror-deleted', missing: 'mirror-missing' };
+
 /**
  * Moves aside or deletes the detached mirror that the record names, then clears its name. One that
  * has to be kept stays. Nothing may have it open.
  * @param wasWhole it is known to have been in dual write, though its directories may be lost
+ * @param lost the operator's word that it is lost: unrecognised locations are skipped
  * @returns where it lies now, by place; empty if it was deleted or there was none
+ * @throws `mirror.location-missing`
  */
 export async function settleFormer(
   store: RecordStore,
   families: FamilyRegistry,
   by: string,
   wasWhole = false,
+  lost = false,
 ): Promise<string[]> {
   const former = (await store.read())?.former ?? null;
   if (former === null || former.next === 'keep') return [];
   const places = { files: store.files, families };
+  if (!lost) await requireRecognised(store, families, former);
+  const { paths, missing } = await findFormer(store, families, former);
   if (former.next === 'delete') {
     await store.locked(() => withdraw(places, former.ref, wasWhole || former.wasPrimary));
   }
-  const lies = former.wasPrimary
-    ? await putBehindFences(store, families, former)
-    : await discardInstance(places, urisNow(families, former.ref)).then(() => []);
-  await store.locked(async ({ record, write }) => {
-    if (record === null || JSON.stringify(record.former) !== JSON.stringify(former)) return;
-    const details = { former: former.ref, lies };
-    await write({
-      next: { ...record, former: null },
-      audit: { event: `mirror-${former.next}d`, by, details },
-    });
-  });
+  const lies: string[] = [];
+  for (const path of paths) {
+    if (former.wasPrimary) lies.push(...(await putBehindFence(store, former, path)));
+    else await discardDirectory(store.files, path);
+  }
+  const event = endings[missing.length > 0 ? 'missing' : former.next];
+  const details = { former: former.ref, lies, ...(missing.length > 0 && { missing, lost }) };
+  await replaceFormer(store, { former, next: null, audit: { event, by, details } });
   return lies;
+}
+
+/**
+ * Puts a previous primary that has to be kept behind fences. The record goes on naming it.
+ * @returns where it lies now, by place
+ * @throws `mirror.location-missing`
+ */
+export async function parkFormer(
+  store: RecordStore,
+  families: FamilyRegistry,
+  { by, lost }: { readonly by: string; readonly lost: boolean },
+): Promise<string[]> {
+  const former = (await store.read())?.former ?? null;
+  if (former?.next !== 'keep') return [];
+  if (!lost) await requireRecognised(store, families, former);
+  const { paths, missing } = await findFormer(store, families, former);
+  const lies: string[] = [];
+  for (const path of paths) lies.push(...(await putBehindFence(store, former, path)));
+  const next = { ...former, ref: { ...former.ref, parkedTag: retiredTag(former) } };
+  const audit = { event: 'mirror-parked', by, details: { former: former.ref, lies, missing } };
+  await replaceFormer(store, { former, next, audit });
+  return lies;
+}
+
+/** The paths at which nothing was found when the last former mirror was to be put away. */
+export async function lastMissing({ files, directory }: RecordStore): Promise<string[]> {
+  const events: readonly unknown[] = Object.values(endings);
+  const lines = await readJournal(files, directory.journal);
+  const missing = lines.findLast(({ event }) => events.includes(event))?.['missing'];
+  return Array.isArray(missing) ? missing.map(String) : [];
+}
+
+async function replaceFormer(
+  store: RecordStore,
+  change: { former: FormerMirror; next: FormerMirror | null; audit: AuditNote },
+): Promise<void> {
+  await store.locked(async ({ record, write }) => {
+    if (record === null || JSON.stringify(record.former) !== JSON.stringify(change.former)) return;
+    await write({ next: { ...record, former: change.next }, audit: change.audit });
+  });
 }
 
 /** No fence covers a shared place: another replica may have voted there during the copy. */
@@ -61,40 +109,40 @@ async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Pr
   await family.withdraw?.(ref.uris, places);
 }
 
-/** At each place stands a fence; the directory is beside it, under a parked name, or deleted. */
-async function putBehindFences(
+/**
+ * A fence stands at the path; the directory is beside it, under a parked name, or deleted.
+ * @returns the parked name, if a directory is there
+ */
+async function putBehindFence(
   store: RecordStore,
-  families: FamilyRegistry,
   former: FormerMirror,
+  path: string,
 ): Promise<string[]> {
   const { files } = store;
   const owner = { replica: replicaText(store.replica), migration: former.tag };
-  const lies: string[] = [];
-  for (const path of ownPaths(families, former.ref.uris)) {
-    const parked = parkedName(path, `retired-${former.tag}`);
-    await store.locked(async () => {
-      const fence = await readFence(files, path);
-      const { parkedTag } = former.ref;
-      const before = parkedTag === null ? null : parkedName(path, parkedTag);
-      if (fence !== null && fence.parked === before) {
-        // Behind a fence already, under another name.
-        await moveToTrash(files, { parked: before, trash: parked });
-        await writeFence(files, path, { ...fence, ...owner, parked });
-      } else if (fence?.parked !== parked) await fencePath(files, { path, parked }, owner);
-      else await files.syncDirectory(dirname(path));
-    });
-    if (former.next === 'retire') {
-      lies.push(parked);
-      continue;
-    }
-    const trash = trashName(parked, former.tag);
-    await store.locked(async () => {
-      await moveToTrash(files, { parked, trash });
-      await writeFence(files, path, { ...owner, parked, holds: 'deleted' });
-    });
-    await removeTrash(files, trash);
-  }
-  return lies;
+  const parked = parkedName(path, retiredTag(former));
+  const isParked = await store.locked(async () => {
+    const fence = await readFence(files, path);
+    const { parkedTag } = former.ref;
+    const before = parkedTag === null ? null : parkedName(path, parkedTag);
+    if (fence?.parked === parked) await files.syncDirectory(dirname(path));
+    else if (fence !== null && fence.parked === before) {
+      // Behind a fence already, under another name.
+      await moveToTrash(files, { parked: before, trash: parked });
+      const holds = (await files.stat(parked)) === null ? 'nothing' : fence.holds;
+      await writeFence(files, path, { ...owner, parked, holds });
+    } else await fencePath(files, { path, parked }, owner);
+    return (await files.stat(parked)) !== null;
+  });
+  if (former.next !== 'delete') return isParked ? [parked] : [];
+  const trash = trashName(parked, former.tag);
+  await store.locked(async () => {
+    await moveToTrash(files, { parked, trash });
+    if ((await files.stat(trash)) === null) return;
+    await writeFence(files, path, { ...owner, parked, holds: 'deleted' });
+  });
+  await removeTrash(files, trash);
+  return [];
 }
 
 /** Deletes an instance that was never primary, also an incomplete one, and frees its places. */

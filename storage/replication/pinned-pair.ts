@@ -36,3 +36,21 @@ export async function withPinned<Result>(
     await views.mirror?.close();
   }
 }
+
+/** As {@link withPinned}, but the mirror is not touched: it may be damaged. */
+export async function withPrimaryPinned<Result>(
+  { instance, engine }: Pair,
+  work: (primary: Instance) => Promise<Result>,
+): Promise<Result> {
+  const since = engine.track();
+  try {
+    const view = await instance.runExclusive(() => pinView(engine.primary, since));
+    try {
+      return await work(view);
+    } finally {
+      await view.close();
+    }
+  } finally {
+    engine.untrack(since);
+  }
+}

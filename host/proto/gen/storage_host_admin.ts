@@ -226,14 +226,16 @@ export interface FinalizeRequest {
   caller: Caller | undefined;
   deletes: boolean;
   /** The operator accepts that the previous primary is lost: go on if its location is not recognised. */
-  lost?: boolean | undefined;
+  lost?:
+    | boolean
+    | undefined;
+  /** For a rollback: it stays the replica's former mirror, behind its fences, until Drop deletes it. */
+  parks?: boolean | undefined;
 }
 
 export interface FinalizeResponse {
   /** Where what was primary lies now; empty when it was deleted or there was none. */
   retired: string[];
-  /** Its paths at which nothing was found, so that nothing was moved or deleted there. */
-  missing: string[];
 }
 
 export interface PromoteRequest {
@@ -261,8 +263,6 @@ export interface DropRequest {
 }
 
 export interface DropResponse {
-  /** As in FinalizeResponse. */
-  missing: string[];
 }
 
 export interface DeleteRequest {
@@ -1862,7 +1862,7 @@ export const CutOverResponse: MessageFns<CutOverResponse> = {
 };
 
 function createBaseFinalizeRequest(): FinalizeRequest {
-  return { replica: "", caller: undefined, deletes: false, lost: undefined };
+  return { replica: "", caller: undefined, deletes: false, lost: undefined, parks: undefined };
 }
 
 export const FinalizeRequest: MessageFns<FinalizeRequest> = {
@@ -1878,6 +1878,9 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
     }
     if (message.lost !== undefined) {
       writer.uint32(32).bool(message.lost);
+    }
+    if (message.parks !== undefined) {
+      writer.uint32(40).bool(message.parks);
     }
     return writer;
   },
@@ -1927,6 +1930,14 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
             message.lost = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.parks = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1941,16 +1952,13 @@ export const FinalizeRequest: MessageFns<FinalizeRequest> = {
 };
 
 function createBaseFinalizeResponse(): FinalizeResponse {
-  return { retired: [], missing: [] };
+  return { retired: [] };
 }
 
 export const FinalizeResponse: MessageFns<FinalizeResponse> = {
   encode(message: FinalizeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.retired) {
       writer.uint32(10).string(v!);
-    }
-    for (const v of message.missing) {
-      writer.uint32(18).string(v!);
     }
     return writer;
   },
@@ -1974,14 +1982,6 @@ export const FinalizeResponse: MessageFns<FinalizeResponse> = {
             }
 
             message.retired.push(reader.string());
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.missing.push(reader.string());
             continue;
           }
         }
@@ -2191,14 +2191,11 @@ export const DropRequest: MessageFns<DropRequest> = {
 };
 
 function createBaseDropResponse(): DropResponse {
-  return { missing: [] };
+  return {};
 }
 
 export const DropResponse: MessageFns<DropResponse> = {
-  encode(message: DropResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    for (const v of message.missing) {
-      writer.uint32(10).string(v!);
-    }
+  encode(_: DropResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
@@ -2215,14 +2212,6 @@ export const DropResponse: MessageFns<DropResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.missing.push(reader.string());
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
