@@ -110,7 +110,7 @@ export class ServedNode {
     await node.restartHost();
     await node.append();
     const { give, call, end } = beginSnapshot(node.#client, 'n1', node.#epoch);
-    give({ $case: 'end', value: { sequence: 1n } });
+    give({ $case: 'end', value: { sequence: 1n, mutation: undefined } });
     call.end();
     expect(await end).toMatch(/^published/);
     return node;
