@@ -15,8 +15,11 @@ import { isSame } from '../storage/binding/parking.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import { readProof } from '../storage/equivalence/proof.ts';
 import { askForBulk, askHost, unlessLost } from './ask-storage-host.ts';
+import { requireSourceDisk } from './live-removal.ts';
 import type { Step, StepBody } from './step-runner.ts';
 import { checkProof } from './swap.ts';
+
+export { dropMirror, finalizeLive } from './live-removal.ts';
 
 /** A cut that was rewritten while it was read is read again; a leader changes now and then. */
 const cutsBeforeGivingUp = 10;
@@ -24,6 +27,7 @@ const cutsBeforeGivingUp = 10;
 /** Makes the mirror and begins dual write, after removing what a failed mirror left. */
 export const beginMirror: StepBody = async (step) => {
   const { record, migration } = step.guard;
+  if (migration.direction === 'back') await requireSourceDisk(step);
   if (record.mirror === null && record.former !== null) {
     await askHost(step, (client, asked) => client.drop(asked));
   }
@@ -45,6 +49,7 @@ export const validatePair: StepBody = (step) =>
       if (!isUnfit) throw error;
       const reason = `validation failed: ${error.message}`;
       if (step.guard.migration.direction === 'back') {
+        await requireSourceDisk(step);
         await askHost(step, (client, asked) => client.drop(asked));
         return { outcome: 'different', info: { reason } };
       }
@@ -53,19 +58,23 @@ export const validatePair: StepBody = (step) =>
   });
 
 /**
- * Checks, before a rollback after the cutover, that the source has stayed equal. If it has failed
- * or differs, it is moved aside, and the state is copied back to a fresh instance at its places.
+ * Reads both sides completely before a rollback after the cutover (CUT-11). If the source has
+ * failed or differs, it is moved aside, and the state is copied back to a fresh instance at its
+ * paths. If the target has lost something, the host refuses, and names the way on.
  */
 export const validateWayBack: StepBody = async (step) => {
   const ending = await unlessLost(step, async () => {
     try {
-      return proven(await prove(step, proofAge(step)));
+      // After a proof that was overtaken, only the changes are read again.
+      const isRead = step.guard.migration.results.at(-1)?.outcome === 'stale';
+      return proven(await prove(step, isRead ? proofAge(step) : 0));
     } catch (error) {
       if (!hasCode(error, 'state.different')) throw error;
       return { outcome: 'different', info: { reason: error.message } };
     }
   });
   if (ending.outcome === 'done') return ending;
+  await requireSourceDisk(step);
   const aside = await askHost(step, (client, asked) =>
     client.finalize({ ...asked, deletes: false }),
   );
@@ -116,22 +125,6 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
     }
   });
 }
-
-/** Removes the present mirror, which is the target, also after a rollback. */
-export const dropMirror: StepBody = async (step) => {
-  await askHost(step, (client, asked) => client.drop(asked));
-  return {
-    outcome: 'done',
-    info: { dropped: step.guard.record.mirror?.ref.uris.log ?? 'nothing' },
-  };
-};
-
-/** The host ends dual write, durably, and then moves the source aside (CUT-8). */
-export const finalizeLive: StepBody = async (step) => {
-  const { deleteSource: deletes } = step.guard.migration.input.policy;
-  const retired = await askHost(step, (client, asked) => client.finalize({ ...asked, deletes }));
-  return { outcome: 'done', info: { source: deletes ? 'deleted' : retired.join(', ') } };
-};
 
 /** Whether the policy asks for a newer proof than the one on record. */
 async function isTooOld(step: Step, file: string): Promise<boolean> {

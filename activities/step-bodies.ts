@@ -10,6 +10,7 @@ import { fence, fenceTarget } from './fence.ts';
 import { finalize } from './finalize.ts';
 import { forwardDigest, forwardRestore } from './forward-again.ts';
 import { hookStep } from './hook-step.ts';
+import { thenDeleteMirror } from './live-removal.ts';
 import {
   beginMirror,
   cutBack,
@@ -65,7 +66,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'replace-back': hookStep('replace', 'source'),
   'start-back': ifSourceIsThere(hookStep('start', 'source')),
   'probe-back': byMode({
-    live: probeBack,
+    live: thenDeleteMirror(probeBack),
     stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),
     binary: probeBack,
   }),

@@ -38,7 +38,8 @@ const both: Needs = { source: 'wait', target: 'wait' };
 
 /**
  * In the forward direction. A step that is not listed touches no location or looks for itself, as
- * do all steps of a copy back (`reversal.ts`) and `finalize` (`finalize-checks.ts`).
+ * do all steps of a copy back (`reversal.ts`), `finalize` (`finalize-checks.ts`) and the steps that
+ * give up a side of a live replica (`live-removal.ts`).
  */
 const needs: Readonly<Record<MigrationMode, Partial<Record<StepPhase, Needs>>>> = {
   stopped: {
@@ -52,7 +53,8 @@ const needs: Readonly<Record<MigrationMode, Partial<Record<StepPhase, Needs>>>> 
     swap: both,
     'rollback-stop': { target: 'ask', source: 'ask' },
   },
-  live: { mirror: { source: 'wait' } },
+  // The storage host checks the primary, and offers to promote the mirror if that is lost.
+  live: { mirror: both, validate: { target: 'wait' }, swap: { target: 'wait' } },
   binary: { stop: { source: 'wait' }, 'rollback-stop': { source: 'wait' } },
 };
 

@@ -4,6 +4,7 @@
  */
 import { hasCode, QuorumshiftError } from '../core/errors.ts';
 import type { BindingRecord, InstanceRef } from '../schemas/binding-record.ts';
+import { isLoss } from './lost-state.ts';
 
 export interface Advised {
   /** `<cluster>/<member>` */
@@ -111,6 +112,12 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const isOurs = migration === null || migration.mode !== 'stopped';
   const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening'];
   const isElsewhere = elsewhere.includes(refusal.code);
+  if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal)) {
+    return {
+      situation: `It is not served: its state is missing or damaged. Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group and delete the replica.`,
+      next: [command(advised, 'delete', '--reason "…"')],
+    };
+  }
   if (mirror?.stage !== 'dual' || !isOurs || isElsewhere) return told;
   const [primary, second] = [record.primary.uris.log, mirror.ref.uris.log];
   const promote = (side: string) =>

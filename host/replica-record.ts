@@ -9,9 +9,11 @@ import { absoluteUris } from '../storage/absolute-uris.ts';
 import { firstRecord } from '../storage/binding/first-record.ts';
 import { settleFormer } from '../storage/binding/former-mirror.ts';
 import { requireNotNewer } from '../storage/binding/generation-stamp.ts';
+import { missingStorage } from '../storage/binding/missing-storage.ts';
 import { NamedPlaces } from '../storage/binding/named-instances.ts';
 import { urisNow } from '../storage/binding/parking.ts';
 import { RecordStore } from '../storage/binding/record-store.ts';
+import type { InstanceUris } from '../storage/contracts.ts';
 import type { PathLock } from '../storage/file-layer.ts';
 import { lockInstance } from '../storage/instance-lock.ts';
 import { openNamed, requireOwnName } from '../storage/open-named.ts';
@@ -66,7 +68,7 @@ export async function recordOf(
   return store.locked(async ({ record, write, confirm }) => {
     if (record !== null) {
       requireFree(record);
-      await requireStorage({ store, families }, record.primary.uris);
+      await requirePrimary(store, options, record.primary.uris);
       // A restored record from before a promotion would take its primary for a mirror.
       const mirror = record.mirror?.stage === 'dual' && !mirrorIsLate ? record.mirror : null;
       const named = mirror === null ? [] : [urisNow(families, mirror.ref)];
@@ -84,6 +86,17 @@ export async function recordOf(
     const next = firstRecord(replica, uris);
     return write({ next, audit: { event: 'serve', by, details: { primary: uris } } });
   });
+}
+
+/** @throws `replica.storage-lost` if it is taken from its process, else `instance.missing` */
+async function requirePrimary(
+  store: RecordStore,
+  { files, families, takes }: ServedReplicaOptions,
+  uris: InstanceUris,
+): Promise<void> {
+  if (takes === true) return requireStorage({ store, families }, uris);
+  const actual = await missingStorage({ files, families }, uris);
+  if (actual !== null) throw fail('instance.missing', { instance: uris.log, actual });
 }
 
 function requireFree({ replica, migration }: BindingRecord): void {

@@ -35,7 +35,8 @@ export const storageErrors = {
   'instance.missing': {
     ...refused,
     message: 'Cannot open "{instance}": nothing is there: {actual}',
-    remedy: 'Check the path; use import or a migration to create an instance.',
+    remedy:
+      'Check the path, and that its disk is mounted; use import or a migration to create an instance. For a replica of a storage host, see "quorumshift replica show <replica>".',
   },
   'instance.misnamed': {
     ...refused,

@@ -83,11 +83,17 @@ export async function parkFormer(
   return lies;
 }
 
-/** The paths at which nothing was found when the last former mirror was to be put away. */
-export async function lastMissing({ files, directory }: RecordStore): Promise<string[]> {
+/** The paths at which nothing was found when this migration last put a mirror away. */
+export async function lastMissing(
+  { files, directory }: RecordStore,
+  migrationId: string,
+): Promise<string[]> {
   const events: readonly unknown[] = Object.values(endings);
   const lines = await readJournal(files, directory.journal);
-  const missing = lines.findLast(({ event }) => events.includes(event))?.['missing'];
+  const last = lines.findLast(
+    ({ event, migration }) => events.includes(event) && migration === migrationId,
+  );
+  const missing = last?.['missing'];
   return Array.isArray(missing) ? missing.map(String) : [];
 }
 

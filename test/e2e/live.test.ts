@@ -80,6 +80,16 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
       return status?.waiting?.kind === kind ? status : null;
     });
 
+  /** Its marker has gone with its directory, so it may be a disk that is not mounted. */
+  const acceptLostSource = async () => {
+    const { client, replica } = environment;
+    await eventually('the question', async () => {
+      const { status } = await client.status(replica);
+      return status?.waiting?.reason.includes('source-lost');
+    });
+    await client.accept(replica, { loss: 'source-lost', reason: 'test' });
+  };
+
   /** Some writes for each step; more would only take the machine from it. */
   const write = () => new SteadyWriter(host.client, environment.replica.member, { pauseMs: 5 });
 
@@ -197,6 +207,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
       former: { next: 'keep' },
     });
     await client.rollback(replica, 'test');
+    await acceptLostSource();
     expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
     await expectAll(last);
     expect(await environment.store.read()).toMatchObject({
@@ -225,6 +236,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     host = await environment.startHost();
     await compared('lost');
     await client.complete(replica);
+    await acceptLostSource();
     expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
     await expectAll(last);
   });

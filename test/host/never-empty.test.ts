@@ -152,8 +152,8 @@ describe.each(schemes)('a node whose host has its storage, on %s [CUT-14]', (sch
     expect(await run('other').catch(codeOf)).toBe('replica.other-location');
     await rename(at('n1'), at('new'));
     expect(await run('new').catch(codeOf)).toBe('replica.other-location');
-    expect(await run('n1').catch(codeOf)).toBe('replica.storage-lost');
-    expect(await run('n1').catch(codeOf)).toBe('replica.storage-lost');
+    expect(await run('n1').catch(codeOf)).toBe('instance.missing');
+    expect(await run('n1').catch(codeOf)).toBe('instance.missing');
     expect(await readdir(at(''))).toEqual(['new']);
     await new Operator(place).release();
     expect(await run('new')).toBe(5n);
@@ -175,7 +175,7 @@ describe.each(schemes)('a node whose host has its storage, on %s [CUT-14]', (sch
     await rm(first, { recursive: true });
     await mkdir(first);
     await restart();
-    expect(await runOnHost(host.client, null).catch(codeOf)).toBe('replica.storage-lost');
+    expect(await runOnHost(host.client, null).catch(codeOf)).toBe('instance.missing');
     expect(await readdir(first)).toEqual([]);
     await operator.delete();
     await restart();

@@ -161,9 +161,12 @@ export class ServedNode {
     expect(await readEntries(this.#client, 'n1', range)).toEqual(entriesOf(1n, this.#last));
   }
 
+  get journal(): string {
+    return `${this.place.directory}/state/replicas/kv/n1/journal.jsonl`;
+  }
+
   async events(): Promise<unknown[]> {
-    const journal = `${this.place.directory}/state/replicas/kv/n1/journal.jsonl`;
-    return (await readJournal(files, journal)).map(({ event }) => event);
+    return (await readJournal(files, this.journal)).map(({ event }) => event);
   }
 
   promote(side: 'mirror' | 'primary' = 'mirror'): Promise<string> {
