@@ -8,7 +8,7 @@
  */
 import { join } from 'node:path';
 
-import { hasCode } from '../core/errors.ts';
+import { hasCode, messageOf } from '../core/errors.ts';
 import type { Proof } from '../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
 import { isSame } from '../storage/binding/parking.ts';
@@ -44,11 +44,11 @@ export const validatePair: StepBody = (step) =>
     try {
       return proven(await prove(step, proofAge(step)));
     } catch (error) {
-      const isUnfit =
-        hasCode(error, 'state.different') || hasCode(error, 'snapshot.kept-elsewhere');
-      if (!isUnfit) throw error;
-      const reason = `validation failed: ${error.message}`;
-      if (step.guard.migration.direction === 'back') {
+      const isBack = step.guard.migration.direction === 'back';
+      const isUnfit = isBack ? isMirrorFault(error) : hasCode(error, 'state.different');
+      if (!isUnfit && !hasCode(error, 'snapshot.kept-elsewhere')) throw error;
+      const reason = `validation failed: ${messageOf(error)}`;
+      if (isBack) {
         await requireSourceDisk(step);
         await askHost(step, (client, asked) => client.drop(asked));
         return { outcome: 'different', info: { reason } };
@@ -69,8 +69,8 @@ export const validateWayBack: StepBody = async (step) => {
       const isRead = step.guard.migration.results.at(-1)?.outcome === 'stale';
       return proven(await prove(step, isRead ? proofAge(step) : 0));
     } catch (error) {
-      if (!hasCode(error, 'state.different')) throw error;
-      return { outcome: 'different', info: { reason: error.message } };
+      if (!isMirrorFault(error)) throw error;
+      return { outcome: 'different', info: { reason: messageOf(error) } };
     }
   });
   if (ending.outcome === 'done') return ending;
@@ -124,6 +124,15 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
       throw error;
     }
   });
+}
+
+/**
+ * The host reads the primary before it reports one of these. If it refuses the whole replica for
+ * such a reason, it refuses to give the mirror up too.
+ */
+function isMirrorFault(error: unknown): boolean {
+  const codes = ['state.different', 'data.corrupt', 'snapshot.file-missing', 'io.failed'] as const;
+  return codes.some((code) => hasCode(error, code));
 }
 
 /** Whether the policy asks for a newer proof than the one on record. */

@@ -10,7 +10,7 @@
  */
 import { join } from 'node:path';
 
-import { assert, fail, hasCode, messageOf } from '../core/errors.ts';
+import { assert, fail, hasCode } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { BindingRecord, FormerMirror, MirrorState } from '../schemas/binding-record.ts';
 import type { EquivalenceReport } from '../schemas/equivalence-report.ts';
@@ -29,7 +29,7 @@ import type { Pair } from '../storage/replication/open-pair.ts';
 import { withPinned } from '../storage/replication/pinned-pair.ts';
 import { within } from './each-in-time.ts';
 import { HeldProof } from './held-proof.ts';
-import { isLoss, isUnreadable } from './lost-state.ts';
+import { isUnreadable } from './lost-state.ts';
 import { barrierBytes, MirrorBootstrap } from './mirror-bootstrap.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import { MirrorRecord, type PreparedChange } from './mirror-record.ts';
@@ -202,20 +202,18 @@ export class LiveMirror {
     this.#held?.release();
     this.#held = null;
     const loss = await this.#checks.mirrorLoss('reopen');
-    if (loss !== null) throw this.#mirrorDiffers(loss);
+    if (loss !== null) {
+      this.#validation.forget();
+      throw fail('state.different', { summary: `the mirror is not as it was written: ${loss}` });
+    }
     try {
       return await this.#compare(record, options, caller);
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'state.different')) throw error;
-      // Whoever hears of a difference gives the mirror up.
+      // The caller will give the mirror up, so the fault must not be the primary's.
       await this.#checks.requirePrimary('read');
-      throw isLoss(error) ? this.#mirrorDiffers(messageOf(error)) : error;
+      throw error;
     }
-  }
-
-  #mirrorDiffers(loss: string): Error {
-    this.#validation.forget();
-    return fail('state.different', { summary: `the mirror is not as it was written: ${loss}` });
   }
 
   #compare(record: BindingRecord, options: ValidateOptions, caller: Caller): Promise<ProofOnFile> {

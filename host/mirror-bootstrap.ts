@@ -16,7 +16,7 @@ import type { ChangeTracker } from '../storage/replication/change-tracker.ts';
 import type { Pair } from '../storage/replication/open-pair.ts';
 import { pairLimits } from '../storage/replication/pair-limits.ts';
 import { withPinned } from '../storage/replication/pinned-pair.ts';
-import { noteDirectories } from './replaced-files.ts';
+import { noteDirectory } from './replaced-files.ts';
 import type { DigestElsewhere } from './restart-check.ts';
 
 /** How much is copied or compared at most while writers wait. The rest is done before. */
@@ -64,7 +64,7 @@ export class MirrorBootstrap {
     const base = await this.#openBase(options);
     try {
       for (let { isShown } = base; !isShown;) isShown = await this.#showRestart(base, options);
-      await noteDirectories(this.#options, base.instance);
+      await noteDirectory(this.#options, base.instance);
       for (let round = 1; ; round += 1) {
         await this.#round(base, { signal: options.signal });
         await this.#options.pair.engine.snapshots.ended();

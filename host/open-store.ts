@@ -21,7 +21,7 @@ import { defaultWindow } from '../storage/replication/pair-window.ts';
 import { requireAcknowledged } from '../storage/replication/plan-recovery.ts';
 import { Watermark } from '../storage/replication/watermark.ts';
 import { requireStartable } from '../storage/state-judge.ts';
-import { noteDirectories } from './replaced-files.ts';
+import { noteDirectory } from './replaced-files.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /** A replica's store while it is open. */
@@ -88,7 +88,7 @@ async function openRef(
 ): Promise<Instance> {
   const context = { files, ...(checked && { checked }) };
   const instance = await families.open(urisNow(families, ref), 'read-write', context);
-  await noteDirectories({ files, families }, instance);
+  await noteDirectory({ files, families }, instance);
   return instance;
 }
 

@@ -17,26 +17,26 @@ interface Where {
   readonly families: FamilyRegistry;
 }
 
-/** Device and inode by path. They are compared only while the instance is open. */
-const opened = new WeakMap<Instance, ReadonlyMap<string, string | null>>();
+/** Device and inode of the first directory. They are compared only while the instance is open. */
+const opened = new WeakMap<Instance, { readonly path: string; readonly identity: string }>();
 
-/** Remembers the directories of an instance that was just opened. */
-export async function noteDirectories(where: Where, instance: Instance): Promise<void> {
-  const identities = new Map<string, string | null>();
-  for (const path of ownPaths(where.families, instance.uris)) {
-    // A failing disk shows in the instance's own operations, which know what to do about it.
-    identities.set(path, await identityOf(where.files, path).catch(() => null));
-  }
-  opened.set(instance, identities);
+/**
+ * Remembers the first directory of an instance that was just opened. It holds the log; the files of
+ * other directories are opened by their paths each time.
+ */
+export async function noteDirectory(where: Where, instance: Instance): Promise<void> {
+  const [path] = ownPaths(where.families, instance.uris);
+  if (path === undefined) return;
+  // A failing disk shows in the instance's own operations, which know what to do about it.
+  const identity = await identityOf(where.files, path).catch(() => null);
+  if (identity !== null) opened.set(instance, { path, identity });
 }
 
-/** The directory that is not the one that was opened, in words; null if all of them are. */
+/** In words, if the directory is not the one that was opened; null if it is. */
 export async function replacedFiles({ files }: Where, instance: Instance): Promise<string | null> {
-  for (const [path, identity] of opened.get(instance) ?? []) {
-    if (identity === null || identity === (await identityOf(files, path))) continue;
-    return `${path} was removed, replaced or unmounted while the storage host had it open`;
-  }
-  return null;
+  const noted = opened.get(instance);
+  if (noted === undefined || noted.identity === (await identityOf(files, noted.path))) return null;
+  return `${noted.path} was removed, replaced or unmounted while the storage host had it open`;
 }
 
 /**

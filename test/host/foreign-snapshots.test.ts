@@ -102,6 +102,6 @@ describe('a process that keeps its snapshots beside its log in the host', () => 
     const holder = await holdOpen(join(place.directory, 'n1', 'log', 'log_meta'), 'r');
     await expect(operator.finalize()).rejects.toThrow(`held by pid ${holder.pid} (`);
     await holder.end();
-    expect(await operator.finalize()).toHaveLength(3);
+    expect(await operator.finalize()).toHaveLength(2);
   });
 });

@@ -103,6 +103,14 @@ describe('a live migration', () => {
     await node.expectAllOn(node.source);
   });
 
+  test('copies the state back if an old entry of the source is damaged [CUT-11]', async () => {
+    const { node, runTo, rollBack } = await migratedTo('soak', schemes);
+    await node.source.damageFirstEntry();
+    await rollBack();
+    await runTo();
+    await node.expectAllOn(node.source);
+  });
+
   test('keeps its target before the cutover if the source has lost a file [CUT-11]', async () => {
     const { node, runTo, rollBack } = await migratedTo('swap', schemes);
     await node.source.loseFile('snapshot');

@@ -51,11 +51,7 @@ test('a mirror is not dropped if an old entry of the primary is damaged [CUT-11]
   const node = await ServedNode.start(['local', 'sqlite']);
   await node.operator.mirror(node.target.uri);
   await expect(node.promote()).rejects.toMatchObject({ code: 'promotion.refused' });
-  const segment = (await node.source.files()).find((name) => name.includes('log_inprogress'));
-  const path = join(node.source.mount, segment ?? '');
-  const bytes = await readFile(path);
-  bytes.writeUInt8(bytes.readUInt8(25) ^ 1, 25);
-  await writeFile(path, bytes);
+  await node.source.damageFirstEntry();
   await expect(node.operator.drop()).rejects.toMatchObject(lost);
   await node.promote();
   await node.expectAllOn(node.target);

@@ -1,5 +1,5 @@
 /** A storage host in this process, a node that writes through it, and what happens to its disks. */
-import { cp, mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { credentials } from '@grpc/grpc-js';
@@ -66,6 +66,15 @@ export class Disk {
     const wanted = part === 'log' ? log : /\/data$/;
     const name = (await this.files()).findLast((one) => wanted.test(one));
     await rm(join(this.mount, name ?? 'no such file'));
+  }
+
+  /** Flips a bit of its payload. For `local` only. */
+  async damageFirstEntry(): Promise<void> {
+    const segment = (await this.files()).find((name) => /log_(inprogress_)?0+1(_|$)/.test(name));
+    const path = join(this.mount, segment ?? 'no such file');
+    const bytes = await readFile(path);
+    bytes.writeUInt8(bytes.readUInt8(25) ^ 1, 25);
+    await writeFile(path, bytes);
   }
 
   /** Sorted paths of all files. */
