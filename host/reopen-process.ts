@@ -18,9 +18,16 @@ process.stdin.unref();
 /** The host holds the instances' locks. */
 const files: FileLayer = { ...nodeFileLayer, lock: async () => ({ release: async () => {} }) };
 
+/** The host may replace a snapshot or a log file while this process opens it. */
+const attempts = 4;
+
 const found: Reopened[] = [];
 for (const uris of JSON.parse(process.argv[2] ?? '') as InstanceUris[]) {
-  found.push(await reopen(uris).catch(failed));
+  let last = await reopen(uris).catch(failed);
+  for (let attempt = 1; attempt < attempts && last.problem !== undefined; attempt += 1) {
+    last = await reopen(uris).catch(failed);
+  }
+  found.push(last);
 }
 process.stdout.write(JSON.stringify(found));
 

@@ -110,8 +110,8 @@ function requireFree({ replica, migration }: BindingRecord): void {
 }
 
 /**
- * Completes what a kill left of a detached mirror. Its failure does not prevent serving. The primary
- * must have been opened before (CUT-11).
+ * Completes what a kill left of a detached mirror. Its failure does not prevent serving. The
+ * primary must have been opened before (CUT-11).
  */
 export async function settleLeft(store: RecordStore, options: ServedReplicaOptions): Promise<void> {
   const { families, by, log } = options;

@@ -6,8 +6,8 @@
  * - `reopen`: besides, another process finds everything that was acknowledged (reopen-check.ts).
  * - `read`: besides, every byte is read back and matches its checksum.
  *
- * Writers go on meanwhile. They wait only if a side looks damaged twice, because that may also be
- * the effect of their writes.
+ * Writers go on meanwhile. They wait for a second look only if a side looks damaged, because that
+ * may also be the effect of their writes.
  */
 import { fail, hasCode, messageOf } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
@@ -106,7 +106,6 @@ export class SideChecks {
     if (reopenElsewhere === undefined) return replaced;
     const doubtful = sides.filter((side, i) => !replaced[i] && ownPaths(families, side.uris)[0]);
     let found = await this.#look(doubtful, depth);
-    if (found.some(Boolean)) found = await this.#look(doubtful, depth);
     // Nobody writes to a store that has failed.
     if (found.some(Boolean) && !pair().instance.isPoisoned) {
       await whileStill(async () => void (found = await this.#look(doubtful, depth)));
