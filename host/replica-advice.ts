@@ -114,8 +114,8 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const isElsewhere = elsewhere.includes(refusal.code);
   if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal)) {
     return {
-      situation: `It is not served: its state is missing or damaged. Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group and delete the replica.`,
-      next: [command(advised, 'delete', '--reason "…"')],
+      situation: `It is not served: its state is missing or damaged. Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group; "replica delete" then lets it start empty.`,
+      next: [],
     };
   }
   if (mirror?.stage !== 'dual' || !isOurs || isElsewhere) return told;
