@@ -10,7 +10,6 @@ export default defineConfig({
     include: ['dist/test/**/*.test.js'],
     globalSetup: ['dist/test/setup/global-setup.js'],
     setupFiles: ['dist/test/setup/running-test.js'],
-    runner: './dist/test/setup/begin-in-time.js',
     reporters: ['default', new RunReport()],
     sequence: { sequencer: LongestFirst },
     // As Node loads them by itself: vitest rewrites the test files alone.

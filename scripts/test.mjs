@@ -1,6 +1,6 @@
-// npm test: sets a fresh machine up and runs tests. Without arguments, the quick choice of
-// test/setup/quick-choice.ts; with `--all` every test; else those that its arguments name (they go
-// to vitest). Ends with "N passed, N failed" on a line of its own.
+// npm test: sets a fresh machine up and runs tests. Without arguments it runs the quick suite, with
+// `--gate` that of continuous integration, and with `--all` every file (test/setup/long-files.ts).
+// Other arguments go to vitest. Ends with "N passed, N failed" on a line of its own.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
@@ -8,16 +8,15 @@ import { pathToFileURL } from 'node:url';
 
 import { build, install, launch, part, program, requireNode, root, run } from './prepare.mjs';
 
+const gateTests = '--gate';
 const everyTest = '--all';
 /** Writes the durations down for everybody. */
 const commitDurations = '--keep-durations';
 
 const given = process.argv.slice(2);
 const forVitest = given
-  .filter((argument) => ![everyTest, commitDurations].includes(argument))
+  .filter((argument) => ![gateTests, everyTest, commitDurations].includes(argument))
   .map((argument) => (argument.endsWith('.test.ts') ? asCompiled(argument) : argument));
-const isQuick =
-  forVitest.length === 0 && !given.includes(everyTest) && process.env.QUORUMSHIFT_LONG !== '1';
 /** Single tests of a file say nothing of its duration. */
 const areWholeFiles = !forVitest.some((argument) => /^(-t|--testNamePattern)\b/.test(argument));
 
@@ -31,10 +30,19 @@ function setup(name) {
   return import(pathToFileURL(join(root, 'dist', 'test', 'setup', `${name}.js`)).href);
 }
 
-/** Paths of the files that do not belong to the quick choice. */
-async function leftOut() {
-  const choice = await setup('quick-choice');
-  return choice.leftOut(choice.testFiles()).map(({ path }) => path);
+/** Arguments for vitest choose among all files, unless `--gate` is given too. */
+function chosenSuite() {
+  if (given.includes(everyTest)) return 'all';
+  if (given.includes(gateTests)) return 'gate';
+  return forVitest.length > 0 || process.env.QUORUMSHIFT_LONG === '1' ? 'all' : 'quick';
+}
+
+/** Compiled paths of the files that do not belong to the suite. */
+async function filesOutside(suite) {
+  const { filesOf } = await setup('suites');
+  const inside = new Set(filesOf(suite));
+  const outside = filesOf('all').filter((file) => !inside.has(file));
+  return outside.map((file) => asCompiled(join('test', file)));
 }
 
 /** Runs vitest; a run that broke before its end counts as one failure. */
@@ -49,7 +57,7 @@ async function runTests(excluded, wanted) {
     try {
       return { code, ...JSON.parse(readFileSync(summary, 'utf8')) };
     } catch {
-      const nothing = { passed: 0, failures: [], leftOut: [], seconds: {} };
+      const nothing = { passed: 0, failures: [], seconds: {} };
       return { code: code === 0 ? 1 : code, failed: 1, ...nothing };
     }
   } finally {
@@ -62,7 +70,7 @@ await launch(async () => {
   requireNode();
   await install();
   await build();
-  const excluded = isQuick ? await leftOut() : [];
+  const excluded = await filesOutside(chosenSuite());
   const result = await part('tests', () => runTests(excluded, forVitest));
   const { code, passed, failed, failures, seconds } = result;
   const durations = await setup('durations');
@@ -70,11 +78,8 @@ await launch(async () => {
   if (given.includes(commitDurations)) {
     durations.keepDurations(durations.committedDurations, seconds);
   }
-  for (const path of result.leftOut) console.log(`left out, for want of time: ${path}`);
   if (excluded.length > 0) {
-    console.log(
-      `Every guarantee was tested; ${excluded.length} longer files were left out: npm test -- ${everyTest}`,
-    );
+    console.log(`${excluded.length} long files are not in this suite: npm test -- ${everyTest}`);
   }
   for (const failure of failures) console.log(`failed: ${failure}`);
   console.log(`${passed} passed, ${failed} failed`);

@@ -1,12 +1,12 @@
 /**
  * How long each test file took, its hooks included: in seconds, by its path under `dist/`. Vitest
- * begins with the longest, and the quick choice leaves long ones out.
+ * begins with the longest.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 
 type Durations = Readonly<Record<string, number>>;
 
-/** Known on a fresh clone, and the same for all: the quick choice rests on them alone. */
+/** Known on a fresh clone. */
 export const committedDurations = 'test/setup/durations.json';
 
 /** Of this clone's own runs. */

@@ -4,7 +4,6 @@
  * eye on tests that hang.
  */
 import { createServer, type Server } from 'node:http';
-import { resolve } from 'node:path';
 
 import type { TestProject } from 'vitest/node';
 
@@ -13,7 +12,6 @@ import { ReadyProcesses } from '../e2e/ready-processes.ts';
 import { makeHungTests, type HungTests } from './hung-tests.ts';
 import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
-import { leftOut, testFiles } from './quick-choice.ts';
 import { startTestServer } from './test-server.ts';
 
 declare module 'vitest' {
@@ -22,8 +20,6 @@ declare module 'vitest' {
     temporalStarter: string;
     /** Directory of the notes of running-test.ts. */
     runningTests: string;
-    /** Whole paths of the files that do not begin after this moment: see begin-in-time.ts. */
-    leftOut: { readonly afterMs: number; readonly files: readonly string[] };
   }
 }
 
@@ -46,10 +42,6 @@ export async function setup(project: TestProject): Promise<void> {
   const install = process.env['QUORUMSHIFT_INSTALL_TOOLCHAINS'] === '1';
   await provideToolchains(project.vitest.state.getPaths(), { install });
   lightenProcesses();
-  const beginBy = process.env['QUORUMSHIFT_BEGIN_BY'];
-  const late = beginBy === undefined ? [] : leftOut(testFiles());
-  const files = late.map(({ path }) => resolve(path));
-  project.provide('leftOut', { afterMs: Number(beginBy ?? Infinity), files });
   project.provide('runningTests', await watchForHungTests());
   project.provide('temporalStarter', await listenForStart());
 }

@@ -7,16 +7,11 @@ import { relative } from 'node:path';
 
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
 
-/** The only test of a file for which there was no time: see begin-in-time.ts. */
-export const cameTooLate = 'left out: there was no time';
-
 export interface RunSummary {
   readonly passed: number;
   readonly failed: number;
   /** What failed, and the first line of why: said again at the very end. */
   readonly failures: readonly string[];
-  /** Files for which there was no time. */
-  readonly leftOut: readonly string[];
   /** Of each file that passed: see durations.ts. */
   readonly seconds: Readonly<Record<string, number>>;
 }
@@ -52,15 +47,10 @@ export class RunReport implements Reporter {
       passed: count('passed'),
       failed: Math.max(failures.length, broken),
       failures,
-      leftOut: files.filter(({ module }) => isLeftOut(module)).map(({ path }) => path),
       seconds: Object.fromEntries(passed.map(({ module, path }) => [path, secondsOf(module)])),
     };
     writeFileSync(summary, JSON.stringify(result));
   }
-}
-
-function isLeftOut({ children }: TestModule): boolean {
-  return [...children.allTests('skipped')].some(({ name }) => name === cameTooLate);
 }
 
 function failureOf(test: TestCase): string[] {

@@ -1,0 +1,20 @@
+/** The test files of `npm test`, `npm test -- --gate` and `npm test -- --all`. */
+import { readdirSync } from 'node:fs';
+
+import { gateAndAll, onlyAll } from './long-files.ts';
+
+const skipped = { quick: [...gateAndAll, ...onlyAll], gate: onlyAll, all: [] } as const;
+
+export type Suite = keyof typeof skipped;
+
+/** Whether an entry of long-files.ts names this file, or a folder that contains it. */
+export function matches(entry: string, file: string): boolean {
+  return entry.endsWith('/') ? file.startsWith(entry) : file === entry;
+}
+
+/** Paths of the sources below `test/`. */
+export function filesOf(suite: Suite): string[] {
+  return readdirSync('test', { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.ts'))
+    .filter((file) => !skipped[suite].some((entry) => matches(entry, file)));
+}
