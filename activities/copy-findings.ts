@@ -15,6 +15,7 @@ import { ownPaths, parkedUris } from '../storage/binding/parking.ts';
 import { replicaDirectory } from '../storage/binding/replica-directory.ts';
 import { outlineText, regression, type StateOutline } from '../storage/binding/state-outline.ts';
 import { readProof } from '../storage/equivalence/proof.ts';
+import { readFence } from '../storage/fence-text.ts';
 import type { AgentContext } from './agent-context.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
 
@@ -61,38 +62,64 @@ export async function stampDoubt(site: MigrationSite, side: Side): Promise<strin
 
 /**
  * The least that this side has to hold; null if nothing was recorded. An earlier release recorded
- * only the proof, which has neither the vote nor the last entry's term.
+ * only the range of its copy, and the term in its proof.
  */
 export async function expectedOutline(
-  { files, stateDir, migration }: MigrationSite,
+  site: MigrationSite,
   side: Side,
 ): Promise<StateOutline | null> {
-  const recorded = recordedOutline(migration, side);
-  const file = firstValidation(migration)?.info['file'];
-  if (recorded !== null || typeof file !== 'string') return recorded;
-  const { proofs } = replicaDirectory(stateDir, migration.input.replica);
-  const proof = await readProof(files, join(proofs, file)).catch(() => null);
-  if (proof === null) return null;
-  const [firstIndex, term] = [BigInt(proof.cut.firstIndex), BigInt(proof.cut.term)];
-  const lastIndex = BigInt(proof.cut.lastIndex);
+  const recorded = recordedOutline(site.migration, side);
+  const [copied] = resultsOf(site.migration, 'copy');
+  if (recorded !== null || copied === undefined) return recorded;
+  const firstIndex = BigInt(copied.info['firstIndex'] ?? 1);
+  const lastIndex = BigInt(copied.info['lastIndex'] ?? 0);
+  const term = await provenTerm(site);
+  // No entry's term exceeds the current term.
+  const lastTerm = term ?? 2n ** 63n;
   const snapshotIndex = firstIndex - 1n;
-  return { firstIndex, lastIndex, lastTerm: term, snapshotIndex, term, vote: null };
+  return { firstIndex, lastIndex, lastTerm, snapshotIndex, term: term ?? 0n, vote: null };
 }
 
-/** What a short read shows that a copy has lost; null if nothing, or if a node has locked it. */
+async function provenTerm({ files, stateDir, migration }: MigrationSite): Promise<bigint | null> {
+  const file = firstValidation(migration)?.info['file'];
+  if (typeof file !== 'string') return null;
+  const { proofs } = replicaDirectory(stateDir, migration.input.replica);
+  const proof = await readProof(files, join(proofs, file)).catch(() => null);
+  return proof && BigInt(proof.cut.term);
+}
+
+/** What a short read shows that a copy has lost; null if nothing, or if a node is using it. */
 export async function stateDoubt(
   inspection: Inspection,
   { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },
 ): Promise<string | null> {
-  const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
+  const { context, families, migration } = inspection;
+  const copy = copyOf(migration, side);
+  const paths = ownPaths(families, copy.uris);
+  if (paths.length === 0) return null;
+  if (!(await isFenced(inspection, side))) {
+    // braft takes no lock, and its files change while they are read.
+    const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
+    if (holders.length > 0) return null;
+  }
+  const reading = await readOutline(context, copy);
   if ('damage' in reading) return reading.isInUse === true ? null : readingText(side, reading);
   const lost = expected && regression(reading.outline, expected);
   return lost === null ? null : `The ${side} has gone backwards: ${lost}`;
 }
 
+/** Whether a fence keeps a node from starting on this side. */
+export async function isFenced(site: MigrationSite, side: Side): Promise<boolean> {
+  for (const path of ownPaths(site.families, copyOf(site.migration, side).uris)) {
+    if ((await readFence(site.files, path)) !== null) return true;
+  }
+  return false;
+}
+
 export function readingText(side: Side, reading: Reading<Outlined>): string {
   if ('outline' in reading) return `The ${side} holds ${outlineText(reading.outline)}`;
-  return `The ${side} cannot be read: ${reading.isInUse === true ? 'a process has it open' : reading.damage}`;
+  if (reading.isInUse === true) return `The ${side} is in use by a process`;
+  return `The ${side} cannot be read: ${reading.damage}`;
 }
 
 /** Both states as a short read shows them, for an operator who has to choose. */

@@ -3,16 +3,19 @@
  * target that a node has run on stays parked until the node has passed its probe on the source
  * (CUT-11).
  */
+import { hasCode } from '../core/errors.ts';
 import type { LeftAside } from '../schemas/binding-record.ts';
-import { missingLocations } from '../storage/binding/location-marker.ts';
+import { holdsAnything, missingLocations } from '../storage/binding/location-marker.ts';
 import { resultsOf, wasAdmitted } from '../storage/binding/migration-history.ts';
 import { removeDraft, removeFence } from '../storage/binding/fence-file.ts';
 import { readFence } from '../storage/fence-text.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
 import { moveToTrash, parkedName, removeTrash, trashName } from '../storage/binding/path-fence.ts';
+import { regression } from '../storage/binding/state-outline.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
-import { locationDoubt } from './copy-findings.ts';
+import { copyOf, expectedOutline, locationDoubt } from './copy-findings.ts';
+import { readOutline } from './read-copy.ts';
 import { ifSourceIsThere } from './source-return.ts';
 import { hasReachedTarget, inspect } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
@@ -22,7 +25,7 @@ export const discard: StepBody = async (step) => {
   const { targetTag } = migration;
   const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info['equal'];
   // The operator has given it up, or the source was in doubt: it may hold what the source lacks.
-  if (isEqual === false)
+  if (isEqual === false && (await mayHoldTarget(step)))
     return keepTarget(step, 'the rollback did not find it equal to the source');
   if (wasAdmitted(migration)) return discardStaging(step, { parked: targetTag });
   return deleteTarget(step);
@@ -35,9 +38,18 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
     const isParked = resultsOf(step.guard.migration, 'discard').at(-1)?.info['parked'];
     if (probed.outcome !== 'done' || isParked === undefined) return probed;
     // The probe may have taken an hour.
-    const deleted = await ifSourceIsThere(deleteTarget)(step);
+    const deleted = await ifSourceIsThere(deleteUnlessBehind)(step);
     return { ...deleted, info: { ...probed.info, ...deleted.info } };
   };
+}
+
+/** A node that a supervisor has started on an emptied source passes its probe too. */
+async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
+  const reading = await readOutline(step.context, copyOf(step.guard.migration, 'source'));
+  const expected = await expectedOutline(inspect(step), 'source');
+  const lost = 'outline' in reading && expected ? regression(reading.outline, expected) : null;
+  if (lost === null) return deleteTarget(step);
+  return keepTarget(step, `the source has gone backwards since it was unfenced: ${lost}`);
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {
@@ -48,9 +60,26 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
     : null;
   if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
   // Before publishing, what lies at a shared place is not this migration's.
-  if (results.some(({ did }) => did === 'publish')) await withdraw(step, target.uris);
+  if (results.some(({ did }) => did === 'publish')) {
+    try {
+      await withdraw(step, target.uris);
+    } catch (error) {
+      // After its probe the node runs, and may have the shared store open for its other groups.
+      if (step.phase !== 'probe-back' || !hasCode(error, 'instance.locked')) throw error;
+      return keepTarget(step, 'a process has its shared store open, so nothing was deleted');
+    }
+  }
   await discardPlace(step, target.uris, targetTag);
   return discardStaging(step, { discarded: targetTag });
+}
+
+/** False if an earlier pass of this rollback has deleted it. */
+async function mayHoldTarget(step: Step): Promise<boolean> {
+  const { files, families } = step.context;
+  const { target, targetTag } = step.guard.migration;
+  if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
+  const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
+  return holdsAnything(files, parked);
 }
 
 async function keepTarget(step: Step, reason: string): Promise<StepEnding> {

@@ -121,11 +121,20 @@ export async function pointBack(step: Step, uris: InstanceUris, tag: string): Pr
 
 /** Puts a parked instance to its places; the fences are removed from the parked names. */
 export async function unfenceInstance(step: Step, uris: InstanceUris, tag: string): Promise<void> {
-  const { files, families } = step.context;
-  for (const path of ownPaths(families, uris)) {
+  const { files } = step.context;
+  for (const path of await fencedLast(step, uris)) {
     const place = { path, parked: parkedName(path, tag) };
     await step.guard.effect(() => unfenceOne(files, place));
   }
+}
+
+/** If somebody has deleted a fence, the others keep the node out until that path is filled. */
+async function fencedLast({ context }: Step, uris: InstanceUris): Promise<string[]> {
+  const [open, fenced]: [string[], string[]] = [[], []];
+  for (const path of ownPaths(context.families, uris)) {
+    ((await readFence(context.files, path)) === null ? open : fenced).push(path);
+  }
+  return [...open, ...fenced];
 }
 
 async function unfenceOne(files: FileLayer, place: FencedPath): Promise<void> {
@@ -141,8 +150,8 @@ export async function restoreInstance(
   step: Step,
   instance: { readonly uris: InstanceUris; readonly tag: string; readonly wasFenced: boolean },
 ): Promise<void> {
-  const { files, families } = step.context;
-  for (const path of ownPaths(families, instance.uris)) {
+  const { files } = step.context;
+  for (const path of await fencedLast(step, instance.uris)) {
     const place = { path, parked: parkedName(path, instance.tag) };
     await step.guard.effect(async () => {
       await removeDraft(files, place.parked);

@@ -1,14 +1,23 @@
 /**
- * Repoints a stopped replica. If the disk that it leaves was wiped or not mounted at a reboot, no
- * fence stood there, and the node may run on an empty instance. A start would leave that process
- * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14).
+ * Repoints a stopped replica. If the disk that it leaves was wiped, restored or not mounted at a
+ * reboot, no fence stood there, and the node may be running on it. A start would leave that process
+ * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14). If it has written
+ * on top of the proven state, the migration does not leave that behind (CUT-12).
  */
+import { fail } from '../core/errors.ts';
+import { replicaText } from '../core/ids.ts';
 import type { Side } from '../core/losses.ts';
 import { lookAt } from '../storage/binding/fence-file.ts';
 import { unlessFailing } from '../storage/binding/location-marker.ts';
 import { resultsOf } from '../storage/binding/migration-history.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
+import { isAhead, outlineText } from '../storage/binding/state-outline.ts';
+import type { StepEnding } from '../storage/binding/step-guard.ts';
+import { expectedOutline } from './copy-findings.ts';
 import { hookStep } from './hook-step.ts';
+import { readOutline } from './read-copy.ts';
+import { giveUp } from './reversal.ts';
+import { inspect } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
 
 /** @param to as the record names the sides */
@@ -18,6 +27,8 @@ export function repoint(to: Side): StepBody {
     const ending = await hookStep('repoint', to)(step);
     if (!(await isOpen(step, from))) return ending;
     await hookStep('stop', from)(step);
+    const written = await writtenSince(step, from);
+    if (written !== null) return turnBack(step, written);
     const reason = `stopped once more, because ${step.guard.migration[from].uris.log} is not fenced`;
     return { ...ending, info: { ...ending.info, reason } };
   };
@@ -29,4 +40,24 @@ async function isOpen({ context, guard: { migration } }: Step, side: Side): Prom
     if ((await unlessFailing(() => lookAt(context.files, path)))?.kind === 'directory') return true;
   }
   return false;
+}
+
+async function writtenSince(step: Step, side: Side): Promise<string | null> {
+  const { migration } = step.guard;
+  const copy = { uris: migration[side].uris, tag: migration[`${side}Tag`] };
+  const reading = await readOutline(step.context, copy);
+  const expected = await expectedOutline(
+    inspect(step),
+    step.phase === 'repoint' ? 'target' : 'source',
+  );
+  if ('damage' in reading || expected === null || !isAhead(reading.outline, expected)) return null;
+  return `The node has written to ${copy.uris.log}, which holds ${outlineText(reading.outline)}`;
+}
+
+/** @throws `target.damaged` on the way forward, where an operator decides on the rollback */
+function turnBack(step: Step, reason: string): StepEnding {
+  const { record, migration } = step.guard;
+  if (migration.direction === 'back') return giveUp(step, reason);
+  if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
+  throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
 }

@@ -11,11 +11,13 @@ import { hasAccepted, recordedOutline, resultsOf } from '../storage/binding/migr
 import { needsChoice } from '../storage/binding/needs-choice.ts';
 import { isAhead } from '../storage/binding/state-outline.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
-import { bothStates, copyOf, locationDoubt, stateDoubt } from './copy-findings.ts';
+import { bothStates, copyOf, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
 import { readAll, readOutline, type Digested } from './read-copy.ts';
 import { inspect, markSide } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
-import { isFenced, primaryDoubt, requireSoundTarget } from './target-checks.ts';
+import { primaryDoubt, requireSoundTarget } from './target-checks.ts';
+
+export const mayHaveRun = 'The node may have written to the source since the rollback unfenced it';
 
 /** For the steps from `copy` to `swap`. In the forward direction `body` runs as it is. */
 export function whileCopyingBack(body: StepBody): StepBody {
@@ -36,29 +38,27 @@ export function whileCopyingBack(body: StepBody): StepBody {
 export function ifPrimaryIsSound(body: StepBody): StepBody {
   return async (step) => {
     if (step.guard.migration.direction === 'forward') {
-      await requireSoundTarget(step);
-      return body(step);
+      const accepted = await requireSoundTarget(step);
+      const ending = await body(step);
+      return { ...ending, info: { ...ending.info, ...accepted } };
     }
     const doubt = await primaryDoubt(step);
     if (doubt === null) return unlessCopyIsDamaged(body)(step);
     const isThere = (await locationDoubt(inspect(step), 'source')) === null;
-    const isUnused = isThere && step.phase === 'admit' && (await isFenced(step));
+    const isUnused = isThere && step.phase === 'admit' && (await isFenced(inspect(step), 'source'));
     return isUnused ? giveUp(step, doubt) : withoutFreshCopy(step, doubt);
   };
 }
 
-/** For `probe` too. The node may be running, so the fresh instance is read only if a hook fails. */
+/** For `probe` too: if the step fails in a copy back, the fresh instance may be the cause. */
 export function unlessCopyIsDamaged(body: StepBody): StepBody {
   return (step) =>
     body(step).catch(async (error: unknown) => {
       const { mode, direction } = step.guard.migration;
       const isFailure = hasCode(error, 'hook.failed') || hasCode(error, 'fence.unexpected');
       if (mode !== 'stopped' || direction === 'forward' || !isFailure) throw error;
-      const expected = recordedOutline(step.guard.migration, 'target');
       const doubt =
-        (await primaryDoubt(step)) ??
-        (await stateDoubt(inspect(step), { side: 'source', expected })) ??
-        (error.code === 'fence.unexpected' ? error.message : null);
+        (await primaryDoubt(step)) ?? (error.code === 'fence.unexpected' ? error.message : null);
       if (doubt === null) throw error;
       return withoutFreshCopy(step, doubt);
     });
@@ -107,7 +107,8 @@ export function fencedDigest(migration: MigrationState): string | null {
 async function withoutFreshCopy(step: Step, doubt: string): Promise<StepEnding> {
   const { record, migration } = step.guard;
   if (!hasAccepted(migration, 'source-lost')) {
-    const found = [doubt, ...(await bothStates(inspect(step)))];
+    const hasRun = ['admit', 'start', 'probe'].includes(step.phase);
+    const found = [doubt, ...(await bothStates(inspect(step))), ...(hasRun ? [mayHaveRun] : [])];
     throw needsChoice({ replica: record.replica, found, choices: ['source-lost'] });
   }
   await markSide(step, 'source');

@@ -13,6 +13,7 @@ import { outlineToJson } from '../storage/binding/state-outline.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import { examineBoth, type Examined } from './examine-copies.ts';
 import { pointFences } from './fence.ts';
+import { mayHaveRun } from './reversal.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
 import type { Step, StepBody } from './step.ts';
 
@@ -27,9 +28,10 @@ export const rollbackDigest: StepBody = async (step) => {
   if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
-  const verdict = rollbackVerdict({ source, target, accepted, ranOn: ranOn(record, migration) });
+  const last = ranOn(record, migration);
+  const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
   if (verdict.do === 'ask') {
-    const found = [...target.found, ...source.found];
+    const found = [...target.found, ...source.found, ...(last === 'source' ? [mayHaveRun] : [])];
     throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
   }
   if (verdict.do === 'copy-back') {
@@ -47,8 +49,10 @@ export const rollbackDigest: StepBody = async (step) => {
 
 function ranOn(record: BindingRecord, migration: MigrationState): Side | null {
   if (isSame(record.primary, migration.target)) return wasAdmitted(migration) ? 'target' : null;
-  const isUnfenced = migration.results.some(({ did }) => did === 'unfence');
-  return isUnfenced ? 'source' : null;
+  const { results } = migration;
+  if (results.findLast(({ outcome }) => outcome === 'lost')?.did === 'repoint-back')
+    return 'target';
+  return results.some(({ did }) => did === 'unfence') ? 'source' : null;
 }
 
 /** Source and target change roles. The old source stays parked, whatever is left of it. */

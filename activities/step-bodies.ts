@@ -29,16 +29,19 @@ import { rollbackDigest } from './rollback-digest.ts';
 import { afterReadingSource, ifSourceIsThere, ifSourceIsWhole } from './source-return.ts';
 import { swap, swapBack } from './swap.ts';
 import { unfence } from './unfence.ts';
+import { ifNothingIsLost, thenRecordState } from './upgrade-checks.ts';
 import { validate } from './validate.ts';
 import type { StepBody } from './step.ts';
 
+const stop = hookStep('stop', 'source');
+const startBack = hookStep('start', 'source');
 const start = hookStep('start', 'target');
 const probeBack = hookStep('probe', 'source');
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
-  stop: hookStep('stop', 'source'),
+  stop: byMode({ stopped: stop, binary: thenRecordState(stop) }),
   fence,
-  'stop-again': hookStep('stop', 'source'),
+  'stop-again': stop,
   look: lookAtSource,
   mirror: beginMirror,
   copy: whileCopyingBack(copy),
@@ -49,7 +52,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   repoint: repoint('target'),
   admit: ifPrimaryIsSound(admit),
   replace: hookStep('replace', 'target'),
-  start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifSourceIsThere(start) }),
+  start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) }),
   probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
@@ -64,7 +67,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'repoint-back': repoint('source'),
   unfence: ifSourceIsWhole(unfence),
   'replace-back': hookStep('replace', 'source'),
-  'start-back': ifSourceIsThere(hookStep('start', 'source')),
+  'start-back': byMode({ stopped: ifSourceIsThere(startBack), binary: ifNothingIsLost(startBack) }),
   'probe-back': byMode({
     live: thenDeleteMirror(probeBack),
     stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),

@@ -47,7 +47,7 @@ const needs: Readonly<Record<MigrationMode, Partial<Record<StepPhase, Needs>>>> 
     fence: both,
     look: both,
     copy: both,
-    publish: both,
+    publish: { target: 'wait' },
     validate: both,
     'digest-again': both,
     swap: both,

@@ -1,10 +1,10 @@
 /** Checks a stopped replica's new primary before a node may start on it (CUT-12, CUT-13). */
-import { hasAccepted, wasAdmitted } from '../storage/binding/migration-history.ts';
-import { needsChoice } from '../storage/binding/needs-choice.ts';
-import { ownPaths } from '../storage/binding/parking.ts';
-import { readFence } from '../storage/fence-text.ts';
 import { fail } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
+import type { StepInfo } from '../schemas/binding-record.ts';
+import { hasAccepted, wasAdmitted } from '../storage/binding/migration-history.ts';
+import { needsChoice } from '../storage/binding/needs-choice.ts';
+import { outlineToJson } from '../storage/binding/state-outline.ts';
 import {
   bothStates,
   copyOf,
@@ -25,35 +25,29 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
   const inspection = inspect(step);
   const side = step.guard.migration.direction === 'back' ? 'source' : 'target';
   const doubt = (await locationDoubt(inspection, side)) ?? (await stampDoubt(inspection, side));
-  if (doubt !== null || !(await isFenced(step))) return doubt;
+  if (doubt !== null) return doubt;
   return stateDoubt(inspection, { side, expected: await expectedOutline(inspection, 'target') });
 }
 
 /**
+ * @returns what the step's result has to record: the state that an operator has accepted
  * @throws `location.missing`, `target.damaged`; `migration.needs-choice` if a node has run on the
  *   target and it can be read
  */
-export async function requireSoundTarget(step: Step): Promise<void> {
+export async function requireSoundTarget(step: Step): Promise<StepInfo> {
   const { record, migration } = step.guard;
   const inspection = inspect(step);
   const doubt = await primaryDoubt(step);
-  if (doubt === null) return;
+  if (doubt === null) return {};
   const reading = await readOutline(step.context, copyOf(migration, 'target'));
-  const mayChoose = step.phase === 'admit' && wasAdmitted(migration) && !('damage' in reading);
-  if (mayChoose && hasAccepted(migration, 'target-behind')) return markSide(step, 'target');
-  if (mayChoose) {
+  if (step.phase === 'admit' && wasAdmitted(migration) && 'outline' in reading) {
+    if (hasAccepted(migration, 'target-behind')) {
+      await markSide(step, 'target');
+      return { targetState: outlineToJson(reading.outline) };
+    }
     const found = [doubt, ...(await bothStates(inspection))];
     throw needsChoice({ replica: record.replica, found, choices: ['target-behind'] });
   }
   await requireLocation(inspection, 'target');
   throw fail('target.damaged', { replica: replicaText(record.replica), found: doubt });
-}
-
-/** Once all its fences are gone, a node may be writing to it. */
-export async function isFenced({ context, guard }: Step): Promise<boolean> {
-  const { files, families } = context;
-  for (const path of ownPaths(families, guard.migration.target.uris)) {
-    if ((await readFence(files, path)) !== null) return true;
-  }
-  return false;
 }

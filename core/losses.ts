@@ -3,7 +3,8 @@
  * (CUT-12, CUT-13). Source and target are those of the migration's input, also in a rollback.
  */
 export const losses = {
-  'source-lost': 'do without the source; a rollback copies the target back to its paths',
+  'source-lost':
+    'do without the source, and lose whatever only it holds; a rollback copies the target back to its paths',
   'source-behind': 'use the source as it is now, and lose what it lacks',
   'target-lost': 'do without the target, and lose what the node has written to it',
   'target-behind': 'use the target as it is now, and lose what it lacks',

@@ -265,6 +265,7 @@ const untilVerdict: readonly Phase[] = [
   'rollback-stop-again',
   'rollback-look',
   'rollback-digest',
+  'rollback-swap',
 ];
 
 /**

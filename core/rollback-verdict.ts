@@ -53,7 +53,9 @@ function asItIs(findings: RollbackFindings, side: Side): Loss[] {
   return findings[side].fit === 'doubtful' ? [`${side}-behind`] : [];
 }
 
-function copyBack({ source, accepted }: RollbackFindings): RollbackVerdict {
+function copyBack(findings: RollbackFindings): RollbackVerdict {
+  const { source, accepted, ranOn } = findings;
+  const instead = ranOn === 'target' ? [] : asItIs(findings, 'source');
   const mayWrite = !source.isMissing || accepted.some((loss) => loss.startsWith('source'));
-  return mayWrite ? { do: 'copy-back' } : { do: 'ask', choices: ['source-lost'] };
+  return mayWrite ? { do: 'copy-back' } : { do: 'ask', choices: ['source-lost', ...instead] };
 }

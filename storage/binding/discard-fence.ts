@@ -55,18 +55,13 @@ async function whyNeeded(place: FencedPlace, fence: Fence): Promise<string | nul
     return 'an import has not ended: import again to complete it, or "import --discard"';
   }
   if ((await files.stat(parked)) !== null) return `${parked} is there`;
-  if ((await resultOf(place, fence)) !== 'finalized') return null;
-  return `${migration} was finalized: whoever is still configured with what ${replica} was on would start empty, and forget its votes`;
-}
-
-/** How the migration of a fence ended, as far as this machine knows. */
-async function resultOf(
-  { files, stateDir }: FencedPlace,
-  { replica, migration }: Fence,
-): Promise<unknown> {
-  const { journal } = replicaDirectory(stateDir, parseReplica(replica));
+  const { journal } = replicaDirectory(place.stateDir, parseReplica(replica));
   const lines = await readJournal(files, journal);
-  return lines.findLast(
+  const ended = lines.findLast(
     (line) => line['event'] === 'ended' && line['endedMigration'] === migration,
-  )?.['result'];
+  );
+  const risk = `whoever is still configured with what ${replica} was on would start empty, and forget its votes`;
+  if (ended?.['result'] === 'finalized') return `${migration} was finalized: ${risk}`;
+  if (fence.holds !== 'deleted' || lines.length > 0) return null;
+  return `${place.stateDir} has no journal of ${replica}, so ${migration} may have been finalized: ${risk}`;
 }

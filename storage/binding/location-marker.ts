@@ -24,7 +24,6 @@ import { readWhole, removeDurably, writeDurably, writeSynced } from '../files.ts
 import { systemFailure } from '../system-failure.ts';
 import { stampOf } from './generation-stamp.ts';
 import { makeFor } from './instance-access.ts';
-import { ownPaths } from './parking.ts';
 import { parkedName } from './path-fence.ts';
 import { replicaDirectory } from './replica-directory.ts';
 
@@ -104,12 +103,21 @@ export async function missingLocations(site: MigrationSite, uris: InstanceUris):
     const isThere = await unlessFailing(
       async () =>
         (await hasTrace(site, location)) ||
-        (!hasMarkers && (await holdsAnything(site.files, location.paths))) ||
+        (!hasMarkers && (await passesUnmarked(site, location))) ||
         (i === 0 && (await hasStamp(site, uris))),
     );
     if (isThere !== true) missing.push(location.directory);
   }
   return missing;
+}
+
+/** A shared store need not exist yet, and neither need the snapshot directory of a source. */
+async function passesUnmarked({ files, migration }: MigrationSite, at: Location) {
+  const isMoved = migration.results.some(
+    ({ did, next }) => did === 'fence' && next === 'stop-again',
+  );
+  if (at.paths.length === 0 || (at.hasOnlySnapshots && !isMoved)) return true;
+  return holdsAnything(files, at.paths);
 }
 
 /** Whether a directory, a fence or anything else is at one of the paths. */
@@ -121,19 +129,27 @@ export async function holdsAnything(files: FileLayer, paths: readonly string[]):
 interface Location {
   readonly directory: string;
   readonly marker: string;
-  readonly paths: string[];
+  /** Those that the instance has to itself. */
+  readonly paths: readonly string[];
+  readonly hasOnlySnapshots: boolean;
 }
 
 function locationsOf({ families, migration }: MigrationSite, uris: InstanceUris): Location[] {
-  const locations = new Map<string, Location>();
-  for (const path of ownPaths(families, uris)) {
-    const directory = dirname(path);
-    const marker = `${path}.quorumshift-${migration.id}-location`;
-    const location = locations.get(directory) ?? { directory, marker, paths: [] };
-    location.paths.push(path);
-    locations.set(directory, location);
-  }
-  return [...locations.values()];
+  const places = families.familyOf(uris).places(uris);
+  const { cluster, member } = migration.input.replica;
+  return [...new Set(places.map(({ path }) => dirname(path)))].map((directory) => {
+    const here = places.filter(({ path }) => dirname(path) === directory);
+    const paths = here.filter(({ shared }) => !shared).map(({ path }) => path);
+    // Migrations of two replicas that share a store may have the same id.
+    const name = paths[0] ?? `${here[0]?.path}.${cluster}.${member}`;
+    const marker = `${name}.quorumshift-${migration.id}-location`;
+    return {
+      directory,
+      marker,
+      paths,
+      hasOnlySnapshots: here.every(({ role }) => role === 'snapshot'),
+    };
+  });
 }
 
 async function hasTrace({ files, migration }: MigrationSite, at: Location): Promise<boolean> {

@@ -38,7 +38,7 @@ export function wasAdmitted({ results }: MigrationState): boolean {
 
 /**
  * Whether this is the operator's last word on its side. It counts for the question that was asked:
- * until the direction changes, or a step finds that the way has to change.
+ * until the direction changes, a step finds that the way has to change, or a copy is admitted.
  */
 export function hasAccepted({ results }: MigrationState, loss: Loss): boolean {
   const side = loss.slice(0, loss.indexOf('-'));
@@ -54,5 +54,6 @@ export function hasDecidedOn(migration: MigrationState, side: Side): boolean {
 
 function endsAcceptance({ did, outcome, info }: StepResult): boolean {
   if (info['decision'] !== undefined) return info['decision'] !== 'accept';
+  if (did === 'admit') return true;
   return did !== 'soak-validate' && (outcome === 'different' || outcome === 'lost');
 }

@@ -151,6 +151,39 @@ describe('a stopped replica whose source', () => {
     expect(await disks.stateAt(disks.source)).toEqual(state);
   });
 
+  it.each(['unfence', 'start-back', 'probe-back'] as const)(
+    'loses a file before %s is not what the node ends on [CUT-12]',
+    async (phase) => {
+      const disks = await TwoDisks.soaking(pair);
+      const state = await disks.stateAt(disks.target);
+      await disks.decide('rollback');
+      await disks.runTo(phase);
+      await disks.loseOneFile(phase === 'unfence' ? disks.parked('source') : disks.source);
+      expect((await disks.runToWait()).message).toContain('may have written to the source');
+      await disks.decide('source-lost');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+    },
+  );
+
+  it('has lost a file keeps the copy that an earlier release has not validated yet [CUT-11]', async () => {
+    const disks = await TwoDisks.create(pair);
+    const state = await disks.stateAt(disks.source);
+    await disks.runTo('validate');
+    await disks.asIfBegunByRelease();
+    await disks.loseOneFile(disks.parked('source'));
+    await disks.runToWait();
+    expect(await disks.stateAt(disks.parked('target'))).toEqual(state);
+  });
+
+  it('has no snapshot directory yet, on a disk of its own, is migrated [CUT-13]', async () => {
+    const other = (data: string) => ({ source: { snapshot: `local://${data}/third/snapshot` } });
+    const disks = await TwoDisks.create({ ...pair, other });
+    await rm(`${disks.path('third')}/snapshot`, { recursive: true });
+    await disks.runTo('ended');
+    expect(await disks.stateAt(disks.target)).toMatchObject({ lastIndex: 9n, snapshot: null });
+  });
+
   it('was deleted by somebody else is not said to be deleted by finalize [CUT-13]', async () => {
     const disks = await TwoDisks.soaking({ from: 'sqlite', to: 'local', deleteSource: true });
     await rm(`${disks.path('old')}/a.quorumshift-m1-source`, { recursive: true });
@@ -170,6 +203,17 @@ describe.each(['local', 'rocksdb', 'sqlite'])('a program upgrade on %s', (from) 
     expect((await disks.names('old')).filter((name) => name.includes('quorumshift-m1'))).toEqual(
       [],
     );
+  });
+
+  it('does not start the node after its storage has lost a file, unless that is accepted [CUT-12]', async () => {
+    const disks = await TwoDisks.create({ from });
+    await disks.runTo('start');
+    await disks.loseOneFile(disks.source);
+    const { code } = await disks.runToWait();
+    expect(code).toMatch(/^migration\.(needs-choice|no-copy)$/);
+    if (code === 'migration.no-copy') return;
+    await disks.decide('source-behind');
+    await disks.runTo('soak');
   });
 
   it('does not start the node after its storage was deleted [CUT-14]', async () => {

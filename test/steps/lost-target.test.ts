@@ -168,14 +168,45 @@ describe('a stopped replica whose target', () => {
   it('is not mounted waits also in a migration without markers, as a release began it [CUT-13]', async () => {
     const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
     const state = await disks.stateAt(disks.target);
-    await rm(`${disks.root}/state/replicas/c1/m1/locations.json`);
-    await rm(`${disks.path('old')}/a.quorumshift-m1-location`);
-    await rm(`${disks.path('new')}/b/log.quorumshift-m1-location`);
+    await disks.asIfBegunByRelease();
     const mount = await disks.unmount('new');
     await disks.decide('rollback');
     expect((await disks.runToWait()).details['choices']).toBe('target-lost');
     await mount();
     await disks.runTo('ended');
     expect(await disks.stateAt(disks.source)).toEqual(state);
+  });
+
+  it('loses its vote between its admission and the start is not started [CUT-12]', async () => {
+    const disks = await TwoDisks.create(pair);
+    await disks.runTo('start');
+    await rm(`${disks.path('new')}/b/raft_meta`, { recursive: true });
+    expect((await disks.runToWait()).code).toBe('target.damaged');
+  });
+
+  it('was accepted without its stamp is not finalized after a later loss [CUT-12]', async () => {
+    const disks = await TwoDisks.soaking({ ...pair, deleteSource: true });
+    const stamp = `${disks.path('new')}/b/log/quorumshift-generation.json`;
+    await rm(stamp);
+    await disks.decide('rollback');
+    await disks.runToWait();
+    await disks.decide('forward');
+    await disks.runToWait();
+    await disks.decide('target-behind');
+    await disks.runTo('soak');
+    await rm(stamp);
+    expect((await disks.runToWait()).details['choices']).toBe('target-behind');
+  });
+
+  it('keeps its vote in a shared store is not finalized while that is not mounted [CUT-13]', async () => {
+    const other = (data: string) => ({
+      target: { meta: `local-merged://${data}/third/merged`, groupId: 'g_0' },
+    });
+    const disks = await TwoDisks.soaking({ ...pair, other, deleteSource: true });
+    const mount = await disks.unmount('third');
+    expect((await disks.runToWait()).message).toContain(disks.path('third'));
+    await mount();
+    await disks.runTo('ended');
+    expect((await disks.names('third')).filter((name) => name.endsWith('-location'))).toEqual([]);
   });
 });

@@ -2,14 +2,14 @@
  * A stopped replica that moves from the disk `old` to the disk `new`, both directories of the real
  * file system, with an operator who acts step by step.
  */
-import { cp, mkdir, mkdtemp, readdir, rename, rm, stat } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { onTestFinished } from 'vitest';
 
 import { QuorumshiftError } from '../../core/errors.ts';
-import type { Loss } from '../../core/losses.ts';
+import type { Loss, Side } from '../../core/losses.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { readJournal, type JournalLine } from '../../storage/binding/journal.ts';
@@ -32,13 +32,15 @@ export const familyPairs = [
   { from: 'sqlite', to: 'local' },
 ] as const;
 
-type Disk = 'old' | 'new';
+type Disk = 'old' | 'new' | 'third';
 
 interface Setting {
   readonly from: string;
   /** Absent: only the program is replaced. */
   readonly to?: string;
   readonly deleteSource?: boolean;
+  /** URIs in place of those of the short form. */
+  readonly other?: (data: string) => Partial<Record<Side, Partial<InstanceUris>>>;
 }
 
 /** Nine entries of term 2, a vote in that term, and a snapshot at index 4. */
@@ -60,10 +62,14 @@ export class TwoDisks {
   readonly target: InstanceUris;
   readonly #driver: MachineDriver;
 
-  private constructor(root: string, { from, to, deleteSource = false }: Setting) {
+  private constructor(root: string, { from, to, other, deleteSource = false }: Setting) {
     this.root = root;
-    this.source = families.expand(`${from}://${root}/data/old/a`);
-    this.target = to === undefined ? this.source : families.expand(`${to}://${root}/data/new/b`);
+    const { source, target } = other?.(`${root}/data`) ?? {};
+    this.source = { ...families.expand(`${from}://${root}/data/old/a`), ...source };
+    this.target =
+      to === undefined
+        ? this.source
+        : { ...families.expand(`${to}://${root}/data/new/b`), ...target };
     const given = migrationInput('m1', { source: this.source, target: this.target, deleteSource });
     const input = to === undefined ? { ...given, mode: 'binary' as const } : given;
     const context = machineContext(files, { root, families });
@@ -189,6 +195,21 @@ export class TwoDisks {
       names.map(async (it) => (await stat(join(directory, it))).size),
     );
     await rm(join(directory, names[sizes.indexOf(Math.max(...sizes))] ?? ''), { recursive: true });
+  }
+
+  /** Leaves what a release without markers and outlines would have left at this phase. */
+  async asIfBegunByRelease(): Promise<void> {
+    const store = recordStoreOf(files, this.root);
+    await rm(join(store.directory.root, 'locations.json'));
+    for (const disk of ['old', 'new'] as const) {
+      const markers = (await this.names(disk)).filter((name) => name.endsWith('-location'));
+      for (const marker of markers) await rm(join(this.path(disk), marker));
+    }
+    const added = new Set(['sourceState', 'from', 'generation']);
+    const text = JSON.stringify(await this.record(), function (this: object, key, value: unknown) {
+      return added.has(key) && ('place' in this || 'admitted' in this) ? undefined : value;
+    });
+    await writeFile(store.directory.record, text);
   }
 
   /** Every name below the disk's mount point. */
