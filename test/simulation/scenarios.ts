@@ -1,6 +1,8 @@
 /** What can be simulated. Each kind makes a plan from a seed, runs it, and can make it smaller. */
 import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.ts';
 import { simulateReplica } from './replica/simulate-replica.ts';
+import * as rollout from './rollout/plan.ts';
+import { simulateRollout } from './rollout/simulate-rollout.ts';
 import type { World } from './world.ts';
 
 export interface Scenario<Plan extends { readonly seed: number }> {
@@ -22,5 +24,17 @@ export const scenarios: Readonly<Record<string, AnyScenario>> = {
       ...stoppedPhases.map((phase) => `phase ${phase}`),
       ...faultKinds.map((kind) => `fault ${kind}`),
     ],
+  },
+  cluster: {
+    planOf: (seed) => rollout.planOf(seed, 'cluster'),
+    run: simulateRollout,
+    smallerPlans: rollout.smallerPlans,
+    reachable: rollout.reachableIn('cluster'),
+  },
+  fleet: {
+    planOf: (seed) => rollout.planOf(seed, 'fleet'),
+    run: simulateRollout,
+    smallerPlans: rollout.smallerPlans,
+    reachable: rollout.reachableIn('fleet'),
   },
 };

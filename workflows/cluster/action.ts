@@ -41,6 +41,12 @@ export type ClusterAction =
 /** An order that changed nothing is given again after this: it crossed with a report. */
 export const sendAgainMs = 15_000;
 
+export const paused = waitFor({
+  kind: 'paused',
+  reason: 'an operator paused it',
+  remedy: 'resume',
+});
+
 export function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {
   const reason = `${spec.member} ${says}`;
   return waitFor({ kind: 'member', reason, remedy: 'see its own status for more' }, untilMs);

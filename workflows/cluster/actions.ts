@@ -103,6 +103,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       if (earlier !== null) {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
+        if (!contact.isRecalled && !state.hasSecondRules) member.isRecorded = 'yes';
         // A report that came before the record was read has not been kept: it is asked at once.
         if (contact.sinceMs > 0 && patched('found-member-is-asked')) contact.sinceMs = 0;
       } else if (contact.state !== 'heard') {
@@ -167,6 +168,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
     const by = state.approvedBy ?? rolloutOf(state).requestedBy;
+    if (!state.hasSecondRules) member.isRecorded ??= 'maybe';
     member.granted = { digest: proof?.digest ?? '', atMs: nowMs };
     if (proof === null) {
       const notAfterMs = Math.min(closesMs ?? Infinity, nowMs + permitMs);

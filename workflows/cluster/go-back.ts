@@ -1,6 +1,6 @@
 /** The rules of next-action.ts for members that go back to their sources. Pure. */
 import { waitFor } from '../shared/actions.ts';
-import { memberWait, sendAgainMs, type ClusterAction } from './action.ts';
+import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { atRisk } from './group-risk.ts';
 import { isGoingBack, isOpen, needsOperator, type Member, type Rollback } from './members.ts';
 import { goingBack, membersAt, type ClusterState } from './state.ts';
@@ -9,6 +9,8 @@ import { goingBack, membersAt, type ClusterState } from './state.ts';
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const [member] = goingBack(state);
   if (member?.back == null) return null;
+  const isHeld = state.paused && state.pauses > (member.back.pauses ?? 0) && !state.hasSecondRules;
+  if (isHeld && member.back.sentMs === null) return paused;
   const other = membersAt(state, 'moving').find((one) => one !== member);
   if (member.stage === 'soaking' && other !== undefined) {
     return goBack(other, { next: 'again', reason: 'another member goes back' }, nowMs);

@@ -24,6 +24,15 @@ export class Member {
   /** Counted at each verified cutover of the rollout; 0: moved before it; null: not cut over. */
   movedAs: number | null = null;
   back: Rollback | null = null;
+  /**
+   * Whether its record names its migration; `maybe`: it has been allowed to begin. A run that fails
+   * before it has taken the replica again does not report that.
+   */
+  isRecorded?: 'yes' | 'maybe';
+  /** It has reported that it rolls back; `cancelled`: and then that it does not any more. */
+  turn?: 'back' | 'cancelled' | undefined;
+  /** When the failure began that was resumed last. Reports that still name it are outdated. */
+  resumedFailureMs?: number;
   /** Who finalizes it, and when that was sent. */
   final: { readonly by: string; readonly sentMs: number | null } | null = null;
   /** What the policy says of failures has been done for this one. */
@@ -60,6 +69,8 @@ export interface Rollback {
   readonly next: 'again' | 'out' | 'skip';
   /** When that was sent last; null: not yet. */
   readonly sentMs: number | null;
+  /** The rollout's pauses before it was decided: only a later one holds it up. */
+  readonly pauses?: number;
 }
 
 /** Whether a migration of it may be running. */
@@ -106,7 +117,8 @@ export function canBeSkipped(member: Member): boolean {
   const { stage, report, migrationId, foreign } = member;
   if (stage === 'rolled-back') return true;
   if (stage === 'pending') return migrationId === null || foreign !== null;
-  return stage === 'failed' && !isOpen(member) && (report?.phase ?? 'ended') === 'ended';
+  const hasNoPhase = report?.phase == null && member.isRecorded !== 'yes';
+  return stage === 'failed' && !isOpen(member) && (hasNoPhase || report?.phase === 'ended');
 }
 
 /** For the rules of the group's quorum. */
@@ -150,9 +162,31 @@ export function takeReport(member: Member, report: MemberReport, moved: number):
 /** Of one that failed, or went back: at once, or when its run has ended. */
 export function retry(member: Member): void {
   member.wantsRetry = isGoingBack(member);
+  if (member.turn === 'cancelled') member.turn = undefined;
   if (member.wantsRetry) return;
   if (isOpen(member)) member.stage = 'moving';
-  else beginAnew(member);
+  else if (member.isRecorded === undefined || member.report?.outcome === 'rolled-back') {
+    beginAnew(member);
+  } else {
+    // It may be in transition, so it would never pass the checks for a member that is to begin.
+    Object.assign(member, { stage: 'moving', report: null, reason: null });
+    member.contact.state = 'lost';
+  }
+}
+
+/** It has been sent a resume: the failure that it has reported is over once that arrives. */
+export function noteResume(member: Member): void {
+  const { report } = member;
+  if (report?.waiting == null || !needsOperator.includes(report.waiting.kind)) return;
+  member.resumedFailureMs = report.waiting.sinceMs;
+  member.report = withoutResumedFailure(member, report);
+}
+
+/** Taken for a new failure, it would cost the cluster its slot while the member moves. */
+export function withoutResumedFailure(member: Member, report: MemberReport): MemberReport {
+  const { kind = '', sinceMs } = report.waiting ?? {};
+  const isResumed = needsOperator.includes(kind) && sinceMs === member.resumedFailureMs;
+  return isResumed ? { ...report, waiting: null } : report;
 }
 
 /** Its next migration is another one if the last was rolled back. */
@@ -192,11 +226,12 @@ function failureOf(member: Member, report: MemberReport): string | null {
   if (outcome === 'rolled-back' && member.back === null) return `it rolled back${why}`;
   if (outcome !== null) return null;
   if (waiting !== null && needsOperator.includes(waiting.kind)) return waiting.reason;
+  if (member.turn === 'cancelled') return 'an operator cancelled its rollback';
   const wantsBack = member.stage === 'soaking' && waiting?.kind === 'lease';
   return (rollingBack || wantsBack) && member.back === null ? `it rolls back${why}` : null;
 }
 
-function isSoaking({ phase }: MemberReport): boolean {
+export function isSoaking({ phase }: MemberReport): boolean {
   return phase === 'soak' || phase === 'soak-validate' || phase === 'finalize';
 }
 

@@ -11,10 +11,10 @@
  */
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
-import { memberWait, sendAgainMs, type ClusterAction } from './action.ts';
+import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { goBack, toRollBack } from './go-back.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
-import { isBeginning, isGoingBack, isOpen, type Member } from './members.ts';
+import { isBeginning, isGoingBack, isOpen, isWaitingPaused, type Member } from './members.ts';
 import {
   deadlineMsOf,
   haveAllEnded,
@@ -122,6 +122,8 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   if (final.length === 0) return null;
   const untilMs = Math.min(...final.map((one) => (one.final?.sentMs ?? 0) + silenceMs));
   if (nowMs >= untilMs) return { do: 'finalize' };
+  const standing = untilResumed(state, final);
+  if (standing !== null) return standing;
   const names = final.map(({ spec }) => spec.member).join(', ');
   const reason = `${names}: the sources are being retired`;
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
@@ -178,8 +180,6 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
 }
 
-const paused = waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
-
 function untilBegun(state: ClusterState, member: Member, nowMs: number): ClusterAction {
   const { foreign, spec, contact } = member;
   if (foreign === null) return memberWait(member, 'has been asked for');
@@ -226,6 +226,8 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
 function toSoak(state: ClusterState): ClusterAction {
   const { finalize } = rolloutOf(state).policy;
   const soaking = membersAt(state, 'soaking');
+  const standing = untilResumed(state, soaking);
+  if (standing !== null) return standing;
   const left = soaking.filter(({ report }) => report?.waiting?.kind !== 'finalize');
   if (left.length > 0) {
     const reason = `${left.map(({ spec }) => spec.member).join(', ')} soak`;
@@ -240,6 +242,14 @@ function toSoak(state: ClusterState): ClusterAction {
   );
   const reason = `all have soaked; the sources are kept until finalize${but.join('')}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
+}
+
+/** A paused migration neither ends its soak nor is finalized. */
+function untilResumed(state: ClusterState, members: readonly Member[]): ClusterAction | null {
+  const names = members.filter(isWaitingPaused).map(({ spec }) => spec.member);
+  if (names.length === 0 || state.hasSecondRules) return null;
+  const reason = `an operator paused the migration of ${names.join(', ')}`;
+  return waitFor({ kind: 'paused', reason, remedy: 'resume' });
 }
 
 /** Null while a window is open, or none is needed. */

@@ -2,7 +2,8 @@
 import type { Finding } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/moved-already.ts';
-import { orderOf, refusalsOf, type Refusal } from '../../core/quorum.ts';
+import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/quorum.ts';
+import { isWarning } from '../../core/warnings.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
@@ -39,14 +40,26 @@ export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan>
   const left = members.filter(({ findings }) => !isMovedAlready(findings));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
-  const warnings = group.members
-    .filter(({ raft }) => raft !== null && raft.raftId === undefined)
-    .map(({ member }) => ({ member, reason: unnamed }));
+  const warnings = warningsOf(group.members, members);
   if (order.length === 0) return { order, refusals: [], members, warnings };
   const [first = ''] = order;
   const mode = members.find(({ member }) => member === first)?.size?.mode ?? 'stopped';
   const candidate = { member: first, staysUp: mode === 'live', isUnderWay: false };
   return { order, refusals: refusalsOf(group, candidate), members, warnings };
+}
+
+/** Of the members' adapters, then of their preflights. */
+export function warningsOf(
+  seen: readonly SeenMember[],
+  plans: readonly Pick<MemberPlan, 'member' | 'findings'>[],
+): NonNullable<ClusterPlan['warnings']> {
+  const ofAdapters = seen
+    .filter(({ raft }) => raft !== null && raft.raftId === undefined)
+    .map(({ member }) => ({ member, reason: unnamed }));
+  const ofPreflights = plans.flatMap(({ member, findings }) =>
+    findings.filter(isWarning).map(({ measured }) => ({ member, reason: measured })),
+  );
+  return [...ofAdapters, ...ofPreflights];
 }
 
 /** Every check of a member's migration; changes nothing. */

@@ -27,7 +27,7 @@ import {
   type Member,
 } from './members.ts';
 import { receiveReport } from './results.ts';
-import { chooseRules } from './rules.ts';
+import { chooseRules, chooseThirdRules } from './rules.ts';
 import {
   clusterNameOf,
   goingBack,
@@ -144,6 +144,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(memberReportSignal, (report) => {
     // Before its snapshot is read no member is known; each is asked for a report later.
     if (state.rollout === null) return;
+    chooseThirdRules(state);
     // An older run may have taken such a member for one that goes on: it stands by that.
     receiveReport(state, report, Date.now(), () => patched('recalled-member-ends'));
   });

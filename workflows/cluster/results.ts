@@ -1,7 +1,7 @@
 /** What a cluster's rollout learns of its members' migrations, and what follows from it. */
 import type { MemberReport } from '../messages.ts';
 import { memberAttemptOf } from './member-input.ts';
-import { beginAnew, Member, takeReport } from './members.ts';
+import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
 import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
 
 /** All members are known as an earlier run has left them: what it had rolled back is tried anew. */
@@ -41,10 +41,41 @@ export function receiveReport(
   // Started again, it has not read its record yet: a permission that it got meanwhile is lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
   if (isStartedAgain && !state.hasOldRules) member.granted = null;
-  takeReport(member, report, Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0)));
+  const moved = Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0));
+  if (state.hasSecondRules) takeReport(member, report, moved);
+  else {
+    notePhase(state, member, report);
+    takeReport(member, withoutResumedFailure(member, report), moved);
+  }
   // It is asked at once to report to this rollout from now on.
   if (isAdopted) member.contact.sinceMs = 0;
   state.news += 1;
+}
+
+function notePhase(state: ClusterState, member: Member, report: MemberReport): void {
+  const isNewest =
+    report.migrationId === member.migrationId && report.seq > (member.report?.seq ?? 0);
+  // A run that was started again has no phase before it has read its record.
+  if (!isNewest || report.phase === null || report.outcome !== null) return;
+  member.isRecorded = 'yes';
+  if (report.rollingBack) member.turn = 'back';
+  if (report.rollingBack || member.turn !== 'back') return;
+  member.turn = undefined;
+  if (member.back !== null) stopRollback(state, member);
+}
+
+/**
+ * An operator has cancelled the member's rollback, which the rollout had ordered. No other member
+ * goes back either, whatever the policy says of failures, until an operator has decided.
+ */
+function stopRollback(state: ClusterState, member: Member): void {
+  member.turn = 'cancelled';
+  Object.assign(member, { stage: 'failed', isHandled: true, wantsRetry: false, back: null });
+  state.rollback = null;
+  for (const other of state.members) {
+    if (other.stage !== 'soaking' || other.back?.sentMs !== null) continue;
+    Object.assign(other, { back: null, reason: null });
+  }
 }
 
 /** Members whose storage has been moved for good have their program replaced next. */

@@ -6,6 +6,12 @@ import type { ClusterState } from './state.ts';
 /** Called before whatever reads {@link ClusterState.hasOldRules}: a replay may have ended since. */
 export function chooseRules(state: ClusterState): void {
   state.hasOldRules = !patched('cluster-rules-2');
+  chooseThirdRules(state);
+}
+
+/** The same for {@link ClusterState.hasSecondRules} alone. */
+export function chooseThirdRules(state: ClusterState): void {
+  state.hasSecondRules = !patched('cluster-rules-3');
 }
 
 /** Marks a check of the group that an earlier release has decided on, while that is replayed. */

@@ -23,7 +23,9 @@ import {
   isMoved,
   isOpen,
   isRetrying,
+  isSoaking,
   Member,
+  noteResume,
   type Rollback,
 } from './members.ts';
 
@@ -62,6 +64,8 @@ export class ClusterState {
    * end of that history on, today's rules hold.
    */
   hasOldRules = false;
+  /** The same for the rules that came after those: it is also true whenever `hasOldRules` is. */
+  hasSecondRules = false;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   rollout: ClusterRollout | null = null;
@@ -210,8 +214,10 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');
-  if (undecided.length > 0)
-    return undecided.every(isRetrying) && !state.hasOldRules ? 'moving' : 'failed';
+  // What an earlier run has rolled back is tried again as soon as all members are found.
+  const isFinding = state.found !== 'yes' && !state.hasSecondRules;
+  const goesOn = isFinding || (undecided.every(isRetrying) && !state.hasOldRules);
+  if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
   return isMoving || membersAt(state, 'pending').length > 0 ? 'moving' : 'soaking';
 }
 
@@ -219,6 +225,7 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
 export function sendOrder(state: ClusterState, member: Member, order: Order): void {
   if (order.order === 'pause') member.isPaused = true;
   if (order.order === 'resume') member.isPaused = false;
+  if (order.order === 'resume' && !state.hasSecondRules) noteResume(member);
   state.orders = [...state.orders, { to: member.spec.member, order }];
 }
 
@@ -227,7 +234,7 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
   // Applied to the members once it is known how an earlier run has left them.
   if (name === null && state.found !== 'yes') return;
-  const back: Rollback = { by, reason, next: 'out', sentMs: null };
+  const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses: state.pauses };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     if (isMeant) rollBackMember(member, back);
@@ -244,10 +251,16 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
 /** One that never began, or has nothing left on its machine, is back at once. */
 function rollBackMember(member: Member, back: Rollback): void {
   const { migrationId, report } = member;
-  const hasNothing = report !== null && !isOpen(member) && report.phase === null;
+  const hasNothing = report?.phase === null && !isOpen(member) && member.isRecorded === undefined;
   const isBack = migrationId === null || hasNothing || report?.outcome === 'rolled-back';
   const stage = isBack ? 'rolled-back' : isBeginning(member) ? 'moving' : member.stage;
   Object.assign(member, { stage, back, reason: back.reason });
+  if (member.turn !== 'cancelled') return;
+  // It serves again, so the group is checked before it goes back.
+  member.turn = undefined;
+  if (!isBack && report !== null && isOpen(member)) {
+    member.stage = isSoaking(report) ? 'soaking' : 'moving';
+  }
 }
 
 /** Another text whenever a member has reported. */

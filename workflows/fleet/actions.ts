@@ -147,8 +147,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
         nameSlot(member);
-        // A run that is started anew knows of no rollback.
-        if (!isAgain || absent) sendOrder(state, member, { order: 'rollback', reason });
+        // A run that is started anew knows of no rollback, and an operator may have cancelled it.
+        const isKnown = isAgain && !absent && state.hasOldRules;
+        if (!isKnown) sendOrder(state, member, { order: 'rollback', reason });
         // It stood still before its turn.
         if (isAgain || standing === 'under-way') sendOrder(state, member, { order: 'resume' });
       }),

@@ -104,19 +104,24 @@ function silentUntilMs({ standing, heardMs, absent }: FleetCluster): number {
 
 function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   if (state.rollback !== null) return toRollBack(state);
-  const finalize = toFinalize(state);
+  const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
-  if (nowMs >= deadlineMsOf(state)) return null;
+  // A failed cluster may have a member out of service, which goes back when it is resumed.
+  if (nowMs >= deadlineMsOf(state)) return state.hasOldRules ? null : toRetry(state);
   const { window, request } = state;
   if (request.policy.windows.length > 0) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
     if (!window.isOpen) return null;
   }
+  const retry = toRetry(state);
+  if (retry !== null || hasSpentBudget(state)) return retry;
+  return toTakeSecondStep(state) ?? toTakeFirstStep(state);
+}
+
+function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
   const again = whoBegins(failed, slotsOf(state));
-  if (again.length > 0) return { do: 'retry', clusters: namesOf(again) };
-  if (hasSpentBudget(state)) return null;
-  return toTakeSecondStep(state) ?? toTakeFirstStep(state);
+  return again.length === 0 ? null : { do: 'retry', clusters: namesOf(again) };
 }
 
 /** In reverse order of their beginning; what is under way stands still until its turn. */
@@ -134,9 +139,16 @@ function toRollBack(state: FleetState): FleetAction | null {
 }
 
 /** Where the policy says so, a wave is finalized once all of it has soaked. */
-function toFinalize(state: FleetState): FleetAction | null {
+function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
-  const passed = wavesOf(state)[waveNumber(state) - 1];
+  const number = waveNumber(state);
+  // After the deadline a wave consists of the clusters that have begun.
+  const isCutShort =
+    nowMs >= deadlineMsOf(state) &&
+    clustersAt(state, 'under-way', 'between-steps', 'soaking').length === 0 &&
+    !state.hasOldRules;
+  const waves = wavesOf(state);
+  const passed = (isCutShort ? waves[number] : undefined) ?? waves[number - 1];
   if (passed === undefined) return null;
   // What failed and was repaired later follows its wave.
   const due = clustersAt(state, 'soaked').filter(

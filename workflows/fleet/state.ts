@@ -52,6 +52,8 @@ export interface Candidate extends Listed {
 export class FleetState {
   /** Raised by a change that a run under way could not read. */
   readonly version = 1;
+  /** It replays a history that an earlier release wrote, and has to decide as that one did. */
+  hasOldRules = false;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   /** From here on, clusters that an earlier run has begun are looked for; null: all are known. */

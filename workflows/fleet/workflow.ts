@@ -73,6 +73,7 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
 
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
+    state.hasOldRules = !patched('fleet-rules-2');
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') ({ outcome } = action);

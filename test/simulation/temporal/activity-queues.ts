@@ -16,6 +16,8 @@ import { overTheWire, type ActivityCall } from './workflow-run.ts';
 export interface ActivityTask {
   readonly name: string;
   readonly request: unknown;
+  /** When the workflow asked for the first attempt. */
+  readonly scheduledMs: number;
   /** Runs the real activity. */
   run(activity: (request: never) => Promise<unknown>): Promise<unknown>;
   /** The server hears nothing more of this attempt, and times it out. */
@@ -24,6 +26,10 @@ export interface ActivityTask {
 
 /** Null while the worker is down. */
 export type Poller = (task: ActivityTask) => Promise<unknown> | null;
+
+interface SentCall extends ActivityCall {
+  readonly scheduledMs: number;
+}
 
 type Ending = { readonly result: unknown } | { readonly failure: TemporalFailure };
 
@@ -41,7 +47,7 @@ export class ActivityQueues {
 
   async execute(call: ActivityCall): Promise<unknown> {
     const { name, options, signal, run } = call;
-    const sent = { ...call, request: overTheWire(call.request) };
+    const sent = { ...call, request: overTheWire(call.request), scheduledMs: this.#world.nowMs };
     const { maximumAttempts = Infinity, backoffCoefficient = 2, ...retry } = options.retry ?? {};
     let delayMs = Number(retry.initialInterval ?? 1_000);
     for (let attempt = 1; ; attempt += 1) {
@@ -56,7 +62,7 @@ export class ActivityQueues {
     }
   }
 
-  async #attempt(call: ActivityCall, attempt: number): Promise<Ending> {
+  async #attempt(call: SentCall, attempt: number): Promise<Ending> {
     const world = this.#world;
     const { options, signal, run } = call;
     const patience = options.scheduleToStartTimeout ?? options.scheduleToCloseTimeout ?? Infinity;
@@ -74,15 +80,16 @@ export class ActivityQueues {
   }
 
   /** Null if no worker takes it. */
-  #hand(call: ActivityCall, attempt: number): Promise<Ending> | null {
-    const { name, request, options, signal, run } = call;
+  #hand(call: SentCall, attempt: number): Promise<Ending> | null {
+    const { name, request, options, signal, run, scheduledMs } = call;
     const world = this.#world;
+    const limitMs = Number(options.startToCloseTimeout ?? options.scheduleToCloseTimeout);
     const aborted = new AbortController();
     let end = (_ending: Ending): void => {};
     const ended = new Promise<Ending>((resolve) => (end = resolve));
     let isHeard = true;
     const context = {
-      info: { attempt, taskToken: Buffer.from('a task') },
+      info: { attempt, taskToken: Buffer.from('a task'), startToCloseTimeoutMs: limitMs },
       cancellationSignal: aborted.signal,
       // A worker learns of a cancellation, or of the end of the run, in the answer to a heartbeat.
       heartbeat: () => {
@@ -92,6 +99,7 @@ export class ActivityQueues {
     const working = this.pollers.get(options.taskQueue ?? '')?.({
       name,
       request,
+      scheduledMs,
       run: (activity) => startActivity(context, () => activity(request as never)),
       loseContact: () => {
         isHeard = false;
@@ -100,7 +108,6 @@ export class ActivityQueues {
       },
     });
     if (working == null) return null;
-    const limitMs = Number(options.startToCloseTimeout ?? options.scheduleToCloseTimeout);
     const limit = world.after(limitMs, () => end(timedOut('START_TO_CLOSE')));
     working.then(
       (result) => isHeard && end({ result }),

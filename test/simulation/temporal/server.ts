@@ -24,6 +24,11 @@ export class Server implements ServerOfRun {
   readonly activities: ActivityQueues;
   /** How long a message between workflows takes. */
   latencyMs: () => number;
+  /** Called for each start, but not when a run continues as new. */
+  onStart: (options: StartOptions) => void = () => {};
+  /** Signals and starts that are on their way. */
+  inFlight = 0;
+  readonly #memos = new Map<string, StartOptions['memo']>();
   /** The newest of each id. */
   readonly #runs = new Map<string, WorkflowRun>();
   #ids = 0;
@@ -44,6 +49,21 @@ export class Server implements ServerOfRun {
     return this.#runs.get(workflowId);
   }
 
+  memoOf(workflowId: string): StartOptions['memo'] {
+    return this.#memos.get(workflowId);
+  }
+
+  runningIds(): string[] {
+    return [...this.#runs.keys()].filter((workflowId) => this.isRunning(workflowId));
+  }
+
+  /** The way of one message. */
+  async travel(delayMs = this.latencyMs()): Promise<void> {
+    this.inFlight += 1;
+    await this.world.sleep(delayMs);
+    this.inFlight -= 1;
+  }
+
   isRunning(workflowId: string): boolean {
     return this.runOf(workflowId)?.closing === null;
   }
@@ -60,17 +80,19 @@ export class Server implements ServerOfRun {
       (before !== undefined && policy === 'REJECT_DUPLICATE') ||
       (before?.as === 'completed' && policy === 'ALLOW_DUPLICATE_FAILED_ONLY');
     if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
+    this.#memos.set(workflowId, options.memo);
+    this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
 
   async startChild(options: StartOptions): Promise<{ result(): Promise<unknown> }> {
     const sent = overTheWire(options);
-    await this.world.sleep(this.latencyMs());
+    await this.travel();
     const closed = this.start(sent);
     return {
       result: async () => {
         const closing = await closed;
-        await this.world.sleep(this.latencyMs());
+        await this.travel();
         if (closing.as === 'completed') return closing.result;
         const cause = closing.as === 'failed' ? closing.error : new TerminatedFailure('terminated');
         const { workflowId, type } = options;
@@ -82,9 +104,9 @@ export class Server implements ServerOfRun {
   /** @throws if no workflow runs under the id when the signal arrives */
   async signal(workflowId: string, message: Message): Promise<void> {
     const sent = overTheWire(message);
-    await this.world.sleep(this.latencyMs());
+    await this.travel();
     await this.update(workflowId, sent);
-    await this.world.sleep(this.latencyMs());
+    await this.travel();
   }
 
   /** @throws what the validator throws, and if no workflow runs under the id */

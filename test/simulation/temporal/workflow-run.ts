@@ -50,6 +50,7 @@ export interface StartOptions {
   readonly workflowId: string;
   readonly args: unknown[];
   readonly workflowIdReusePolicy?: string;
+  readonly memo?: Readonly<Record<string, unknown>>;
 }
 
 /** Whatever crosses the server is JSON. */

@@ -1,0 +1,156 @@
+/**
+ * The machines of a rollout: the real agents' activities on the `memory` family, with records on a
+ * file system in memory. Their hooks stop and start the nodes of simulated groups.
+ */
+import { ApplicationFailure } from '@temporalio/common';
+
+import type { AgentContext } from '../../../activities/agent-context.ts';
+import type { HostActivities } from '../../../activities/contract.ts';
+import {
+  createControlActivities,
+  createHostActivities,
+} from '../../../activities/create-activities.ts';
+import type { HookRun } from '../../../activities/hook-runner.ts';
+import { hostControlTaskQueue, hostTaskQueue, type ReplicaName } from '../../../core/ids.ts';
+import { quiet } from '../../../core/log.ts';
+import { agentConfigSchema } from '../../../schemas/agent-config.ts';
+import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
+import { memoryFamily } from '../../../storage/families/memory/family.ts';
+import { FamilyRegistry } from '../../../storage/family-registry.ts';
+import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { shells } from '../boundaries/hooks.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import type { RaftGroup, RaftNode } from './raft-group.ts';
+
+export const families = new FamilyRegistry([memoryFamily]);
+
+export type Activities = Readonly<Record<string, (request: never) => Promise<unknown>>>;
+
+/** Where faults enter, and checks look on. Only for activities that may change a replica. */
+export interface AgentObserver {
+  beforeTask(node: RaftNode, task: ActivityTask): void;
+  /** @param answer null: the attempt has failed */
+  afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void;
+  beforeStop(node: RaftNode): void;
+}
+
+const hook = { exec: ['hook'] };
+const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: hook };
+
+export class Agents {
+  /** Until when something is broken: `agent <host>`, `disk <replica>`, `<hook> <replica>`. */
+  readonly brokenUntilMs = new Map<string, number>();
+  readonly #server: Server;
+  readonly #world: World;
+  readonly #groups: ReadonlyMap<string, RaftGroup>;
+  readonly #observer: AgentObserver;
+
+  constructor(server: Server, groups: ReadonlyMap<string, RaftGroup>, observer: AgentObserver) {
+    this.#server = server;
+    this.#world = server.world;
+    this.#groups = groups;
+    this.#observer = observer;
+  }
+
+  async start(): Promise<void> {
+    const nodes = [...this.#groups.values()].flatMap((group) => group.nodes);
+    for (const node of nodes) await createReplica(node);
+    for (const host of new Set(nodes.map((node) => node.host))) this.#startAgent(host);
+  }
+
+  nodeOf({ cluster, member }: ReplicaName): RaftNode {
+    const node = this.#groups.get(cluster)?.nodes.find((one) => one.member === member);
+    if (node === undefined) throw new Error(`there is no node ${cluster}/${member}`);
+    return node;
+  }
+
+  #startAgent(host: string): void {
+    const context: AgentContext = {
+      config: agentConfigSchema.parse({ host, stateDir: '/state', roots: ['/data'], hooks }),
+      agentId: this.#server.newId(),
+      files: new CrashFileLayer(),
+      families,
+      findHolders: async () => [],
+      now: () => new Date(this.#world.nowMs),
+      memberAdapter: (name) => this.#groups.get(name.cluster)?.adapter(this.nodeOf(name)) ?? null,
+      log: quiet,
+    };
+    shells.set(context.files, (run) => this.#runHook(run));
+    const steps: Activities = { ...allowingMemory(createHostActivities(context)) };
+    const controls: Activities = { ...createControlActivities(context) };
+    const { pollers } = this.#server.activities;
+    const isDown = () => this.#isBroken(`agent ${host}`);
+    pollers.set(hostTaskQueue(host), (task) => (isDown() ? null : this.#work(steps, task)));
+    pollers.set(hostControlTaskQueue(host), (task) => (isDown() ? null : runTask(controls, task)));
+  }
+
+  async #work(activities: Activities, task: ActivityTask): Promise<unknown> {
+    const request = task.request as { replica: ReplicaName; input?: { replica: ReplicaName } };
+    const node = this.nodeOf(request.input?.replica ?? request.replica);
+    let answer: unknown = null;
+    this.#observer.beforeTask(node, task);
+    try {
+      if (this.#isBroken(`disk ${node.name}`)) {
+        throw ApplicationFailure.nonRetryable('the disk fails', 'io.failed');
+      }
+      answer = await runTask(activities, task);
+      return answer;
+    } finally {
+      this.#observer.afterTask(node, task, answer);
+    }
+  }
+
+  async #runHook({ hook: name, replica }: HookRun): Promise<string | null> {
+    const world = this.#world;
+    const [cluster = '', member = ''] = replica.split('/');
+    const node = this.nodeOf({ cluster, member });
+    await world.sleep(world.oneIn(3) ? world.between(1, 4_000) : world.between(1, 100));
+    if (this.#isBroken(`${name} ${replica}`)) return 'exit code 1';
+    if (name === 'stop' && !node.isStopped) this.#observer.beforeStop(node);
+    if (name === 'stop') node.isStopped = true;
+    if (name === 'start' && node.isStopped) {
+      node.isStopped = false;
+      node.lagsUntilMs = world.nowMs + world.pick([0, 0, 3_000, 20_000]);
+    }
+    return name === 'probe' && node.isStopped ? 'the node does not answer' : null;
+  }
+
+  #isBroken(what: string): boolean {
+    return this.#world.nowMs < (this.brokenUntilMs.get(what) ?? 0);
+  }
+}
+
+export function runTask(activities: Activities, task: ActivityTask): Promise<unknown> {
+  const activity = activities[task.name];
+  if (activity === undefined) throw new Error(`there is no activity ${task.name}`);
+  return task.run(activity);
+}
+
+/** The preflight rightly refuses instances in memory. */
+function allowingMemory(real: HostActivities): HostActivities {
+  return {
+    ...real,
+    preflight: async (request) => {
+      const answer = await real.preflight(request);
+      const findings = answer.findings.filter(({ check }) => check !== 'places durable');
+      return { ...answer, findings };
+    },
+  };
+}
+
+/** The `memory` family keeps its instances for the whole process, so the last run's are removed. */
+async function createReplica({ cluster, member }: RaftNode): Promise<void> {
+  const context = { files: new CrashFileLayer() };
+  const source = families.expand(`memory://${cluster}-${member}`);
+  await memoryFamily.withdraw?.(source, context);
+  await memoryFamily.withdraw?.(families.expand(`memory://new-${cluster}-${member}`), context);
+  const instance = await families.open(source, 'create', context);
+  const entry = { index: 1n, term: 5n, type: EntryType.DATA, payload: Buffer.from(cluster) };
+  await instance.apply({
+    entries: { after: 0n, batches: [batchOf([entry])] },
+    meta: { term: 5n, votedFor: Buffer.from(member) },
+  });
+  await instance.close();
+}

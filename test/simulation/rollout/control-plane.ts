@@ -1,0 +1,119 @@
+/** The control worker's real activities, with maps for SQLite and the simulated server's client. */
+import { status } from '@grpc/grpc-js';
+import type { Client } from '@temporalio/client';
+import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@temporalio/common';
+
+import type { ClusterResult } from '../../../activities/contract.ts';
+import { createSignalActivities } from '../../../activities/send-signals.ts';
+import { createStoreActivities } from '../../../activities/store-activities.ts';
+import type { ControlStore } from '../../../control/control-store.ts';
+import { storeTaskQueue } from '../../../core/ids.ts';
+import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { Server } from '../temporal/server.ts';
+import { runTask, type Activities } from './agents.ts';
+
+interface SignalRequest {
+  readonly requestId: string;
+  readonly workflowExecution: { readonly workflowId: string };
+  readonly signalName: string;
+  readonly input: { readonly payloads: readonly [Payload] };
+}
+
+export class ControlPlane {
+  storeDownUntilMs = 0;
+  /** Until then, half of the attempts do their work and are repeated all the same. */
+  losesAnswersUntilMs = 0;
+  readonly #server: Server;
+  /** The server recognizes a repeated signal only within one run. */
+  readonly #signalled = new Set<string>();
+
+  constructor(server: Server, rollouts: readonly ClusterRollout[]) {
+    this.#server = server;
+    const client = this.#client();
+    const context = { store: storeOf(rollouts), client, notifies: false };
+    const store: Activities = { ...createStoreActivities(context) };
+    const signals: Activities = { ...createSignalActivities(client) };
+    const { pollers } = server.activities;
+    pollers.set(storeTaskQueue, (task) =>
+      server.world.nowMs < this.storeDownUntilMs ? null : this.#work(store, task),
+    );
+    // An activity without a queue goes to that of its workflow.
+    pollers.set('', (task) => this.#work(signals, task));
+  }
+
+  #work(activities: Activities, task: ActivityTask): Promise<unknown> {
+    const { world } = this.#server;
+    if (world.nowMs < this.losesAnswersUntilMs && world.oneIn(2)) task.loseContact();
+    return runTask(activities, task);
+  }
+
+  #client(): Client {
+    const server = this.#server;
+    const describe = async (workflowId: string) => {
+      await server.world.sleep(server.world.between(1, 30));
+      if (server.runOf(workflowId) === undefined) {
+        throw new WorkflowNotFoundError('not found', workflowId, undefined);
+      }
+      const name = server.isRunning(workflowId) ? 'RUNNING' : 'COMPLETED';
+      return { status: { name }, memo: server.memoOf(workflowId) };
+    };
+    const client: unknown = {
+      options: { namespace: 'default', identity: 'control' },
+      withDeadline: (_atMs: number, work: () => unknown) => work(),
+      workflow: { getHandle: (workflowId: string) => ({ describe: () => describe(workflowId) }) },
+      workflowService: { signalWorkflowExecution: (sent: SignalRequest) => this.#signal(sent) },
+    };
+    return client as Client;
+  }
+
+  /** It arrives within the activity's deadline, or not at all. */
+  async #signal(request: SignalRequest): Promise<void> {
+    const server = this.#server;
+    const { workflowId } = request.workflowExecution;
+    const delayMs = server.latencyMs();
+    await server.travel(Math.min(delayMs, 3_000));
+    if (delayMs > 6_000) throw grpcError(status.DEADLINE_EXCEEDED);
+    const key = `${server.runOf(workflowId)?.info.runId}/${request.requestId}`;
+    if (this.#signalled.has(key)) return;
+    const given = defaultPayloadConverter.fromPayload(request.input.payloads[0]);
+    await server.update(workflowId, { name: request.signalName, given }).catch(() => {
+      throw grpcError(status.NOT_FOUND);
+    });
+    this.#signalled.add(key);
+    if (delayMs > 3_000) throw grpcError(status.DEADLINE_EXCEEDED);
+  }
+}
+
+function grpcError(code: status): Error {
+  return Object.assign(new Error(status[code]), { code, details: '', metadata: {} });
+}
+
+/** The tables of one snapshot and one rollout. Its pages are short, so that there are several. */
+function storeOf(rollouts: readonly ClusterRollout[]): ControlStore {
+  const results = new Map<string, ClusterResult>();
+  const listed = rollouts.map(({ cluster, members }) => ({
+    cluster,
+    hosts: members.map(({ host }) => host),
+  }));
+  let startedMs: number | null = null;
+  const store: unknown = {
+    audit: { append: async () => {} },
+    snapshots: {
+      page: async ({ from }: { from: number }) => ({
+        clusters: listed.slice(from, from + 2),
+        next: from + 2 < listed.length ? from + 2 : null,
+        total: listed.length,
+      }),
+      cluster: async ({ cluster }: { cluster: string }) =>
+        rollouts.find((one) => one.cluster === cluster),
+    },
+    rollouts: {
+      open: async () => ({ fresh: startedMs === null, startedMs: (startedMs ??= Date.now()) }),
+      record: async (result: ClusterResult) => void results.set(result.cluster, result),
+      results: async ({ clusters }: { clusters: string[] }) =>
+        clusters.flatMap((cluster) => results.get(cluster) ?? []),
+    },
+  };
+  return store as ControlStore;
+}

@@ -1,0 +1,108 @@
+/** Carries out the faults of a plan, each at its moment. */
+import type { Server } from '../temporal/server.ts';
+import type { Agents } from './agents.ts';
+import type { ControlPlane } from './control-plane.ts';
+import type { Model } from './model.ts';
+import type { Operator } from './operator.ts';
+import type { Fault, FaultKind } from './plan.ts';
+import type { RaftGroup, RaftNode } from './raft-group.ts';
+
+export interface Targets {
+  /** The workflow of the whole rollout. */
+  readonly rootId: string;
+  readonly server: Server;
+  readonly agents: Agents;
+  readonly control: ControlPlane;
+  readonly groups: ReadonlyMap<string, RaftGroup>;
+  readonly model: Model;
+  readonly operator: Operator;
+}
+
+interface Strike extends Targets {
+  readonly node: RaftNode;
+  readonly choice: number;
+  /** When a fault that lasts for a while ends. */
+  readonly untilMs: number;
+}
+
+const hookNames = ['stop', 'repoint', 'start', 'start', 'probe'];
+
+const durationsMs = [8_000, 20_000, 45_000, 100_000, 200_000, 400_000, 800_000];
+
+const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
+  'hook fails for a while': ({ agents, node, choice, untilMs }) =>
+    agents.brokenUntilMs.set(`${hookNames[choice % hookNames.length]} ${node.name}`, untilMs),
+  'disk fails for a while': ({ agents, node, untilMs }) =>
+    agents.brokenUntilMs.set(`disk ${node.name}`, untilMs),
+  'agent is down for a while': ({ agents, node, untilMs }) =>
+    agents.brokenUntilMs.set(`agent ${node.host}`, untilMs),
+  'store is down for a while': ({ control, untilMs }) => (control.storeDownUntilMs = untilMs),
+  'answers are lost for a while': ({ control, untilMs }) => (control.losesAnswersUntilMs = untilMs),
+  'histories are long for a while': async ({ server, untilMs }) => {
+    const { world } = server;
+    const endMs = Math.min(untilMs, world.nowMs + 100_000);
+    while (world.nowMs < endMs) {
+      for (const id of server.runningIds()) if (world.oneIn(3)) server.suggestContinueAsNew(id);
+      await world.sleep(world.between(1, 4_000));
+    }
+  },
+  'node is down for a while': ({ groups, node, choice, untilMs }) => {
+    (groups.get(node.cluster)?.nodes[choice % 3] ?? node).downUntilMs = untilMs;
+  },
+  'leader changes': ({ groups, node }) => groups.get(node.cluster)?.elect(),
+  'migration is terminated': (strike) => terminate(strike, `replica/${strike.node.name}`),
+  'lock is terminated': (strike) => terminate(strike, `group/${strike.node.cluster}`),
+  'cluster is terminated': (strike) => terminate(strike, `cluster/${strike.node.cluster}`),
+  'fleet is terminated': (strike) => terminate(strike, strike.rootId),
+  'operator steers the member': ({ operator, node: { cluster }, choice }) =>
+    operator.doAnything(`replica/${cluster}/n${1 + (choice % 3)}`, { cluster, member: null }),
+  'operator steers the cluster': ({ operator, node: { cluster }, choice }) =>
+    operator.doAnything(`cluster/${cluster}`, { cluster, member: `n${1 + (choice % 3)}` }),
+  'operator steers the fleet': ({ operator, rootId, node: { cluster } }) =>
+    operator.doAnything(rootId, { cluster, member: null }),
+  'operator rolls back': ({ operator, rootId }) => operator.request(rootId, 'rollback'),
+  'operator cancels a rollback': ({ operator, node }) =>
+    operator.request(`replica/${node.name}`, 'rollback --cancel'),
+  'operator stops the fleet': async ({ operator, rootId, model, control, server }) => {
+    if (!(await operator.request(rootId, 'stop'))) return;
+    await model.stopped(() => server.world.nowMs > control.losesAnswersUntilMs);
+  },
+};
+
+function terminate({ server, model }: Targets, workflowId: string): void {
+  model.terminated(workflowId);
+  server.terminate(workflowId);
+}
+
+export class Faults {
+  /** Until then the operator leaves an emergency stop in force. */
+  holdUntilMs = 0;
+  readonly #targets: Targets;
+  readonly #faults: readonly Fault[];
+  readonly #moments = new Map<Fault['at'], number>();
+
+  constructor(targets: Targets, faults: readonly Fault[]) {
+    this.#targets = targets;
+    this.#faults = faults;
+  }
+
+  reach(at: Fault['at'], node: RaftNode): void {
+    const passed = this.#moments.get(at) ?? 0;
+    this.#moments.set(at, passed + 1);
+    for (const fault of this.#faults) {
+      if (fault.at !== at || fault.skip !== passed) continue;
+      this.#targets.server.world.after(fault.delayMs, () => void this.#strike(fault, node));
+    }
+  }
+
+  #strike({ kind, choice }: Fault, node: RaftNode): unknown {
+    const { world } = this.#targets.server;
+    const forMs = durationsMs[choice % durationsMs.length] ?? 0;
+    const untilMs = world.nowMs + forMs;
+    const lasts = kind.endsWith('while') ? `, ${forMs / 1000} s` : '';
+    world.note('fault', `${kind} (${node.name}${lasts})`);
+    world.reached.add(`fault ${kind}`);
+    if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
+    return strikes[kind]({ ...this.#targets, node, choice, untilMs });
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * What must hold during a rollout. It is judged by what happens on the machines and by what the
+ * operator has requested, never by the state of a workflow.
+ */
+import type { StepAnswer } from '../../../activities/contract.ts';
+import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import type { RaftGroup, RaftNode } from './raft-group.ts';
+
+const forwardSteps = new Set(
+  'stop fence look copy publish validate swap repoint admit replace start probe'.split(' '),
+);
+
+/** A failure has reached the fleet after this, also through slow messages. */
+const reportedMs = 90_000;
+
+/** A permission to stop a member lasts a minute, and travels for some seconds. */
+const permissionMs = 90_000;
+
+export function isForward(step: string): boolean {
+  return forwardSteps.has(step);
+}
+
+export function isRollback(step: string): boolean {
+  return /^rollback-|-back$|^discard$|^unfence$/.test(step);
+}
+
+/** What the model knows of one member. */
+interface Seen {
+  /** Null between migrations, and after a failure. */
+  moves: 'forward' | 'back' | null;
+  task: ActivityTask | null;
+  /** Its last step has failed then, and none has begun since. */
+  failedMs: number | null;
+  /** Who decided its last rollback. */
+  backBy: string | null;
+  /** An operator has cancelled its rollback, and has requested nothing since. */
+  isKept: boolean;
+  /** Its record names a migration that has not ended. */
+  isOpen: boolean;
+}
+
+export class Model {
+  readonly #server: Server;
+  readonly #world: World;
+  readonly #policy: RolloutPolicy;
+  readonly #groups: ReadonlyMap<string, RaftGroup>;
+  readonly #seen = new Map<RaftNode, Seen>();
+  /** Clusters that an operator has steered past their fleet. Its limits do not bind them. */
+  readonly #steered = new Set<string>();
+  readonly #leftOut = new Set<string>();
+  readonly #begun = new Set<string>();
+  /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
+  #stop: { arrivedMs: number } | null = null;
+
+  constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
+    this.#server = server;
+    this.#world = server.world;
+    this.#policy = policy;
+    this.#groups = groups;
+  }
+
+  /** Before the request is sent. */
+  requested(workflowId: string, action: string): void {
+    const [kind, cluster = ''] = workflowId.split('/');
+    if (['approve', 'throttle', 'pause', 'stop'].includes(action)) return;
+    if (kind !== 'fleet') this.#steered.add(cluster);
+    else if (action === 'resume') this.#stop = null;
+    for (const seen of this.#seen.values()) seen.isKept = false;
+  }
+
+  leftOut(cluster: string): void {
+    this.#steered.add(cluster);
+    this.#leftOut.add(cluster);
+  }
+
+  ended(outcome: string): void {
+    const [open] =
+      [...this.#seen].find(([n, seen]) => seen.isOpen && !this.#leftOut.has(n.cluster)) ?? [];
+    if (open === undefined) return;
+    this.#world.violate(
+      'a migration is left open',
+      `${open.name}, in a rollout that is ${outcome}`,
+    );
+  }
+
+  /** The next run of a rollout does not know what was requested of this one. */
+  terminated(workflowId: string): void {
+    if (workflowId.startsWith('fleet/')) this.#stop = null;
+    for (const seen of this.#seen.values()) seen.isKept = false;
+  }
+
+  /** The fleet has accepted an emergency stop. @param isQuiet no order is about to be repeated */
+  async stopped(isQuiet: () => boolean): Promise<void> {
+    const stop = (this.#stop ??= { arrivedMs: Infinity });
+    for (let quietSeconds = 0; quietSeconds < 12 && this.#stop === stop;) {
+      await this.#world.sleep(1_000);
+      quietSeconds = this.#server.inFlight === 0 && isQuiet() ? quietSeconds + 1 : 0;
+    }
+    stop.arrivedMs = Math.min(stop.arrivedMs, this.#world.nowMs);
+  }
+
+  /** The fleet starts the workflow of a cluster. */
+  clusterBegins(cluster: string): void {
+    const world = this.#world;
+    if (this.#begun.has(cluster)) return;
+    this.#begun.add(cluster);
+    if (world.nowMs > (this.#stop?.arrivedMs ?? Infinity)) {
+      world.violate('something begins after an emergency stop', cluster);
+    }
+    const failed = this.#clustersWhere(
+      ({ failedMs }) => world.nowMs > (failedMs ?? Infinity) + reportedMs,
+    );
+    if (failed.length > Number(this.#policy.failureBudget)) {
+      world.violate('the failure budget is exceeded', `${cluster} begins after ${failed.join()}`);
+    }
+  }
+
+  beforeTask(node: RaftNode, task: ActivityTask): void {
+    const seen = this.#seenOf(node);
+    const { name } = task;
+    if (name === 'decideRollback') this.#decidesRollback(node, task);
+    if (!isForward(name) && !isRollback(name)) return;
+    const isOrdered = isForward(name) || seen.backBy?.startsWith('fleet/') === true;
+    const moves = isForward(name) ? 'forward' : 'back';
+    Object.assign(seen, { task, failedMs: null, moves: isOrdered ? moves : null });
+    if (!isOrdered || this.#steered.has(node.cluster)) return;
+    this.#checkLimits(moves);
+    if (name === 'stop' && !this.#isInWindow(task.scheduledMs)) {
+      this.#world.violate('a member is stopped outside the windows', node.name);
+    }
+    // A member that is on its way back returns to service.
+    if (moves === 'forward') this.#checkStop(node, task);
+  }
+
+  /** @param answer null: the attempt has failed */
+  afterTask(node: RaftNode, { name }: ActivityTask, answer: unknown): void {
+    const seen = this.#seenOf(node);
+    const { view } = (answer ?? {}) as Partial<StepAnswer>;
+    if (view !== undefined) seen.isOpen = view.migrationId !== null && view.phase !== 'ended';
+    // An order that is still on its way counts as a later request.
+    if (name === 'decideForward') seen.isKept = answer !== null && this.#server.inFlight === 0;
+    if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;
+    if (!isForward(name) && !isRollback(name)) return;
+    if (answer === null) seen.failedMs = this.#world.nowMs;
+    if (answer === null || name.startsWith('probe')) seen.moves = null;
+    const isFree = this.#steered.has(node.cluster);
+    if (name === 'swap' && answer !== null && !isFree && !this.#isInWindow(this.#world.nowMs)) {
+      this.#world.violate('a member is cut over outside the windows', node.name);
+    }
+  }
+
+  /** A hook is about to stop a node that runs. */
+  beforeStop(node: RaftNode): void {
+    const world = this.#world;
+    const group = this.#groups.get(node.cluster);
+    const others = group?.nodes.filter((other) => other !== node) ?? [];
+    const stopped = others.find(({ isStopped }) => isStopped);
+    if (stopped !== undefined) {
+      world.violate('two voters are at risk', `${node.name} is stopped beside ${stopped.name}`);
+    }
+    const { task, moves } = this.#seenOf(node);
+    if (task?.name !== 'stop' || moves === null || this.#steered.has(node.cluster)) return;
+    const lagging = others.find(({ lagsUntilMs }) => world.nowMs < lagsUntilMs);
+    if (lagging !== undefined) {
+      world.violate('a voter is stopped while another lags', `${node.name}, ${lagging.name}`);
+    }
+    if (group?.leader === node && group.electedMs < task.scheduledMs - permissionMs) {
+      world.violate('the leader is stopped', node.name);
+    }
+  }
+
+  #decidesRollback(node: RaftNode, task: ActivityTask): void {
+    const seen = this.#seenOf(node);
+    const { by, reason } = task.request as { by: string; reason: string };
+    seen.backBy = by;
+    if (seen.isKept && !reason.includes('probe failed')) {
+      this.#world.violate('a cancelled rollback is ordered again', `${node.name}: ${reason}`);
+    }
+    if (by.startsWith('fleet/') && !node.isStopped) this.#checkStop(node, task);
+  }
+
+  #checkStop(node: RaftNode, { name, scheduledMs }: ActivityTask): void {
+    if (scheduledMs <= (this.#stop?.arrivedMs ?? Infinity)) return;
+    if (this.#steered.has(node.cluster)) return;
+    this.#world.violate('something begins after an emergency stop', `${node.name}: ${name}`);
+  }
+
+  #checkLimits(direction: Seen['moves']): void {
+    const { clusters, perMachine } = this.#policy.concurrency;
+    const moving = this.#clustersWhere(({ moves }) => moves === direction);
+    const hosts = moving.flatMap((name) => this.#groups.get(name)?.nodes.map(({ host }) => host));
+    const isCrowded = hosts.some((host) => hosts.filter((one) => one === host).length > perMachine);
+    if (moving.length > clusters || isCrowded) {
+      this.#world.violate('a concurrency limit is exceeded', `${moving.join()} move ${direction}`);
+    }
+  }
+
+  #clustersWhere(holds: (seen: Seen) => boolean): string[] {
+    const clusters = [...this.#seen].filter(([, seen]) => holds(seen)).map(([n]) => n.cluster);
+    return [...new Set(clusters)].filter((cluster) => !this.#steered.has(cluster));
+  }
+
+  #isInWindow(atMs: number): boolean {
+    const { windows } = this.#policy;
+    const time = new Date(atMs).toISOString().slice(11, 16);
+    return windows.length === 0 || windows.some(({ from, to }) => from <= time && time < to);
+  }
+
+  #seenOf(node: RaftNode): Seen {
+    const fresh = { moves: null, task: null, failedMs: null, backBy: null, isKept: false };
+    const seen = this.#seen.get(node) ?? { ...fresh, isOpen: false };
+    this.#seen.set(node, seen);
+    return seen;
+  }
+}

@@ -1,0 +1,143 @@
+/** An operator who may do anything that a status offers, and follows the printed remedies. */
+import { ApplicationFailure } from '@temporalio/common';
+
+import { messageOf } from '../../../core/errors.ts';
+import type {
+  ClusterStatus,
+  FleetStatus,
+  MigrationStatus,
+  RolloutWaiting,
+} from '../../../workflows/messages.ts';
+import type { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import type { Model } from './model.ts';
+
+type Status = MigrationStatus | ClusterStatus | FleetStatus;
+
+const queries: Readonly<Record<string, string>> = {
+  replica: 'status',
+  cluster: 'clusterStatus',
+  fleet: 'fleetStatus',
+};
+
+/** The update behind an action of a migration's status, where its name differs. */
+const updates: Readonly<Record<string, string>> = {
+  approve: 'approveCutover',
+  'rollback --cancel': 'cancelRollback',
+};
+
+/** The action that the remedy of each wait names first. */
+const remedies: Partial<Record<RolloutWaiting['kind'], string>> = {
+  approval: 'approve',
+  'wave-approval': 'approve',
+  finalize: 'complete',
+  paused: 'resume',
+  stopped: 'resume',
+  failed: 'resume',
+  budget: 'resume',
+};
+
+export class Operator {
+  readonly #server: Server;
+  readonly #world: World;
+  readonly #model: Model;
+  readonly #shown = new Map<string, string>();
+
+  constructor(server: Server, model: Model) {
+    this.#server = server;
+    this.#world = server.world;
+    this.#model = model;
+  }
+
+  /** Undefined unless its workflow runs, and has read its rollout. */
+  status(workflowId: string): Status | undefined {
+    if (!this.#server.isRunning(workflowId)) return undefined;
+    try {
+      return this.#server.runOf(workflowId)?.query(queries[kindOf(workflowId)] ?? '') as Status;
+    } catch (error) {
+      if (messageOf(error).includes('has not been read yet')) return undefined;
+      throw error;
+    }
+  }
+
+  async doAnything(workflowId: string, subject: { cluster: string; member: string | null }) {
+    const { actions = [] } = this.status(workflowId) ?? {};
+    if (actions.length > 0) await this.request(workflowId, this.#world.pick(actions), subject);
+  }
+
+  /** Does nothing unless the status offers it. @returns whether it was accepted */
+  async request(
+    workflowId: string,
+    action: string,
+    subject: { cluster?: string; member: string | null } = { member: null },
+  ): Promise<boolean> {
+    const status = this.status(workflowId);
+    if (status?.actions.includes(action) !== true) return false;
+    const proof = 'view' in status ? status.view?.proof : null;
+    const by = { operationId: this.#server.newId(), by: 'operator', reason: 'simulated' };
+    const given = { ...by, ...proof, ...subject, bytesPerSecond: null };
+    const name = ('view' in status ? updates[action] : null) ?? action;
+    const text = `${workflowId}: ${action} ${subject.member ?? ''}`.trimEnd();
+    if (this.#world.trace.at(-1)?.endsWith(text) !== true) this.#world.note('operator', text);
+    this.#world.reached.add(`${kindOf(workflowId)} request: ${action}`);
+    this.#model.requested(workflowId, action);
+    try {
+      await this.#server.update(workflowId, { name, given });
+      if (action === 'skip' && 'waves' in status) this.#model.leftOut(subject.cluster ?? '');
+      return true;
+    } catch (error) {
+      // The status offers these if they are possible for some member or cluster.
+      const isNamed = action === 'skip' || subject.member !== null;
+      const isOffered = this.status(workflowId)?.actions.includes(action) === true;
+      if (error instanceof ApplicationFailure && isOffered && !isNamed) {
+        this.#world.violate('an offered action is refused', `${action}: ${messageOf(error)}`);
+      }
+      return false;
+    }
+  }
+
+  /** Notes what every workflow waits for. */
+  look(): void {
+    for (const workflowId of this.#server.runningIds()) {
+      const kind = kindOf(workflowId);
+      const waiting = kind === 'group' ? null : this.status(workflowId)?.waiting;
+      if (waiting == null) continue;
+      this.#world.reached.add(`${kind} waits: ${waiting.kind}`);
+      const text = `${workflowId} waits, ${waiting.kind}: ${waiting.reason}`;
+      const isNews = this.#shown.get(workflowId) !== text;
+      const isPlain = kind === 'replica' && ['soak', 'finalize'].includes(waiting.kind);
+      if (isNews && !isPlain) this.#world.note('status', text);
+      this.#shown.set(workflowId, text);
+    }
+  }
+
+  /** Follows the remedy of the rollout, or else that of a cluster or member that it waits for. */
+  async followRemedy(workflowId: string): Promise<void> {
+    const status = this.status(workflowId);
+    if (status === undefined) return;
+    const remedy = status.waiting ? remedies[status.waiting.kind] : undefined;
+    if (remedy !== undefined && (await this.request(workflowId, remedy))) return;
+    if ('waves' in status) await this.#followClusters(workflowId, status);
+    else if ('members' in status && status.waiting?.kind === 'member') {
+      for (const { member, report } of status.members) {
+        if (report?.waiting?.kind !== 'paused') continue;
+        await this.request(`replica/${status.rollout.cluster}/${member}`, 'resume');
+      }
+    }
+  }
+
+  async #followClusters(workflowId: string, { clusters, policy }: FleetStatus): Promise<void> {
+    for (const { cluster, waiting, stage } of clusters) {
+      const remedy = waiting ? remedies[waiting.kind] : undefined;
+      const isFleets = remedy === 'resume' || stage === 'failed' || stage === 'ended';
+      // The fleet finalizes its waves itself, and does not resume what waits for its turn.
+      if (remedy === 'complete' && policy.finalize !== 'manual') continue;
+      if (isFleets) await this.request(workflowId, 'resume');
+      else if (remedy !== 'complete') await this.followRemedy(`cluster/${cluster}`);
+    }
+  }
+}
+
+function kindOf(workflowId: string): string {
+  return workflowId.split('/')[0] ?? '';
+}

@@ -1,0 +1,148 @@
+/** What happens to one rollout: its size, its policy, and the faults that strike. Plain JSON. */
+import type { z } from 'zod';
+
+import type { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
+import { World } from '../world.ts';
+
+export type Scope = 'cluster' | 'fleet';
+
+/** `faults.ts` says what each does. The numbers are its weights, for a cluster and for a fleet. */
+const weights = {
+  'hook fails for a while': [5, 7],
+  'disk fails for a while': [4, 7],
+  'agent is down for a while': [2, 1],
+  'store is down for a while': [2, 2],
+  'answers are lost for a while': [1, 2],
+  'histories are long for a while': [4, 4],
+  'node is down for a while': [2, 1],
+  'leader changes': [1, 1],
+  'migration is terminated': [4, 2],
+  'lock is terminated': [2, 1],
+  'cluster is terminated': [3, 2],
+  'fleet is terminated': [0, 2],
+  'operator steers the member': [4, 1],
+  'operator steers the cluster': [6, 1],
+  'operator steers the fleet': [0, 5],
+  'operator rolls back': [5, 5],
+  'operator cancels a rollback': [2, 1],
+  'operator stops the fleet': [0, 5],
+} as const;
+
+export type FaultKind = keyof typeof weights;
+
+export interface Fault {
+  readonly kind: FaultKind;
+  /** What it waits for: the start of a migration or of a step, or the failure of a step. */
+  readonly at: 'start' | 'step' | 'rollback step' | 'finalize' | 'failure';
+  /** So many such moments pass first. It concerns the member of the next one. */
+  readonly skip: number;
+  readonly delayMs: number;
+  /** Chooses the hook, the action or the duration. */
+  readonly choice: number;
+}
+
+export interface Plan {
+  /** Of everything that the plan leaves open. */
+  readonly seed: number;
+  readonly scope: Scope;
+  readonly clusters: number;
+  /** Each cluster has three members, on consecutive machines. */
+  readonly machines: number;
+  /** One in so many messages takes seconds. */
+  readonly slowOneIn: number;
+  readonly policy: z.input<typeof rolloutPolicySchema>;
+  readonly faults: readonly Fault[];
+}
+
+/** The first two end while members are being moved. */
+const windows = [
+  { from: '00:00', to: '00:01' },
+  { from: '00:06', to: '00:08' },
+  { from: '00:15', to: '23:00' },
+];
+
+const waits = {
+  cluster: ['approval', 'failed', 'finalize', 'health', 'host-unreachable', 'member', 'paused'],
+  fleet: ['budget', 'failed', 'finalize', 'host-unreachable', 'paused', 'wave-approval'],
+};
+
+function kindsIn(scope: Scope): FaultKind[] {
+  return (Object.keys(weights) as FaultKind[]).flatMap((kind) =>
+    Array.from({ length: weights[kind][scope === 'cluster' ? 0 : 1] }, () => kind),
+  );
+}
+
+export function reachableIn(scope: Scope): string[] {
+  return [
+    ...new Set(kindsIn(scope).map((kind) => `fault ${kind}`)),
+    ...[...waits[scope], 'soak', 'stopped', 'window'].map((kind) => `${scope} waits: ${kind}`),
+    ...['finalized', 'partly', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
+    scope === 'fleet' ? 'cluster waits: slot' : 'replica waits: lease',
+    'continue-as-new',
+  ];
+}
+
+export function planOf(seed: number, scope: Scope): Plan {
+  const world = new World(~seed);
+  const clusters = scope === 'cluster' ? 1 : world.pick([2, 3, 3]);
+  const kinds = kindsIn(scope);
+  const faults: Fault[] = [];
+  // A fleet's limits are at stake when clusters that have failed are tried again.
+  for (let left = scope === 'fleet' ? world.between(0, 2) : 0; left > 0; left -= 1) {
+    const kind = world.pick(['hook fails for a while', 'disk fails for a while'] as const);
+    faults.push(faultOf(world, { kind, clusters: 1, before: [] }));
+  }
+  for (let left = world.between(1, 6); left > 0; left -= 1) {
+    faults.push(faultOf(world, { kind: world.pick(kinds), clusters, before: faults }));
+  }
+  const machines = world.pick([3, 4, 9]);
+  const slowOneIn = world.pick([2, 5, 50]);
+  return { seed, scope, clusters, machines, slowOneIn, policy: policyOf(world), faults };
+}
+
+/** Most races need a failure or a rollback, so later faults tend to wait for those. */
+function faultOf(
+  world: World,
+  { kind, clusters, before }: { kind: FaultKind; clusters: number; before: readonly Fault[] },
+): Fault {
+  const moments: Fault['at'][] = ['step', 'step', 'step', 'step', 'start', 'start', 'finalize'];
+  const follow = (at: Fault['at']) => moments.push(...moments.map(() => at));
+  if (before.some((one) => one.kind.includes('fails'))) follow('failure');
+  if (before.some((one) => one.kind === 'operator rolls back')) follow('rollback step');
+  const at = kind === 'operator cancels a rollback' ? 'rollback step' : world.pick(moments);
+  const most = { step: 30 * clusters, start: 3 * clusters, finalize: 3, failure: 3 };
+  const skip = world.random.below(at === 'rollback step' ? 10 : most[at]);
+  const delayMs = world.pick([0, 0, world.between(1, 3_000), world.between(1, 30_000)]);
+  return { kind, at, skip, delayMs, choice: world.random.below(1000) };
+}
+
+function policyOf(world: World): Plan['policy'] {
+  return {
+    shape: world.oneIn(6) ? 'staged' : 'storage',
+    target: 'memory://new-{cluster}-{member}',
+    waves: world.oneIn(3) ? [{ clusters: 1 }, { clusters: '100%' }] : [{ clusters: '100%' }],
+    concurrency: { clusters: world.pick([1, 1, 2]), perMachine: world.pick([1, 2]) },
+    failureBudget: world.pick([0, 1, 3, 3]),
+    windows: world.oneIn(5) ? windows : [],
+    atWindowEnd: world.pick(['hold', 'detach'] as const),
+    soakSeconds: 120,
+    approval: world.pick(['none', 'none', 'per-cluster', 'per-wave'] as const),
+    finalize: world.pick(['manual', 'manual', 'per-cluster', 'per-wave'] as const),
+    onFailure: world.pick(['hold', 'hold', 'rollback-replica', 'rollback-cluster'] as const),
+    deadlineSeconds: world.oneIn(12) ? world.between(30, 300) : null,
+    replica: { probeEverySeconds: world.oneIn(4) ? 60 : null, probeFailures: 1 },
+  };
+}
+
+/** The plans that have one fault less, or one setting of the policy at its default. */
+export function smallerPlans(plan: Plan): Plan[] {
+  const optional = ['shape', 'windows', 'approval', 'onFailure', 'deadlineSeconds'] as const;
+  const plainer = optional
+    .filter((name) => name in plan.policy)
+    .map((name) => {
+      const { [name]: _, ...policy } = plan.policy;
+      return { ...plan, policy };
+    });
+  const fewer = plan.faults.map((_, i) => ({ ...plan, faults: plan.faults.toSpliced(i, 1) }));
+  return [...fewer, ...plainer];
+}

@@ -1,0 +1,150 @@
+/** The rollout of one cluster or of a fleet, from its start to its end, under a plan's faults. */
+import { contractVersion } from '../../../core/ids.ts';
+import { clusterRolloutSchema, type ClusterRollout } from '../../../schemas/cluster-rollout.ts';
+import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { Server } from '../temporal/server.ts';
+import type { StartOptions } from '../temporal/workflow-run.ts';
+import type { World } from '../world.ts';
+import { Agents, families, type AgentObserver } from './agents.ts';
+import { ControlPlane } from './control-plane.ts';
+import { Faults } from './faults.ts';
+import { isForward, isRollback, Model } from './model.ts';
+import { Operator } from './operator.ts';
+import type { Plan } from './plan.ts';
+import { memberNames, RaftGroup, RaftNode } from './raft-group.ts';
+
+/** Far longer than all faults of a plan take, and than a rollout waits for a silent child. */
+const limitMs = 4 * 60 * 60_000;
+
+/** The steps that a trace shows when they succeed. */
+const shownSteps = /^(stop|swap|probe|finalize|decide.*|rollback-stop|probe-back)$/;
+
+export async function simulateRollout(world: World, plan: Plan): Promise<void> {
+  await new RolloutSimulation(world, plan).run();
+}
+
+class RolloutSimulation implements AgentObserver {
+  readonly #world: World;
+  readonly #server: Server;
+  readonly #root: StartOptions;
+  readonly #agents: Agents;
+  readonly #model: Model;
+  readonly #operator: Operator;
+  readonly #faults: Faults;
+  #isOver = false;
+
+  constructor(world: World, plan: Plan) {
+    const server = new Server(world);
+    server.latencyMs = () => world.between(1, world.oneIn(plan.slowOneIn) ? 8_000 : 30);
+    const rollouts = rolloutsOf(plan);
+    const groups = new Map(rollouts.map((one) => [one.cluster, groupOf(world, one)]));
+    const agents = new Agents(server, groups, this);
+    const control = new ControlPlane(server, rollouts);
+    const model = new Model(server, rolloutPolicySchema.parse(plan.policy), groups);
+    const operator = new Operator(server, model);
+    this.#world = world;
+    this.#server = server;
+    this.#root = startOf(plan, rollouts);
+    this.#agents = agents;
+    this.#model = model;
+    this.#operator = operator;
+    const rootId = this.#root.workflowId;
+    const targets = { rootId, server, agents, control, groups, model, operator };
+    this.#faults = new Faults(targets, plan.faults);
+    server.onStart = ({ workflowId }) => {
+      const [kind, cluster = '', member = ''] = workflowId.split('/');
+      if (kind !== 'group') world.note('server', `${workflowId} starts`);
+      if (kind === 'cluster') model.clusterBegins(cluster);
+      if (kind === 'replica') this.#faults.reach('start', agents.nodeOf({ cluster, member }));
+    };
+  }
+
+  async run(): Promise<void> {
+    const world = this.#world;
+    world.after(0, async () => {
+      await this.#agents.start();
+      void this.#server.start(this.#root);
+      // Some operators are impatient. All look less often as time passes.
+      const everyMs = world.pick([4_000, 20_000, 150_000]);
+      for (;;) {
+        await world.sleep(world.between(1, Math.max(everyMs, Math.ceil(world.elapsedMs / 10))));
+        await this.#look();
+      }
+    });
+    world.after(limitMs, () => {
+      const { waiting } = this.#operator.status(this.#root.workflowId) ?? {};
+      world.violate('the rollout does not end', waiting?.reason ?? 'it shows no wait');
+    });
+    await world.run(() => this.#isOver);
+  }
+
+  beforeTask(node: RaftNode, task: ActivityTask): void {
+    const { name } = task;
+    this.#model.beforeTask(node, task);
+    if (isForward(name)) this.#faults.reach('step', node);
+    else if (isRollback(name)) this.#faults.reach('rollback step', node);
+    else if (name === 'finalize') this.#faults.reach('finalize', node);
+  }
+
+  afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void {
+    const { name } = task;
+    this.#model.afterTask(node, task, answer);
+    if (answer === null) this.#faults.reach('failure', node);
+    if (answer === null) this.#world.note('agent', `${node.name}: ${name} fails`);
+    else if (shownSteps.test(name)) this.#world.note('agent', `${node.name}: ${name}`);
+  }
+
+  beforeStop(node: RaftNode): void {
+    this.#model.beforeStop(node);
+  }
+
+  async #look(): Promise<void> {
+    const [world, { workflowId }] = [this.#world, this.#root];
+    const closing = this.#server.runOf(workflowId)?.closing;
+    this.#operator.look();
+    if (closing == null) {
+      if (world.nowMs >= this.#faults.holdUntilMs) await this.#operator.followRemedy(workflowId);
+      return;
+    }
+    const { outcome = closing.as } =
+      closing.as === 'completed' ? (closing.result as { outcome?: string }) : {};
+    world.note('status', `the rollout has ended as ${outcome}`);
+    world.reached.add(`outcome ${outcome}`);
+    if (closing.as === 'failed') world.violate('the rollout fails', closing.error.message);
+    this.#isOver = outcome !== 'terminated' && outcome !== 'abandoned';
+    if (this.#isOver) this.#model.ended(outcome);
+    else void this.#server.start(this.#root);
+  }
+}
+
+function rolloutsOf({ clusters, machines, policy }: Plan): ClusterRollout[] {
+  return Array.from({ length: clusters }, (_, c) => {
+    const cluster = `c${c + 1}`;
+    const members = memberNames.map((member, m) => ({
+      member,
+      host: `m${1 + ((c * memberNames.length + m) % machines)}`,
+      agentId: null,
+      raftId: member,
+      source: families.expand(`memory://${cluster}-${member}`),
+      target: families.expand(`memory://new-${cluster}-${member}`),
+    }));
+    const given = { contractVersion, rolloutId: 'r1', requestedBy: 'operator' };
+    return clusterRolloutSchema.parse({ ...given, cluster, members, policy });
+  });
+}
+
+function groupOf(world: World, { cluster, members }: ClusterRollout): RaftGroup {
+  const nodes = members.map(({ member, host }) => new RaftNode({ cluster, member, host }));
+  return new RaftGroup(world, nodes);
+}
+
+function startOf({ scope }: Plan, [input]: readonly ClusterRollout[]): StartOptions {
+  const { rolloutId, policy, requestedBy } = input ?? {};
+  if (scope === 'cluster') {
+    const args = [{ rollout: { kind: 'given', input }, coordinator: null }];
+    return { type: 'migrateCluster', workflowId: 'cluster/c1', args, memo: { rolloutId } };
+  }
+  const args = [{ fleet: 'prod', rolloutId, snapshot: 'a digest', policy, requestedBy }];
+  return { type: 'migrateFleet', workflowId: 'fleet/prod', args, memo: { rolloutId } };
+}

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest';
+
+import { warningsOf } from '../../workflows/cluster/plan-cluster.ts';
+
+test('the plan of a cluster shows the warnings of each preflight, and no other finding', () => {
+  const passed = { check: 'a check', ok: true, measured: 'fine', limit: '', remedy: '' };
+  const warning = { ...passed, measured: 'no repoint hook', remedy: 'add one' };
+  const refusal = { ...warning, ok: false, measured: 'the disk is full' };
+  const plans = [
+    { member: 'n1', findings: [passed, refusal] },
+    { member: 'n2', findings: [warning, passed] },
+  ];
+  expect(warningsOf([], plans)).toEqual([{ member: 'n2', reason: 'no repoint hook' }]);
+});
