@@ -4,7 +4,7 @@ import type { FamilyRegistry } from '../storage/family-registry.ts';
 import type { FileLayer } from '../storage/file-layer.ts';
 import type { PairEngine } from '../storage/replication/pair-engine.ts';
 import type { LogPosition } from '../storage/replication/watermark.ts';
-import { replacedFiles } from './replaced-files.ts';
+import { replacedFiles, unlinkedFile } from './replaced-files.ts';
 
 interface Storage {
   readonly files: FileLayer;
@@ -48,7 +48,9 @@ async function changeOfSide(
     if (found && !(isSameEntry && textOf(found) === textOf(known))) {
       return isBehind(found, known, last) ? 'replaced' : 'written';
     }
-    return (await replacedFiles({ files, families }, instance)) === null ? null : 'replaced';
+    const where = { files, families };
+    const loss = (await replacedFiles(where, instance)) ?? (await unlinkedFile(where, instance));
+    return loss === null ? null : 'replaced';
   } catch {
     return 'replaced';
   }

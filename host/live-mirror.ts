@@ -108,6 +108,11 @@ export class LiveMirror {
     return this.#checks.primaryLoss();
   }
 
+  /** The same, as far as earlier checks have shown it. It reads nothing. */
+  get knownLoss(): string | null {
+    return this.#checks.knownLoss;
+  }
+
   /** Both instances as they stand now. */
   get sides(): { readonly primary: Instance; readonly mirror: Instance | null } {
     const { primary, mirror } = this.#options.pair().engine;

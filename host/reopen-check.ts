@@ -5,7 +5,6 @@
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import type { DurableState, InstanceUris } from '../storage/contracts.ts';
 
@@ -35,14 +34,15 @@ const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
 export const reopenElsewhere: ReopenElsewhere = async (instances, signal) => {
   const args = [program, JSON.stringify(instances)];
-  try {
-    const how = { signal, killSignal: 'SIGKILL' } as const;
-    const { stdout } = await promisify(execFile)(process.execPath, args, how);
-    return JSON.parse(stdout) as Reopened[];
-  } catch (error) {
-    signal.throwIfAborted();
-    throw error;
-  }
+  const { error, stdout } = await new Promise<{ error: Error | null; stdout: string }>((resolve) =>
+    execFile(process.execPath, args, { signal, killSignal: 'SIGKILL' }, (failure, printed) =>
+      resolve({ error: failure, stdout: printed }),
+    ),
+  );
+  signal.throwIfAborted();
+  // It kills itself once it has printed a whole line.
+  if (error !== null && !stdout.endsWith('\n')) throw error;
+  return JSON.parse(stdout) as Reopened[];
 };
 
 export function reachOf({ lastIndex, snapshot, meta }: DurableState): Reach {

@@ -2,6 +2,10 @@
  * A process of its own that opens instances read-only, beside the storage host that writes them,
  * and prints what a restart would find: what reopen-check.ts runs. It is another process because
  * closing a file releases all POSIX locks that SQLite has on it in the same process.
+ *
+ * It closes no instance, and ends by killing itself. SQLite deletes a write-ahead log on closing if
+ * it held no commit when it was opened, even on a read-only connection. The host's log is in that
+ * state for a moment after each checkpoint, and the host would go on writing to the deleted file.
  */
 import { hasCode, messageOf } from '../core/errors.ts';
 import type { Instance, InstanceUris } from '../storage/contracts.ts';
@@ -11,7 +15,7 @@ import { nodeFileLayer } from '../storage/node-file-layer.ts';
 import { reachOf, type Reopened } from './reopen-check.ts';
 
 // It ends with the host that asked.
-process.stdin.once('end', () => process.kill(process.pid, 'SIGKILL'));
+process.stdin.once('end', endNow);
 process.stdin.resume();
 process.stdin.unref();
 
@@ -29,17 +33,17 @@ for (const uris of JSON.parse(process.argv[2] ?? '') as InstanceUris[]) {
   }
   found.push(last);
 }
-process.stdout.write(JSON.stringify(found));
+process.stdout.write(`${JSON.stringify(found)}\n`, endNow);
+
+function endNow(): void {
+  process.kill(process.pid, 'SIGKILL');
+}
 
 async function reopen(uris: InstanceUris): Promise<Reopened> {
   const instance = await defaultFamilies().open(uris, 'read-only', { files, readsAll: true });
-  try {
-    if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
-    await openSnapshotFiles(instance);
-    return { reach: reachOf(instance.state()) };
-  } finally {
-    await instance.close();
-  }
+  if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
+  await openSnapshotFiles(instance);
+  return { reach: reachOf(instance.state()) };
 }
 
 async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {

@@ -4,6 +4,7 @@
  * succeeding, and nothing of them survives a restart.
  */
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 
 import { realLocation } from '../storage/binding/missing-storage.ts';
 import { ownPaths } from '../storage/binding/parking.ts';
@@ -16,6 +17,9 @@ interface Where {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
 }
+
+/** Each blocks for some microseconds, and the writers of all replicas wait meanwhile. */
+const descriptorsAtOnce = 128;
 
 /** Device and inode of the first directory. They are compared only while the instance is open. */
 const opened = new WeakMap<Instance, { readonly path: string; readonly identity: string }>();
@@ -41,13 +45,13 @@ export async function replacedFiles({ files }: Where, instance: Instance): Promi
 
 /**
  * A file of the instance that is open for writing and has no name any more, in words; null if
- * there is none. An engine may delete a file a moment before it closes it: ask twice. It blocks for
- * some microseconds for each descriptor of the process.
+ * there is none. An engine may delete a file a moment before it closes it: ask twice.
  */
 export async function unlinkedFile(where: Where, instance: Instance): Promise<string | null> {
   const paths = ownPaths(where.families, instance.uris);
   const directories = await Promise.all(paths.map((path) => realLocation(where.files, path)));
-  for (const descriptor of readdirSync('/proc/self/fd')) {
+  for (const [i, descriptor] of readdirSync('/proc/self/fd').entries()) {
+    if ((i + 1) % descriptorsAtOnce === 0) await setImmediate();
     const path = unlinkedPath(`/proc/self/fd/${descriptor}`);
     if (path === null || !directories.some((one) => path.startsWith(`${one}/`))) continue;
     return `${path} was removed or replaced while the storage host had it open`;

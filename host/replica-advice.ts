@@ -15,6 +15,8 @@ export interface Advised {
   readonly refusal: Error | null;
   /** Whether a cutover could rest on the last proof. */
   readonly holdsProof: boolean;
+  /** What its primary has lost while it is served, in words. */
+  readonly loss?: string | null;
 }
 
 export interface Advice {
@@ -30,6 +32,9 @@ export function adviceFor(advised: Advised): Advice {
   const { record, refusal } = advised;
   const alarms = alarmsOf(record);
   if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
+  if (advised.loss) {
+    return { ...damaged(advised), alarms: [`primary damaged: ${advised.loss}`, ...alarms] };
+  }
   if (record?.migration) return { ...owned(advised, record.migration), alarms };
   if (record?.mirror) return { ...mirrored(advised, record.mirror), alarms };
   if (record?.former) return { ...left(advised, record.former), alarms };
@@ -46,6 +51,21 @@ function alarmsOf(record: BindingRecord | null): string[] {
 
 function command({ name }: Advised, verb: string, rest = ''): string {
   return `quorumshift replica ${verb} ${name} ${rest}`.trimEnd();
+}
+
+const withoutMirror =
+  'Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group; "replica delete" then lets it start empty.';
+
+function damaged(advised: Advised): Told {
+  const { name, record } = advised;
+  const found = 'Its primary is missing or damaged on disk.';
+  if (record?.mirror?.stage !== 'dual') return { situation: `${found} ${withoutMirror}`, next: [] };
+  const promote = command(advised, 'promote', '--reason "…"');
+  return {
+    situation: `${found} Repair it and start the host again, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
+    // A migration that waits notices the promotion only then.
+    next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
+  };
 }
 
 /** Its migration has to be steered, not the host. `--local` works without Temporal too. */
@@ -114,7 +134,7 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const isElsewhere = elsewhere.includes(refusal.code);
   if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal)) {
     return {
-      situation: `It is not served: its state is missing or damaged. Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group; "replica delete" then lets it start empty.`,
+      situation: `It is not served: its state is missing or damaged. ${withoutMirror}`,
       next: [],
     };
   }

@@ -62,7 +62,7 @@ async function servedStatus(name: string, served: ServedReplica): Promise<Replic
   const named = recordParts(record);
   return {
     ...named,
-    ...adviceFor({ name, record, refusal: null, holdsProof }),
+    ...adviceFor({ name, record, refusal: null, holdsProof, loss: served.mirror.knownLoss }),
     replica: name,
     refusal: '',
     withProcess: false,

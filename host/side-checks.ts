@@ -49,9 +49,17 @@ export class SideChecks {
   readonly #options: SideChecksOptions;
   /** What the last full read of an instance has found; nothing else shows it. */
   readonly #damage = new WeakMap<Instance, string>();
+  /** What the last check of an instance's files has found. */
+  readonly #lastLoss = new WeakMap<Instance, string | null>();
 
   constructor(options: SideChecksOptions) {
     this.#options = options;
+  }
+
+  /** What earlier checks have found that the primary has lost; null if nothing. */
+  get knownLoss(): string | null {
+    const { primary } = this.#options.pair().engine;
+    return this.#damage.get(primary) ?? this.#lastLoss.get(primary) ?? null;
   }
 
   /** Why the replica cannot rely on its primary; null if it can. */
@@ -86,8 +94,9 @@ export class SideChecks {
 
   /** Without a mirror no later write would be durable, so none is acknowledged any more. */
   #requireNone(loss: string | null): void {
-    if (loss === null) return;
     const { instance, engine } = this.#options.pair();
+    this.#lastLoss.set(engine.primary, loss);
+    if (loss === null) return;
     const error = this.#lost(loss);
     if (engine.mirror === null) instance.poison(error);
     throw error;

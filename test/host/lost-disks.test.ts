@@ -1,10 +1,12 @@
 /** The operator's own commands, while something happens to files that the host has open. */
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { ServedNode, type Disk } from './served-node.ts';
+import { reopenElsewhere } from '../../host/reopen-check.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { Disk, ServedNode } from './served-node.ts';
 
 const lost = { code: 'replica.storage-lost' };
 
@@ -56,6 +58,45 @@ test('a mirror is not dropped if an old entry of the primary is damaged [CUT-11]
   await node.promote();
   await node.expectAllOn(node.target);
 });
+
+test('"replica show" says that the primary is damaged once a check has found it [CUT-11]', async () => {
+  const node = await afterCutover(['local', 'sqlite']);
+  const show = () => node.operator.ask((admin) => admin.show('kv/n1'));
+  await node.target.unmount();
+  await expect(node.operator.finalize()).rejects.toMatchObject(lost);
+  expect(await show()).toMatchObject({
+    alarms: [expect.stringMatching(/^primary damaged: .* unmounted/)],
+    next: [expect.stringContaining('replica promote kv/n1')],
+  });
+  await node.target.mountAgain();
+  await node.operator.prove();
+  expect((await show()).alarms).toEqual([]);
+});
+
+test('a check leaves the write-ahead log that SQLite has just begun anew [CUT-11]', async () => {
+  const node = await ServedNode.start(['sqlite', 'local']);
+  const copy = new Disk('sqlite', `${node.source.mount}.copy`);
+  await cp(node.source.mount, copy.mount, { recursive: true });
+  const walHeaderBytes = 32;
+  await truncate(`${copy.mount}/n1/db/state.sqlite-wal`, walHeaderBytes);
+  const before = await copy.files();
+  const uris = defaultFamilies().expand(copy.uri);
+  const [reopened] = await reopenElsewhere([uris], new AbortController().signal);
+  expect([reopened?.problem, await copy.files()]).toEqual([undefined, before]);
+});
+
+test.each(['local', 'rocksdb', 'sqlite'])(
+  'a node that starts after files on %s were replaced by copies writes to the copies [CUT-11]',
+  async (scheme) => {
+    const node = await ServedNode.start([scheme, 'local']);
+    await node.source.backUp();
+    for (const name of await node.source.files()) await rm(join(node.source.mount, name));
+    await cp(`${node.source.mount}.backup`, node.source.mount, { recursive: true });
+    node.restartNode();
+    await node.append();
+    await node.expectAllOn(node.source);
+  },
+);
 
 test('no cutover goes to a mirror that was wiped after its proof [CUT-11]', async () => {
   const node = await ServedNode.start(['local', 'rocksdb']);

@@ -151,6 +151,11 @@ export class ServedNode {
     this.#running = { host, client };
   }
 
+  /** The next append opens a new session. */
+  restartNode(): void {
+    this.#epoch = 0n;
+  }
+
   /** Five more entries. */
   async append(): Promise<void> {
     this.#epoch ||= (await openReplica(this.#client, 'n1')).epoch;
