@@ -5,10 +5,10 @@
  */
 import { lossNames, type Side } from '../core/losses.ts';
 import { rollbackVerdict } from '../core/rollback-verdict.ts';
-import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
+import { stampOf } from '../storage/binding/generation-stamp.ts';
 import { hasAccepted, wasAdmitted } from '../storage/binding/migration-history.ts';
 import { needsChoice } from '../storage/binding/needs-choice.ts';
-import { isSame } from '../storage/binding/parking.ts';
+import { isSame, urisNow } from '../storage/binding/parking.ts';
 import { outlineToJson } from '../storage/binding/state-outline.ts';
 import type { StepEnding } from '../storage/binding/step-guard.ts';
 import { examineBoth, type Examined } from './examine-copies.ts';
@@ -28,7 +28,7 @@ export const rollbackDigest: StepBody = async (step) => {
   if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
-  const last = ranOn(record, migration);
+  const last = await ranOn(step);
   const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
   if (verdict.do === 'ask') {
     const found = [...target.found, ...source.found, ...(last === 'source' ? [mayHaveRun] : [])];
@@ -47,8 +47,13 @@ export const rollbackDigest: StepBody = async (step) => {
   };
 };
 
-function ranOn(record: BindingRecord, migration: MigrationState): Side | null {
-  if (isSame(record.primary, migration.target)) return wasAdmitted(migration) ? 'target' : null;
+async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
+  if (isSame(record.primary, migration.target)) {
+    // The stamp tells of an admission that a restored record has forgotten.
+    const uris = urisNow(context.families, migration.target);
+    const stamp = await stampOf({ ...context, uris }).catch(() => null);
+    return wasAdmitted(migration) || stamp !== null ? 'target' : null;
+  }
   const { results } = migration;
   if (results.findLast(({ outcome }) => outcome === 'lost')?.did === 'repoint-back')
     return 'target';

@@ -16,7 +16,9 @@ export function afterReadingSource(body: StepBody): StepBody {
   return async (step) => {
     const { results } = step.guard.migration;
     const isRead = results.some(({ did }) => did === 'rollback-digest');
-    if (isRead || !wasCopied(step)) return body(step);
+    if (isRead) return body(step);
+    // Even a part of a copy is better than none.
+    if (!wasCopied(step)) return ifSourceIsWhole(body)(step);
     const { fit, found } = await examineSource(step);
     return fit === 'proven' || fit === 'ahead' ? body(step) : sourceLost(step, found.join('. '));
   };

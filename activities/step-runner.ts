@@ -2,9 +2,11 @@
  * Runs one attempt of a step, in the same way for every phase: checks that it is meant for this
  * agent, raises its fencing token, does the work, and records the result.
  */
-import { assert } from '../core/errors.ts';
+import { assert, hasCode } from '../core/errors.ts';
 import { mayBegin, nextPhase, type StepPhase } from '../core/phases.ts';
+import { requireNotNewer } from '../storage/binding/generation-stamp.ts';
 import { removeMarkers } from '../storage/binding/location-marker.ts';
+import { parkedUris } from '../storage/binding/parking.ts';
 import { beginStep, type StepDecision, type StepEnding } from '../storage/binding/step-guard.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
 import {
@@ -59,14 +61,39 @@ export async function runStep(
   return answer(store, request, await guard.finish(ending));
 }
 
-/** Runs `body` if the disks that it needs are there (CUT-13). */
+/** Runs `body` if the disks that it needs are there (CUT-13), and the record fits them. */
 async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
+  await requireCurrentRecord(step);
   await markLocations(step);
   await requireLocations(step);
   const ending = await body(step);
   const isLast = nextPhase(step.guard.migration, ending.outcome) === 'ended';
   if (isLast) await step.guard.effect(() => removeMarkers(inspect(step)));
   return ending;
+}
+
+/**
+ * A state directory may be restored while its workflow runs (CUT-2). A storage host checks the
+ * stamps of a live replica itself. @throws `record.stamp-newer`
+ */
+async function requireCurrentRecord({
+  context,
+  guard: { record, migration },
+}: Step): Promise<void> {
+  if (migration.mode !== 'stopped') return;
+  const { source, sourceTag, target, targetTag } = migration;
+  const named = [
+    source.uris,
+    target.uris,
+    parkedUris(context.families, source.uris, sourceTag),
+    parkedUris(context.families, target.uris, targetTag),
+  ];
+  await requireNotNewer({ ...context, replica: record.replica, record, named }).catch(
+    (error: unknown) => {
+      // A stamp that cannot be read is a matter of the checks of that copy.
+      if (hasCode(error, 'record.stamp-newer')) throw error;
+    },
+  );
 }
 
 /** What an operator has decided is in the journal before it has an effect (I18). */

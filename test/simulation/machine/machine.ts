@@ -15,7 +15,7 @@ import { shells } from '../boundaries/hooks.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
-import { Disks } from './disks.ts';
+import { diskNames, Disks } from './disks.ts';
 import { ProcessFiles, type Watch } from './process-files.ts';
 import { families, RaftNode } from './raft-node.ts';
 
@@ -58,6 +58,7 @@ export class Machine {
   readonly #agentId: string;
   readonly #observer: () => MachineObserver;
   #agent: Agent | null = null;
+  #clone: Agent | null = null;
   /** The supervisor keeps the node running, unless the stop hook has said otherwise. */
   #isWanted = true;
   #lastHook: Promise<unknown> = Promise.resolve();
@@ -79,9 +80,32 @@ export class Machine {
     const files = new ProcessFiles(this.disks, (change, make) =>
       this.#observer().watch(change, make),
     );
+    shells.set(files, (run) => this.#queueHook(run));
+    this.#agent = this.#agentOn(files, `boot ${this.#boots}`);
+  }
+
+  /**
+   * Copies the machine, and starts the agent of the copy. That takes half of the tasks.
+   * @param watch around each change on the copy's disks
+   */
+  async clone(watch: Watch): Promise<void> {
+    const disks = new Disks(this.#world);
+    await disks.format();
+    for (const name of diskNames) await disks.replace(name, await this.disks.content(name));
+    const files = new ProcessFiles(disks, watch);
+    shells.set(files, async () => null);
+    this.#clone = this.#agentOn(files, 'the clone');
+  }
+
+  stopClone(): void {
+    this.#clone = null;
+  }
+
+  #agentOn(files: ProcessFiles, computer: string): Agent {
     const context: AgentContext = {
       config,
       agentId: this.#agentId,
+      runsOn: { computer, process: 'pid 1' },
       files,
       families,
       findHolders: async (paths) => this.#holders(paths),
@@ -89,13 +113,13 @@ export class Machine {
       memberAdapter: () => null,
       log: quiet,
     };
-    shells.set(files, (run) => this.#queueHook(run));
     const activities = { ...createHostActivities(context), ...createControlActivities(context) };
-    this.#agent = { files, activities, tasks: new Set() };
+    return { files, activities, tasks: new Set() };
   }
 
-  /** Its own supervisor starts it again. */
+  /** Its own supervisor starts it again. A clone that answers alone could not be told from it. */
   killAgent(): void {
+    this.stopClone();
     for (const task of this.#agent?.tasks ?? []) task.loseContact();
     this.#agent?.files.kill();
     this.#agent = null;
@@ -127,6 +151,8 @@ export class Machine {
 
   #take(task: ActivityTask): Promise<unknown> | null {
     const agent = this.#agent;
+    const activity = this.#clone?.activities[task.name];
+    if (agent !== null && activity !== undefined && this.#world.oneIn(2)) return task.run(activity);
     return agent && this.#work(agent, task);
   }
 

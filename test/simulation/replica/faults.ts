@@ -5,7 +5,7 @@
 import { dirname } from 'node:path';
 
 import type { HookRun } from '../../../activities/hook-runner.ts';
-import type { Disk, Tree } from '../machine/disks.ts';
+import type { Disk, DiskName, Tree } from '../machine/disks.ts';
 import type { Machine } from '../machine/machine.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
@@ -108,6 +108,8 @@ export class Faults {
       return this.#parts.machine.disks.replace(disk, new Map());
     },
     'disk is restored': (fault) => this.#restore(fault),
+    'state directory is restored': (fault) => this.#restore(fault),
+    'machine is cloned': (fault) => this.#clone(fault),
     'disk loses a file': (fault) => this.#loseFile(fault),
     'disk is full for a while': (fault) => this.#refuse(fault, 'ENOSPC'),
     'disk is read-only for a while': (fault) => this.#refuse(fault, 'EROFS'),
@@ -140,6 +142,15 @@ export class Faults {
     });
   }
 
+  async #clone(fault: Fault): Promise<void> {
+    const { machine } = this.#parts;
+    await machine.clone(async ({ call, path }, make) => {
+      this.#world.violate('the clone takes a step', `${call} ${path}`);
+      await make();
+    });
+    void this.#pass(fault, () => machine.stopClone());
+  }
+
   #refuse(fault: Fault, code: Disk['refuses']): void {
     const disk = this.#parts.machine.disks.disk(fault.choice % 3 === 0 ? 'state' : fault.disk);
     this.#arm(fault, () => {
@@ -151,8 +162,8 @@ export class Faults {
   async #backUp(): Promise<void> {
     const { machine, model } = this.#parts;
     for (const { fault } of this.#waiting) {
-      if (fault.kind !== 'disk is restored') continue;
-      const tree = await machine.disks.content(fault.disk);
+      if (!fault.kind.endsWith('is restored')) continue;
+      const tree = await machine.disks.content(restoredDisk(fault));
       const isKnown = [...tree.keys()].some((path) => /-location$|generation\.json$/.test(path));
       const side = sideOf(`/${fault.disk}`);
       const hasLog = tree.get(`${directories[side]}/log`) === null;
@@ -167,10 +178,11 @@ export class Faults {
     const backup = backups[fault.choice % backups.length];
     if (backup === undefined) return;
     machine.losePower();
-    model.struck(fault.disk);
-    const before = await machine.disks.content(fault.disk);
-    await machine.disks.replace(fault.disk, backup.tree);
-    const side = sideOf(`/${fault.disk}`);
+    const disk = restoredDisk(fault);
+    model.struck(disk);
+    const before = await machine.disks.content(disk);
+    await machine.disks.replace(disk, backup.tree);
+    const side = sideOf(`/${disk}`);
     if (backup.isOfOpenCopy) await model.damaged(side, { before, after: backup.tree });
   }
 
@@ -187,4 +199,8 @@ export class Faults {
     const side = sideOf(path);
     await model.lostFile(side, content ?? null, machine.node.runsOn === directories[side]);
   }
+}
+
+function restoredDisk({ kind, disk }: Fault): DiskName {
+  return kind === 'state directory is restored' ? 'state' : disk;
 }

@@ -4,7 +4,7 @@
  */
 import type { Loss, Side } from '../../../core/losses.ts';
 import { readWhole } from '../../../storage/files.ts';
-import type { Disks, Tree } from '../machine/disks.ts';
+import type { DiskName, Disks, Tree } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { pathsOf, tokensAt, tokensIn, type Acknowledged } from '../machine/raft-node.ts';
 import type { World } from '../world.ts';
@@ -56,12 +56,16 @@ export class Model {
   }
 
   /** The disk has lost something for good. */
-  struck(disk: 'old' | 'new'): void {
+  struck(disk: DiskName): void {
     this.#struck.add(disk);
   }
 
-  /** Whether a disk that no fault has damaged holds a complete copy of what was proven. */
+  /**
+   * Whether a disk that no fault has damaged holds a complete copy of what was proven. Without the
+   * newest state directory, nobody can know which copy that is (docs/recovery.md).
+   */
   async hasSoundCopy(): Promise<boolean> {
+    if (this.#struck.has('state')) return false;
     const wanted = [...this.#needed].filter((token) => this.#proven?.has(token) ?? true);
     for (const disk of ['old', 'new'] as const) {
       if (this.#struck.has(disk) || (disk === 'new' && !this.#isPublished)) continue;

@@ -85,7 +85,8 @@ export class Operator {
     if (waiting == null) return;
     this.#show(waiting);
     if (waiting.kind === 'approval') await this.request('approve');
-    else if (waiting.kind === 'paused' || waiting.kind === 'held') await this.request('resume');
+    else if (['paused', 'held', 'host-unreachable'].includes(waiting.kind))
+      await this.request('resume');
     else if (waiting.kind === 'failed' && isCalm) await this.#followRemedy(waiting, actions);
     else if (waiting.kind === 'failed' && this.#world.oneIn(4)) await this.doAnything();
     else if (waiting.kind === 'finalize' || waiting.kind === 'cancelled') {

@@ -21,6 +21,8 @@ const weights = {
   'disk loses a file': 5,
   'disk is full for a while': 2,
   'disk is read-only for a while': 2,
+  'state directory is restored': 3,
+  'machine is cloned': 1,
   'operator does something': 4,
   'operator rolls back': 2,
   'operator cancels the rollback': 2,
@@ -73,13 +75,25 @@ export function planOf(seed: number): Plan {
     return world.oneIn(3) ? fault(kind, copyBack, 1) : fault(kind, back);
   });
   if (rollsBack) faults.push(fault('operator rolls back', world.oneIn(3) ? forward : ['soak']));
+  if (rollsBack && world.oneIn(8)) {
+    const [phases, skip] = world.oneIn(3) ? [back, 0] : [copyBack, 1];
+    faults.push(fault('operator cancels the rollback', phases, skip));
+  }
   const policy = {
     approval: world.pick(['none', 'manual'] as const),
     finalize: world.pick(['auto', 'manual'] as const),
     soakSeconds: 150,
     deleteSource: world.oneIn(2),
   };
-  return { seed, policy, faults };
+  return { seed, policy, faults: withinLimits(faults) };
+}
+
+/** An older record is noticed only by the stamps, so their disks must be whole (CUT-12). */
+function withinLimits(faults: readonly Fault[]): readonly Fault[] {
+  const losesDisk = faults.some(({ kind }) =>
+    /^disk (is unm|is wiped|is restored|loses)/.test(kind),
+  );
+  return faults.filter(({ kind }) => !losesDisk || kind !== 'state directory is restored');
 }
 
 /** The plans that have one fault less. */

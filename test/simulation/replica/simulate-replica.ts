@@ -21,7 +21,7 @@ import { checkOutcome, checkResult } from './true-status.ts';
 const limitMs = 6 * 60 * 60_000;
 
 /** A failed run is started again from its record so often. */
-const restarts = 8;
+const restarts = 3;
 
 export async function simulateReplica(world: World, plan: Plan): Promise<void> {
   await new ReplicaSimulation(world, plan).run();
@@ -129,7 +129,10 @@ class ReplicaSimulation implements MachineObserver {
     this.#isOver = outcome === 'finalized' || outcome === 'rolled-back' || operator.hasGivenUp;
     if (this.#isOver || !this.#faults.isCalm) return;
     this.#failedRuns += closing.as === 'failed' ? 1 : 0;
-    if (this.#failedRuns > restarts) world.violate('the migration cannot be continued', reason);
+    this.#isOver = this.#failedRuns > restarts;
+    if (this.#isOver && (await this.#model.hasSoundCopy())) {
+      world.violate('the migration cannot be continued', reason);
+    }
     world.note('operator', 'resume --from-record');
     operator.start();
   }
