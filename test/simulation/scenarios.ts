@@ -1,4 +1,5 @@
 /** What can be simulated. Each kind makes a plan from a seed, runs it, and can make it smaller. */
+import { live } from './live/scenario.ts';
 import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.ts';
 import { simulateReplica } from './replica/simulate-replica.ts';
 import * as rollout from './rollout/plan.ts';
@@ -16,6 +17,7 @@ export interface Scenario<Plan extends { readonly seed: number }> {
 export type AnyScenario = Scenario<{ readonly seed: number }>;
 
 export const scenarios: Readonly<Record<string, AnyScenario>> = {
+  live,
   stopped: {
     planOf,
     run: simulateReplica,

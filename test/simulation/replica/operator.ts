@@ -14,6 +14,8 @@ import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
 
+type Judge = Pick<Model, 'accept' | 'hasSoundCopy'>;
+
 /** The update behind each action of a status, where its name differs. */
 const updates: Readonly<Record<string, string>> = {
   approve: 'approveCutover',
@@ -30,12 +32,12 @@ export class Operator {
   readonly #server: Server;
   readonly #world: World;
   readonly #input: MigrationInput;
-  readonly #model: Model;
+  readonly #model: Judge;
   /** By the reason of the wait. */
   readonly #resumes = new Map<string, number>();
   #shown = '';
 
-  constructor(server: Server, { input, model }: { input: MigrationInput; model: Model }) {
+  constructor(server: Server, { input, model }: { input: MigrationInput; model: Judge }) {
     this.#server = server;
     this.#world = server.world;
     this.#input = input;

@@ -6,7 +6,11 @@ import type { World } from '../world.ts';
 import { directories } from './model.ts';
 
 /** A step that reports a copy as deleted has left none of it, on any disk. */
-export async function checkResult(world: World, machine: Machine, { info }: StepResult) {
+export async function checkResult(
+  world: World,
+  machine: Pick<Machine, 'disks'>,
+  { info }: StepResult,
+) {
   const said = [
     ...(info['source'] === 'deleted' ? [{ disk: 'old', tag: 'm1-source' } as const] : []),
     ...(info['discarded'] === 'm1-target' ? [{ disk: 'new', tag: 'm1-target' } as const] : []),

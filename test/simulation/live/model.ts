@@ -1,0 +1,126 @@
+/**
+ * What the storage host has acknowledged, and what the product may therefore do. It knows the
+ * disks, the node's writes and the faults. It reads no record and uses no rule of the product.
+ */
+import { readWhole } from '../../../storage/files.ts';
+import type { Disks } from '../machine/disks.ts';
+import type { Change } from '../machine/process-files.ts';
+import { tokensAt, tokensIn } from '../machine/raft-node.ts';
+import type { World } from '../world.ts';
+
+export type DataDisk = 'old' | 'new';
+
+/** docs/storage-host.md: a copy that lacks only the last second of entries is not detected. */
+const noticedAfterMs = 2_000;
+
+export class LiveModel {
+  readonly #world: World;
+  readonly #disks: Disks;
+  /** Acknowledged, and not replaced by Raft since. */
+  readonly #needed = new Set<string>();
+  /** The node has asked to replace them. If it got no answer, they may be there or not. */
+  #replaced: readonly string[] = [];
+  /** Entries that the host has known for long enough to notice their loss. */
+  readonly #noticeable = new Set<string>();
+  /** Disks that have lost something for good. */
+  readonly #damaged = new Set<DataDisk>();
+  /** Disks that had any fault, so that the host may have detached a mirror there. */
+  readonly #troubled = new Set<DataDisk>();
+  /** Disks that have received every write, as far as the steps have said. */
+  readonly #whole = new Set<DataDisk>(['old']);
+  /** Counts the faults that keep the host from noting what it has acknowledged. */
+  #interruptions = 0;
+
+  constructor(world: World, disks: Disks) {
+    this.#world = world;
+    this.#disks = disks;
+  }
+
+  get isDamaged(): boolean {
+    return this.#damaged.size > 0;
+  }
+
+  replacing(tokens: readonly string[]): void {
+    this.#replaced = tokens;
+    for (const token of tokens) this.#needed.delete(token);
+  }
+
+  acknowledged(tokens: readonly string[]): void {
+    const before = this.#interruptions;
+    this.#replaced = [];
+    for (const token of tokens) this.#needed.add(token);
+    if (this.#disks.disk('state').refuses !== null) return;
+    this.#world.after(noticedAfterMs, () => {
+      if (before !== this.#interruptions) return;
+      for (const token of tokens) if (token.startsWith('<')) this.#noticeable.add(token);
+    });
+  }
+
+  /** The host has ended, or a disk has begun to fail. */
+  interrupted(): void {
+    this.#interruptions += 1;
+  }
+
+  /** A write that takes minutes is a fault of whichever disk it goes to. */
+  stalled(): void {
+    this.troubled('old');
+    this.troubled('new');
+  }
+
+  troubled(disk: DataDisk): void {
+    this.interrupted();
+    this.#troubled.add(disk);
+  }
+
+  damaged(disk: DataDisk): void {
+    this.troubled(disk);
+    this.#damaged.add(disk);
+  }
+
+  setWhole(disk: DataDisk, isWhole: boolean): void {
+    if (isWhole) this.#whole.add(disk);
+    else this.#whole.delete(disk);
+  }
+
+  /** Checks what a node has read at its start. From now on it relies on that. */
+  served(tokens: readonly string[]): void {
+    const missing = [...this.#needed].filter((token) => !tokens.includes(token));
+    const lost = missing.filter((token) => !this.isDamaged || this.#noticeable.has(token));
+    if (lost.length > 0) this.#world.violate('the host serves too little', lost.join(' '));
+    else if (missing.length > 0) this.#world.reached.add('loss that cannot be detected');
+    for (const token of missing) this.#needed.delete(token);
+    for (const token of this.#replaced) this.#noticeable.delete(token);
+    for (const token of tokens) this.#needed.add(token);
+    this.#replaced = [];
+  }
+
+  /** Whether a disk that had no fault holds every write. */
+  async hasSoundCopy(): Promise<boolean> {
+    if (!this.isDamaged) return true;
+    for (const disk of [...this.#whole].filter((one) => !this.#troubled.has(one))) {
+      const found = tokensIn((await this.#disks.content(disk)).values());
+      if ([...this.#needed].every((token) => found.has(token))) return true;
+    }
+    return false;
+  }
+
+  /** What was acknowledged, and is not in the instance at `directory`. */
+  async missingAt(directory: string): Promise<string[]> {
+    const found = await tokensAt(this.#disks, directory);
+    return [...this.#needed].filter((token) => !found.has(token));
+  }
+
+  /** Makes a change of the host or the agent, and checks that it has destroyed no last copy. */
+  async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
+    if (call !== 'remove' || path.startsWith('/state')) return make();
+    const { files } = this.#disks.at(path);
+    const isFile = (await files.stat(path))?.kind === 'file';
+    const held = [...tokensIn([isFile ? await readWhole(files, path, 2 ** 20) : null])];
+    await make();
+    if (!held.some((token) => this.#needed.has(token))) return;
+    const elsewhere = tokensIn(await this.#disks.dataFiles());
+    const last = held.filter((token) => this.#needed.has(token) && !elsewhere.has(token));
+    if (last.length === 0) return;
+    this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
+  }
+}

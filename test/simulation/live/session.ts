@@ -1,0 +1,103 @@
+/** One session of a Raft process with the storage host, by the host's protocol. */
+import type { ChannelCredentials } from '@grpc/grpc-js';
+
+import { protocolMajor } from '../../../host/messages.ts';
+import * as wire from '../../../host/proto/gen/storage_host.ts';
+import { entryAt, parseCanonicalRun } from '../../../storage/entry-batch.ts';
+import { tokensIn } from '../machine/raft-node.ts';
+import { clientSocket, replica } from './machine.ts';
+
+export interface Entry {
+  readonly token: string;
+  readonly term: bigint;
+}
+
+/** All that a node knows of its durable state. */
+export interface NodeState {
+  term: bigint;
+  vote: string | null;
+  snapshotIndex: number;
+  /** Of the entries up to that index. */
+  snapshot: readonly string[];
+  /** Those after it. */
+  log: readonly Entry[];
+}
+
+type Answer<Response> = (error: Error | null, response: Response) => void;
+
+function asked<Response>(ask: (answer: Answer<Response>) => unknown): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    ask((error, response) => (error === null ? resolve(response) : reject(error)));
+  });
+}
+
+const noChange = { truncate: undefined, entries: undefined, metadata: undefined };
+
+export class Session {
+  readonly #client = new wire.StorageHostClient(`unix:${clientSocket}`, {} as ChannelCredentials);
+  #epoch = 0n;
+  #sequence = 0n;
+
+  /** Reads everything, as a node that starts. */
+  async open(): Promise<NodeState> {
+    const request = { replica, client: 'node', protocolMajor, opener: '', resumes: 0n };
+    const opened = await asked<wire.OpenResponse>((answer) => this.#client.open(request, answer));
+    const { lastIndex = 0n, metadata, snapshot } = opened.state ?? {};
+    this.#epoch = opened.epoch;
+    const snapshotIndex = snapshot?.lastIncludedIndex ?? 0n;
+    return {
+      term: metadata?.term ?? 0n,
+      vote: metadata?.votedFor?.toString() ?? null,
+      snapshotIndex: Number(snapshotIndex),
+      snapshot: await this.#readSnapshot(),
+      log: await this.#read(snapshotIndex + 1n, lastIndex),
+    };
+  }
+
+  async write(change: Partial<wire.Mutation>): Promise<void> {
+    const request = { replica, epoch: this.#epoch, ...this.#next(change) };
+    await asked<wire.WriteResponse>((answer) => this.#client.writeOne(request, answer));
+  }
+
+  /** Also removes the entries before `index`. */
+  async writeSnapshot(index: bigint, { term, data }: { term: bigint; data: Buffer }) {
+    const place = { lastIncludedIndex: index, lastIncludedTerm: term };
+    const metadata = { ...place, peers: ['127.0.0.1:1:0'], oldPeers: [], auxiliary: new Map() };
+    const parts: wire.WriteSnapshotRequest['part'][] = [
+      { $case: 'begin', value: { replica, epoch: this.#epoch, metadata } },
+      { $case: 'file', value: { path: 'data', bytes: 0n } },
+      { $case: 'bytes', value: data },
+      { $case: 'end', value: this.#next({ truncate: { $case: 'firstKept', value: index } }) },
+    ];
+    await asked<wire.WriteResponse>((answer) => {
+      const call = this.#client.writeSnapshot(answer);
+      for (const part of parts) call.write({ part });
+      call.end();
+    });
+  }
+
+  #next(change: Partial<wire.Mutation>) {
+    this.#sequence += 1n;
+    return { sequence: this.#sequence, mutation: { ...noChange, ...change } };
+  }
+
+  async #readSnapshot(): Promise<string[]> {
+    const parts: wire.ReadSnapshotResponse[] = await this.#client
+      .readSnapshot({ replica })
+      .toArray();
+    const bytes = parts.flatMap(({ part }) => (part?.$case === 'bytes' ? [part.value] : []));
+    return [...tokensIn([Buffer.concat(bytes)])];
+  }
+
+  async #read(first: bigint, last: bigint): Promise<Entry[]> {
+    if (last < first) return [];
+    const runs: wire.ReadResponse[] = await this.#client.read({ replica, first, last }).toArray();
+    return runs.flatMap((run) => {
+      const batch = parseCanonicalRun(run.canonical, run.first);
+      return Array.from({ length: batch.count }, (_, i) => {
+        const { payload, term } = entryAt(batch, i);
+        return { token: Buffer.from(payload).toString(), term };
+      });
+    });
+  }
+}

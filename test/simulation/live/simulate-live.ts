@@ -1,0 +1,180 @@
+/** One live migration from its start to its end, under the faults of a plan. */
+import { ApplicationFailure } from '@temporalio/common';
+
+import type { StepAnswer } from '../../../activities/contract.ts';
+import { InvariantError, messageOf } from '../../../core/errors.ts';
+import { contractVersion } from '../../../core/ids.ts';
+import { isPhase } from '../../../core/phases.ts';
+import { migrationInputSchema } from '../../../schemas/migration.ts';
+import { host } from '../machine/machine.ts';
+import { families } from '../machine/raft-node.ts';
+import { directories } from '../replica/model.ts';
+import { checkResult } from '../replica/true-status.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { Server } from '../temporal/server.ts';
+import type { World } from '../world.ts';
+import { LiveFaults } from './faults.ts';
+import { HostedNode } from './hosted-node.ts';
+import { LiveMachine, replica, type LiveObserver } from './machine.ts';
+import { LiveModel } from './model.ts';
+import { LiveOperator } from './operator.ts';
+import type { LivePlan } from './plan.ts';
+
+/** Far longer than all faults of a plan and their remedies take. */
+const limitMs = 2 * 60 * 60_000;
+
+/** A failed run is started again from its record so often. */
+const restarts = 8;
+
+export async function simulateLive(world: World, plan: LivePlan): Promise<void> {
+  await new LiveSimulation(world, plan).run();
+}
+
+class LiveSimulation implements LiveObserver {
+  readonly #world: World;
+  readonly #server: Server;
+  readonly #machine: LiveMachine;
+  readonly #model: LiveModel;
+  readonly #node: HostedNode;
+  readonly #operator: LiveOperator;
+  readonly #faults: LiveFaults;
+  /** At most so many writes fall into a step; some nodes are idle. */
+  readonly #writesInStep: number;
+  #failedRuns = 0;
+  #isOver = false;
+
+  constructor(world: World, plan: LivePlan) {
+    const [source, target] = Object.values(directories).map((at) =>
+      families.expand(`local://${at}`),
+    );
+    const names = { contractVersion, migrationId: 'm1', replica, host, requestedBy: 'operator' };
+    const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
+    const server = (this.#server = new Server(world));
+    const machine = (this.#machine = new LiveMachine(server, this, plan.host));
+    const model = (this.#model = new LiveModel(world, machine.disks));
+    const node = (this.#node = new HostedNode(world, model));
+    const operator = (this.#operator = new LiveOperator(server, { input, machine, model }));
+    this.#faults = new LiveFaults({ server, machine, node, model, operator }, plan.faults);
+    this.#world = world;
+    this.#writesInStep = world.pick([0, 2, 4]);
+  }
+
+  async run(): Promise<void> {
+    const [world, machine, node] = [this.#world, this.#machine, this.#node];
+    world.after(0, async () => {
+      await machine.disks.format();
+      await machine.startHost();
+      for (let writes = world.between(4, 12); writes > 0; writes -= 1) await node.work();
+      machine.startAgent();
+      this.#operator.start();
+      void this.#repeat(world.pick([20_000, 200_000]), () => node.work());
+      void this.#repeat(10_000, async () => node.isRunning || node.work());
+      void this.#repeat(40_000, () => this.#look());
+    });
+    world.after(limitMs, () => {
+      const status = this.#operator.status();
+      world.violate('the migration does not end', `${status?.phase}: ${status?.waiting?.reason}`);
+    });
+    await world.run(() => this.#isOver);
+  }
+
+  async beforeTask(task: ActivityTask): Promise<void> {
+    if (task.name === 'finalize') this.#model.setWhole('old', false);
+    if (task.name === 'discard') this.#model.setWhole('new', false);
+    await this.#faults.beforeTask(task);
+    if (isPhase(task.name)) void this.#writeMeanwhile();
+  }
+
+  afterTask({ name }: ActivityTask, ending: { result: unknown } | { error: unknown }): void {
+    if ('error' in ending) return this.#failed(name, ending.error);
+    if (name === 'checkSoak') this.#world.reached.add('phase soak');
+    if (!isPhase(name)) return;
+    const { result } = ending.result as StepAnswer;
+    const what = result.outcome === 'done' ? name : `${name}: ${result.outcome}`;
+    this.#world.reached.add(`phase ${name}`).add(`phase ${what}`);
+    this.#noteOnce('agent', what);
+    if (what === 'mirror') this.#model.setWhole('new', true);
+    void checkResult(this.#world, this.#machine, result);
+  }
+
+  /** Some changes take time, so that the node's writes fall between those of a step. */
+  readonly watch: LiveObserver['watch'] = async (change, make) => {
+    if (this.#world.oneIn(6)) await this.#world.sleep(this.#world.between(1, 10));
+    await this.#faults.beforeChange();
+    await this.#model.around(change, make);
+  };
+
+  readonly probe: LiveObserver['probe'] = async () => {
+    if (this.#faults.failingProbes === 0) return this.#node.isRunning ? null : 'it does not answer';
+    this.#faults.failingProbes -= 1;
+    return 'exit code 1';
+  };
+
+  #failed(name: string, error: unknown): void {
+    const code = error instanceof ApplicationFailure ? error.type : null;
+    this.#world.reached.add(`error ${code ?? 'without a code'}`);
+    this.#noteOnce('agent', `${name} fails: ${code ?? messageOf(error)}`);
+    if (error instanceof InvariantError || error instanceof TypeError) {
+      this.#world.violate('the agent has a bug', error.stack ?? '');
+    }
+  }
+
+  async #writeMeanwhile(): Promise<void> {
+    for (let left = this.#world.between(0, this.#writesInStep); left > 0; left -= 1) {
+      await this.#world.sleep(this.#world.between(0, 80));
+      await this.#node.work();
+    }
+  }
+
+  async #look(): Promise<void> {
+    const [world, operator, { isCalm }] = [this.#world, this.#operator, this.#faults];
+    const isTroubled = await operator.lookAtHost({ isCalm, nodeRuns: this.#node.isRunning });
+    this.#isOver = operator.hasGivenUp;
+    if (isTroubled) return;
+    const closing = this.#server.runOf(operator.workflowId)?.closing;
+    if (closing == null) return operator.look(this.#faults.isCalm);
+    const outcome = closing.as === 'completed' ? operator.status()?.outcome : closing.as;
+    const error = closing.as === 'failed' ? (closing.error.cause ?? closing.error) : null;
+    const ending = error === null ? `${outcome}` : `${outcome}: ${messageOf(error)}`;
+    this.#noteOnce('status', `the run has ended as ${ending}`);
+    world.reached.add(`outcome ${outcome}`);
+    if (!this.#faults.isCalm) return;
+    if (outcome === 'finalized' || outcome === 'rolled-back' || operator.hasPromoted) {
+      return this.#checkEnd(outcome);
+    }
+    if (error !== null) this.#failedRuns += 1;
+    if (this.#failedRuns <= restarts) {
+      world.note('operator', 'resume --from-record');
+      return operator.start();
+    }
+    this.#isOver = true;
+    if (await this.#model.hasSoundCopy()) world.violate('the migration cannot go on', ending);
+  }
+
+  /** The node starts on everything, which lies where the outcome says. */
+  async #checkEnd(outcome: string | null | undefined): Promise<void> {
+    const shown = (await this.#node.restart()) ? await this.#operator.show() : null;
+    if (shown === null) return;
+    this.#isOver = true;
+    const wrong = (text: string) => this.#world.violate('the outcome is wrong', text);
+    if (shown.migrationId !== '') wrong(`${outcome}, but ${shown.migrationId} owns the replica`);
+    if (this.#operator.hasPromoted) return;
+    const wanted = directories[outcome === 'finalized' ? 'target' : 'source'];
+    const actual = shown.primary?.logUri;
+    if (actual !== `local://${wanted}/log`) wrong(`${outcome}, but the primary is ${actual}`);
+    const missing = this.#model.isDamaged ? [] : await this.#model.missingAt(wanted);
+    if (missing.length > 0) wrong(`${outcome}, but ${wanted} lacks ${missing.join(' ')}`);
+  }
+
+  async #repeat(aboutMs: number, work: () => Promise<unknown>): Promise<void> {
+    for (;;) {
+      await this.#world.sleep(this.#world.between(aboutMs / 4, aboutMs));
+      await work();
+    }
+  }
+
+  /** Retries of a step say the same again and again. */
+  #noteOnce(who: string, what: string): void {
+    if (!this.#world.trace.at(-1)?.endsWith(` ${what}`)) this.#world.note(who, what);
+  }
+}
