@@ -41,7 +41,10 @@ export function reportText(report: MergedReport): string {
   lines.push(`from     ${instanceText(source)}`, `to       ${instanceText(target)}`);
   if (status.phase !== null) lines.push(`phase    ${phaseText(status.phase)}`);
   if (status.view !== null && status.phase !== null) {
-    const { log, parkedTag } = status.view.primary;
+    // The workflow does not learn of a promotion before its next step.
+    const known = machine.record?.migration ?? machine.record?.lastEnded;
+    const recorded = known?.id === report.migrationId ? machine.record?.primary : undefined;
+    const { log, parkedTag } = recorded ? { ...recorded.uris, ...recorded } : status.view.primary;
     lines.push(`primary  ${placeText(instanceAt(log, [source, target]), parkedTag)}`);
     if (status.view.proof !== null) {
       const { digest, generation } = status.view.proof;

@@ -10,7 +10,7 @@ import type { BindingRecord, InstanceRef } from '../schemas/binding-record.ts';
 import { removeFence } from '../storage/binding/fence-file.ts';
 import { heldTag, readHolder, writeHolder } from '../storage/binding/holder-file.ts';
 import { instanceWriter } from '../storage/binding/instance-writer.ts';
-import { missingStorage } from '../storage/binding/missing-storage.ts';
+import { missingStorage, missingVote } from '../storage/binding/missing-storage.ts';
 import { ownPaths, urisNow } from '../storage/binding/parking.ts';
 import { fencePath, parkedName, prepareFence, unfencePath } from '../storage/binding/path-fence.ts';
 import type { RecordStore } from '../storage/binding/record-store.ts';
@@ -46,7 +46,8 @@ export async function requireStorage(
   { store, families }: Omit<Hands, 'by'>,
   uris: InstanceUris,
 ): Promise<void> {
-  const actual = await missingStorage({ files: store.files, families }, uris);
+  const where = { files: store.files, families };
+  const actual = (await missingStorage(where, uris)) ?? (await missingVote(where, uris));
   if (actual === null) return;
   const replica = replicaText(store.replica);
   throw fail('replica.storage-lost', { replica, instance: instanceText(uris), actual });

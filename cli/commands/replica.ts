@@ -82,10 +82,12 @@ export async function finalize(
   const retired = await asked(socket, (client) =>
     client.finalize({ ...byHand(name), deletes, lost }),
   );
+  const gone =
+    lost === true ? 'Whatever is on a missing disk stays there.' : 'Nothing of one is left.';
   print(output, { replica: name, retired }, () =>
     [
       `${name} has no mirror any more.`,
-      retired.length === 0 ? 'Nothing of one is left.' : `It lies at ${retired.join(', ')}.`,
+      retired.length === 0 ? gone : `It lies at ${retired.join(', ')}.`,
     ].join(' '),
   );
 }

@@ -77,7 +77,7 @@ export const hostErrors = {
     ...refused,
     message: 'Cannot use {replica}: its state must be at {instance}: {actual}',
     remedy:
-      'Mount the disk, or put the directory back, and start the node or the storage host again. If the state is lost and the replica has a mirror, continue from that: "quorumshift replica promote <replica> --reason …". Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …", after which it starts empty.',
+      'Mount the disk, or put the directory back, and start the node or the storage host again. If the state is lost and the replica has a mirror, continue from that: "quorumshift replica promote <replica> --reason …", and then resume its migration if it has one. Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …", after which it starts empty.',
   },
   'replica.other-location': {
     ...refused,

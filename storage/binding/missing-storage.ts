@@ -27,6 +27,18 @@ export async function missingStorage(where: Where, uris: InstanceUris): Promise<
   return `${path} is missing or empty`;
 }
 
+/**
+ * As {@link missingStorage}, for a directory of term and vote that is apart from the log. It may be
+ * on a disk of its own, and a process that finds none there starts without its vote.
+ */
+export async function missingVote(where: Where, uris: InstanceUris): Promise<string | null> {
+  const places = where.families.familyOf(uris).places(uris);
+  const path = places.find(({ role, shared }) => role === 'meta' && !shared)?.path;
+  if (path === undefined) return null;
+  const isThere = (await where.files.stat(await realLocation(where.files, path))) !== null;
+  return isThere ? null : `${path} is missing`;
+}
+
 /** Whether the path is, or links to, a directory with more than a stamp in it. */
 export async function hasFiles(files: FileLayer, path: string): Promise<boolean> {
   const real = await realLocation(files, path);

@@ -73,6 +73,14 @@ describe('a node that opens its storage itself [CUT-14]', () => {
     expect((await operator.prove()).lastIndex).toBe(6n);
   });
 
+  test('is refused while the directory of its vote is missing', async () => {
+    const { run, at } = await afterFirstRun();
+    await rename(at('n1/raft_meta'), at('unmounted'));
+    await expect(run('n1')).rejects.toThrow(/n1\/raft_meta is missing/);
+    await rename(at('unmounted'), at('n1/raft_meta'));
+    expect(await run('n1')).toBe(5n);
+  });
+
   test('is refused at a copy, and outside of the roots', async () => {
     const { run, at } = await afterFirstRun();
     await cp(at('n1'), at('copy'), { recursive: true });

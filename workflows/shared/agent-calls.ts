@@ -37,6 +37,9 @@ const hookOnHost: ActivityOptions = {
   retry: { ...transient, maximumAttempts: 3 },
 };
 
+/** Steps that may read a whole copy before they delete the other one (CUT-11). */
+const readsFirst: readonly StepPhase[] = ['discard', 'finalize'];
+
 export function agentCalls(host: string) {
   const onControl = (options: ActivityOptions) =>
     proxyActivities<ControlActivities>({ ...options, taskQueue: hostControlTaskQueue(host) });
@@ -66,8 +69,8 @@ export function agentCalls(host: string) {
     measure: byKind.bulk,
     /** Tried once: the next probe follows. */
     probe: onHost({ ...hookOnHost, retry: { maximumAttempts: 1 } }),
-    /** A discard may read the whole source first, and cannot be cancelled. */
-    step: (phase: StepPhase) => byKind[phase === 'discard' ? 'bulk' : phases[phase].kind][phase],
+    step: (phase: StepPhase) =>
+      byKind[readsFirst.includes(phase) ? 'bulk' : phases[phase].kind][phase],
   };
 }
 
