@@ -13,12 +13,22 @@ export interface Program {
 /** By the name of the file. They import this module, so it cannot import them. */
 export const programs = new Map<string, Program>();
 
-export const execFile = Object.assign(() => {}, {
-  [promisify.custom]: (_node: string, args: string[], { signal }: { signal?: AbortSignal }) =>
+type How = { readonly signal?: AbortSignal };
+type Ended = (error: unknown, stdout: string) => void;
+
+export function execFile(...[, args, { signal }, ended]: [string, string[], How, Ended]): void {
+  run(args, signal).then(
+    ({ stdout }) => ended(null, stdout),
+    (error: unknown) => ended(error, ''),
+  );
+}
+
+Object.assign(execFile, {
+  [promisify.custom]: (_node: string, args: string[], { signal }: How) =>
     Object.assign(run(args, signal), { child: {} }),
 });
 
-async function run(args: string[], signal: AbortSignal | undefined): Promise<object> {
+async function run(args: string[], signal: AbortSignal | undefined): Promise<{ stdout: string }> {
   const program = programs.get(basename(args[0] ?? ''));
   if (program === undefined) throw new Error(`${args[0]} is not simulated`);
   const output = { stdout: '', stderr: '' };
