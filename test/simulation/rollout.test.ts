@@ -11,7 +11,7 @@ test('one seed gives one trace of a fleet', async () => {
 
 test.each([
   ['cluster', '80'],
-  ['fleet', '40'],
+  ['fleet', '50'],
 ])(
   'rollouts of a %s keep their guarantees under the faults of fixed seeds [I14] [ROLL-3]',
   async (scenario, seeds) => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 
 import { retry } from '../../workflows/cluster/members.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
+import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { asked, change, reports, soaks, waiting, waits, type Row } from './cluster-rows.ts';
 import { cluster, nowMs, raft } from './situations.ts';
@@ -10,6 +11,18 @@ import { cluster, nowMs, raft } from './situations.ts';
 function toldToGoBack(state: ClusterState, agoMs: number): void {
   const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
   reports(state, 'n2', { waiting: failed }).back = { ...asked, next: 'out', sentMs: nowMs - agoMs };
+}
+
+const operation = { by: 'test', operationId: 'o1' };
+
+/** n2 and n3 soaked and were to go back. n3 began to, and an operator has cancelled that. */
+function cancelled(state: ClusterState): void {
+  for (const name of ['n2', 'n3']) reports(state, name, soaks);
+  rollBack(state, null, asked);
+  const rollsBack = reports(state, 'n3', { phase: 'rollback-stop', rollingBack: true });
+  rollsBack.back = { ...asked, next: 'out', sentMs: nowMs - 60_000 };
+  reports(state, 'n3', { phase: 'start' });
+  reports(state, 'n3', soaks);
 }
 
 const goingBack: readonly Row[] = [
@@ -73,6 +86,42 @@ const goingBack: readonly Row[] = [
     { do: 'roll-back', member: 'n2', back: expect.objectContaining(asked) },
   ],
   [
+    'a rollback that an operator has cancelled stops the rollout, whatever its policy',
+    { onFailure: 'rollback-cluster' },
+    cancelled,
+    waits('stopped', 'n3: an operator cancelled its rollback'),
+  ],
+  [
+    'ordered again, it waits for a sound group',
+    {},
+    (one) => {
+      cancelled(one);
+      change(one, 'n2', { raft: null, problem: 'no answer' });
+      rollBack(one, null, asked);
+    },
+    waits('health', 'n2: no answer'),
+  ],
+  [
+    'a later pause holds the next member',
+    {},
+    (one) => {
+      reports(one, 'n2', soaks);
+      rollBack(one, null, asked);
+      clusterRequests.pause.apply(one, operation);
+    },
+    waits('paused'),
+  ],
+  [
+    'an earlier pause does not',
+    {},
+    (one) => {
+      reports(one, 'n2', soaks);
+      clusterRequests.pause.apply(one, operation);
+      rollBack(one, null, asked);
+    },
+    { do: 'roll-back', member: 'n2' },
+  ],
+  [
     'before any has begun there is nothing to undo',
     {},
     (one) => rollBack(one, null, asked),
@@ -89,6 +138,17 @@ describe('a rollout of a cluster that goes back', () => {
     const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
     expect(stageOf(state, nowMs)).toBe('moving');
     reports(state, 'n2', { rollingBack: true, waiting: waiting('failed') });
+    expect(stageOf(state, nowMs)).toBe('failed');
+  });
+
+  test('keeps its slot when a member that failed in its rollback is resumed, until it fails anew', () => {
+    const failed = { rollingBack: true, waiting: waiting('failed') };
+    const state = cluster({}, (one) => reports(one, 'n2', failed));
+    clusterRequests.resume.apply(state, operation);
+    expect(stageOf(state, nowMs)).toBe('moving');
+    reports(state, 'n2', failed);
+    expect(stageOf(state, nowMs)).toBe('moving');
+    reports(state, 'n2', { ...failed, waiting: { ...failed.waiting, sinceMs: nowMs + 1 } });
     expect(stageOf(state, nowMs)).toBe('failed');
   });
 

@@ -1,4 +1,5 @@
 /** The rules of next-action.ts for members that go back to their sources. Pure. */
+import { isInTransition } from '../../core/phases.ts';
 import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { atRisk } from './group-risk.ts';
@@ -17,13 +18,27 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   }
   if (member.stage === 'soaking' && member.back.sentMs === null) {
     const risk = atRisk(state, member, { nowMs, isRollback: true });
-    if (risk !== null) return risk;
+    if (risk !== null) return (risk.do === 'wait' && untilRepaired(state, member)) || risk;
   }
   if (isStuck(state, member, nowMs)) {
     const reason = `${member.spec.member} does not go back: ${member.reason ?? ''}`;
     return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
   }
   return goBack(member, member.back, nowMs);
+}
+
+/** A member that has failed in transition keeps the group unhealthy until an operator acts. */
+function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | null {
+  const failed = membersAt(state, 'failed').find(({ report, isRecorded }) => {
+    const { phase = null, waiting, failed: hasRunFailed, outcome } = report ?? {};
+    if (phase === null) return hasRunFailed === true && isRecorded === 'yes';
+    return (
+      isInTransition(phase) && (outcome !== null || needsOperator.includes(waiting?.kind ?? ''))
+    );
+  });
+  if (failed === undefined || state.hasSecondRules) return null;
+  const reason = `${spec.member} goes back after ${failed.spec.member}, which has failed: ${failed.reason ?? ''}`;
+  return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
 }
 
 /** It was told to go back, and needs an operator. A failure from before that order says nothing. */

@@ -69,7 +69,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       // During a rollback what is back stays so.
       const back = goingBack(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
-        if (back.length > 0 && !back.includes(member)) continue;
+        const isLeftOpen = member.isRecorded === 'yes' && member.report?.outcome !== 'rolled-back';
+        const isInTheWay = isLeftOpen && !isOpen(member);
+        if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
         if (member.back?.next === 'out' && member.stage === 'failed') {
           member.back = { ...member.back, sentMs: null };
         } else retry(member);

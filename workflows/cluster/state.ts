@@ -210,7 +210,11 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   const isBack = state.rollback !== null && haveAllEnded(state) && !state.hasOldRules;
   if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
-  if (membersAt(state, 'soaking').some(({ final }) => final !== null)) return 'finalizing';
+  const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
+  // A fleet takes this stage for the end of the soak, and gives the cluster's slot away.
+  const areAll =
+    final.length + membersAt(state, 'finalized', 'skipped').length === state.members.length;
+  if (final.length > 0 && (areAll || state.hasSecondRules)) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');

@@ -160,8 +160,10 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
   return deadlineSeconds === null ? Infinity : startedMs + deadlineSeconds * 1000;
 }
 
-export function failuresOf({ clusters }: FleetState): number {
-  return clusters.filter(({ counts }) => counts).length;
+/** One that waits for its second step has recovered, and a spent budget would give it no slot. */
+export function failuresOf({ clusters, hasOldRules }: FleetState): number {
+  const failed = clusters.filter(({ counts }) => counts);
+  return failed.filter(({ standing }) => hasOldRules || standing !== 'between-steps').length;
 }
 
 export function hasSpentBudget(state: FleetState): boolean {

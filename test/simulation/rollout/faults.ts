@@ -34,8 +34,10 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
     agents.brokenUntilMs.set(`${hookNames[choice % hookNames.length]} ${node.name}`, untilMs),
   'disk fails for a while': ({ agents, node, untilMs }) =>
     agents.brokenUntilMs.set(`disk ${node.name}`, untilMs),
-  'agent is down for a while': ({ agents, node, untilMs }) =>
-    agents.brokenUntilMs.set(`agent ${node.host}`, untilMs),
+  'agent is down for a while': ({ agents, model, node, untilMs }) => {
+    model.agentIsDown();
+    agents.brokenUntilMs.set(`agent ${node.host}`, untilMs);
+  },
   'store is down for a while': ({ control, untilMs }) => (control.storeDownUntilMs = untilMs),
   'answers are lost for a while': ({ control, untilMs }) => (control.losesAnswersUntilMs = untilMs),
   'histories are long for a while': async ({ server, untilMs }) => {

@@ -36,6 +36,8 @@ interface Seen {
   failedMs: number | null;
   /** Who decided its last rollback. */
   backBy: string | null;
+  /** It served on its target when an operator's rollback reached it. */
+  isCalledBack: boolean;
   /** An operator has cancelled its rollback, and has requested nothing since. */
   isKept: boolean;
   /** Its record names a migration that has not ended. */
@@ -50,10 +52,14 @@ export class Model {
   readonly #seen = new Map<RaftNode, Seen>();
   /** Clusters that an operator has steered past their fleet. Its limits do not bind them. */
   readonly #steered = new Set<string>();
+  /** Clusters whose members an operator has steered past their rollout, and its checks. */
+  readonly #bypassed = new Set<string>();
   readonly #leftOut = new Set<string>();
   readonly #begun = new Set<string>();
   /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
   #stop: { arrivedMs: number } | null = null;
+  /** Something has happened after which a step that has failed may be taken again. */
+  #mayRetry = false;
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
     this.#server = server;
@@ -65,10 +71,17 @@ export class Model {
   /** Before the request is sent. */
   requested(workflowId: string, action: string): void {
     const [kind, cluster = ''] = workflowId.split('/');
+    if (kind === 'replica') this.#bypassed.add(cluster);
+    if (kind !== 'cluster' || action !== 'rollback') this.#mayRetry = true;
     if (['approve', 'throttle', 'pause', 'stop'].includes(action)) return;
     if (kind !== 'fleet') this.#steered.add(cluster);
     else if (action === 'resume') this.#stop = null;
     for (const seen of this.#seen.values()) seen.isKept = false;
+  }
+
+  /** A step that waits for an agent is asked for anew. */
+  agentIsDown(): void {
+    this.#mayRetry = true;
   }
 
   leftOut(cluster: string): void {
@@ -88,6 +101,7 @@ export class Model {
 
   /** The next run of a rollout does not know what was requested of this one. */
   terminated(workflowId: string): void {
+    this.#mayRetry = true;
     if (workflowId.startsWith('fleet/')) this.#stop = null;
     for (const seen of this.#seen.values()) seen.isKept = false;
   }
@@ -125,12 +139,18 @@ export class Model {
     if (!isForward(name) && !isRollback(name)) return;
     const isOrdered = isForward(name) || seen.backBy?.startsWith('fleet/') === true;
     const moves = isForward(name) ? 'forward' : 'back';
+    // A cutover that came too late is approved again.
+    const isRetry = task.scheduledMs > (seen.failedMs ?? Infinity) && name !== 'swap';
+    if (isRetry && moves === 'forward' && seen.task?.name === name && !this.#mayRetry) {
+      this.#world.violate('a failed member goes forward unasked', `${node.name}: ${name}`);
+    }
     Object.assign(seen, { task, failedMs: null, moves: isOrdered ? moves : null });
-    if (!isOrdered || this.#steered.has(node.cluster)) return;
-    this.#checkLimits(moves);
-    if (name === 'stop' && !this.#isInWindow(task.scheduledMs)) {
+    const isBypassed = this.#bypassed.has(node.cluster);
+    if (name === 'stop' && !isBypassed && !this.#isInWindow(task.scheduledMs)) {
       this.#world.violate('a member is stopped outside the windows', node.name);
     }
+    if (!isOrdered || this.#steered.has(node.cluster)) return;
+    this.#checkLimits(moves);
     // A member that is on its way back returns to service.
     if (moves === 'forward') this.#checkStop(node, task);
   }
@@ -146,7 +166,7 @@ export class Model {
     if (!isForward(name) && !isRollback(name)) return;
     if (answer === null) seen.failedMs = this.#world.nowMs;
     if (answer === null || name.startsWith('probe')) seen.moves = null;
-    const isFree = this.#steered.has(node.cluster);
+    const isFree = this.#bypassed.has(node.cluster);
     if (name === 'swap' && answer !== null && !isFree && !this.#isInWindow(this.#world.nowMs)) {
       this.#world.violate('a member is cut over outside the windows', node.name);
     }
@@ -161,13 +181,18 @@ export class Model {
     if (stopped !== undefined) {
       world.violate('two voters are at risk', `${node.name} is stopped beside ${stopped.name}`);
     }
-    const { task, moves } = this.#seenOf(node);
-    if (task?.name !== 'stop' || moves === null || this.#steered.has(node.cluster)) return;
+    const { task, isCalledBack } = this.#seenOf(node);
+    const isChecked = task?.name === 'stop' || (task?.name === 'rollback-stop' && isCalledBack);
+    if (task === null || !isChecked || this.#bypassed.has(node.cluster)) return;
     const lagging = others.find(({ lagsUntilMs }) => world.nowMs < lagsUntilMs);
     if (lagging !== undefined) {
       world.violate('a voter is stopped while another lags', `${node.name}, ${lagging.name}`);
     }
-    if (group?.leader === node && group.electedMs < task.scheduledMs - permissionMs) {
+    if (
+      task.name === 'stop' &&
+      group?.leader === node &&
+      group.electedMs < task.scheduledMs - permissionMs
+    ) {
       world.violate('the leader is stopped', node.name);
     }
   }
@@ -176,6 +201,8 @@ export class Model {
     const seen = this.#seenOf(node);
     const { by, reason } = task.request as { by: string; reason: string };
     seen.backBy = by;
+    const hasServed = seen.task?.name === 'probe' && seen.failedMs === null;
+    seen.isCalledBack = hasServed && reason === 'simulated';
     if (seen.isKept && !reason.includes('probe failed')) {
       this.#world.violate('a cancelled rollback is ordered again', `${node.name}: ${reason}`);
     }
@@ -211,7 +238,7 @@ export class Model {
 
   #seenOf(node: RaftNode): Seen {
     const fresh = { moves: null, task: null, failedMs: null, backBy: null, isKept: false };
-    const seen = this.#seen.get(node) ?? { ...fresh, isOpen: false };
+    const seen = this.#seen.get(node) ?? { ...fresh, isOpen: false, isCalledBack: false };
     this.#seen.set(node, seen);
     return seen;
   }

@@ -116,8 +116,12 @@ export class Operator {
     const status = this.status(workflowId);
     if (status === undefined) return;
     const remedy = status.waiting ? remedies[status.waiting.kind] : undefined;
-    if (remedy !== undefined && (await this.request(workflowId, remedy))) return;
-    if ('waves' in status) await this.#followClusters(workflowId, status);
+    // A cluster answers each order with a report, which then crosses the next order.
+    if (remedy === 'resume' && 'waves' in status && this.#world.oneIn(2)) {
+      await this.request(workflowId, 'throttle');
+    }
+    if (remedy !== undefined) await this.request(workflowId, remedy);
+    if ('waves' in status) await this.#followClusters(workflowId, status, remedy === 'resume');
     else if ('members' in status && status.waiting?.kind === 'member') {
       for (const { member, report } of status.members) {
         if (report?.waiting?.kind !== 'paused') continue;
@@ -126,14 +130,17 @@ export class Operator {
     }
   }
 
-  async #followClusters(workflowId: string, { clusters, policy }: FleetStatus): Promise<void> {
+  async #followClusters(
+    workflowId: string,
+    { clusters }: FleetStatus,
+    isResumed: boolean,
+  ): Promise<void> {
     for (const { cluster, waiting, stage } of clusters) {
       const remedy = waiting ? remedies[waiting.kind] : undefined;
       const isFleets = remedy === 'resume' || stage === 'failed' || stage === 'ended';
-      // The fleet finalizes its waves itself, and does not resume what waits for its turn.
-      if (remedy === 'complete' && policy.finalize !== 'manual') continue;
-      if (isFleets) await this.request(workflowId, 'resume');
-      else if (remedy !== 'complete') await this.followRemedy(`cluster/${cluster}`);
+      // Clusters are resumed and finalized through their fleet, so that its limits hold.
+      if (isFleets && !isResumed) await this.request(workflowId, 'resume');
+      else if (!isFleets && remedy !== 'complete') await this.followRemedy(`cluster/${cluster}`);
     }
   }
 }

@@ -86,39 +86,45 @@ export function planOf(seed: number, scope: Scope): Plan {
   const world = new World(~seed);
   const clusters = scope === 'cluster' ? 1 : world.pick([2, 3, 3]);
   const kinds = kindsIn(scope);
+  const policy = policyOf(world, scope);
+  const steps = policy.shape === 'binary' ? 12 : 30;
   const faults: Fault[] = [];
   // A fleet's limits are at stake when clusters that have failed are tried again.
-  for (let left = scope === 'fleet' ? world.between(0, 2) : 0; left > 0; left -= 1) {
+  for (let left = scope === 'fleet' ? world.pick([0, 1, 2, 2]) : 0; left > 0; left -= 1) {
     const kind = world.pick(['hook fails for a while', 'disk fails for a while'] as const);
-    faults.push(faultOf(world, { kind, clusters: 1, before: [] }));
+    faults.push(faultOf(world, { kind, steps, before: [] }));
   }
   for (let left = world.between(1, 6); left > 0; left -= 1) {
-    faults.push(faultOf(world, { kind: world.pick(kinds), clusters, before: faults }));
+    faults.push(
+      faultOf(world, { kind: world.pick(kinds), steps: steps * clusters, before: faults }),
+    );
   }
   const machines = world.pick([3, 4, 9]);
   const slowOneIn = world.pick([2, 5, 50]);
-  return { seed, scope, clusters, machines, slowOneIn, policy: policyOf(world), faults };
+  return { seed, scope, clusters, machines, slowOneIn, policy, faults };
 }
 
 /** Most races need a failure or a rollback, so later faults tend to wait for those. */
 function faultOf(
   world: World,
-  { kind, clusters, before }: { kind: FaultKind; clusters: number; before: readonly Fault[] },
+  { kind, steps, before }: { kind: FaultKind; steps: number; before: readonly Fault[] },
 ): Fault {
   const moments: Fault['at'][] = ['step', 'step', 'step', 'step', 'start', 'start', 'finalize'];
   const follow = (at: Fault['at']) => moments.push(...moments.map(() => at));
   if (before.some((one) => one.kind.includes('fails'))) follow('failure');
   if (before.some((one) => one.kind === 'operator rolls back')) follow('rollback step');
   const at = kind === 'operator cancels a rollback' ? 'rollback step' : world.pick(moments);
-  const most = { step: 30 * clusters, start: 3 * clusters, finalize: 3, failure: 3 };
+  const most = { step: steps, start: 3, finalize: 3, failure: 3 };
   const skip = world.random.below(at === 'rollback step' ? 10 : most[at]);
   const delayMs = world.pick([0, 0, world.between(1, 3_000), world.between(1, 30_000)]);
   return { kind, at, skip, delayMs, choice: world.random.below(1000) };
 }
 
-function policyOf(world: World): Plan['policy'] {
+function policyOf(world: World, scope: Scope): Plan['policy'] {
+  // An upgrade has a third of the steps, so it tries a fleet's rules in less time.
+  const isUpgrade = scope === 'fleet' ? !world.oneIn(3) : world.oneIn(6);
   return {
-    shape: world.oneIn(6) ? 'staged' : 'storage',
+    shape: isUpgrade ? 'binary' : world.pick(['staged', 'storage', 'storage'] as const),
     target: 'memory://new-{cluster}-{member}',
     waves: world.oneIn(3) ? [{ clusters: 1 }, { clusters: '100%' }] : [{ clusters: '100%' }],
     concurrency: { clusters: world.pick([1, 1, 2]), perMachine: world.pick([1, 2]) },

@@ -127,7 +127,8 @@ function rolloutsOf({ clusters, machines, policy }: Plan): ClusterRollout[] {
       agentId: null,
       raftId: member,
       source: families.expand(`memory://${cluster}-${member}`),
-      target: families.expand(`memory://new-${cluster}-${member}`),
+      target:
+        policy.shape === 'binary' ? null : families.expand(`memory://new-${cluster}-${member}`),
     }));
     const given = { contractVersion, rolloutId: 'r1', requestedBy: 'operator' };
     return clusterRolloutSchema.parse({ ...given, cluster, members, policy });
