@@ -3,7 +3,7 @@
  * them, and no other place of the state could start without them. So such a replica is served, but
  * not moved, and a place with snapshots of somebody else's is not put away.
  */
-import { fail } from '../core/errors.ts';
+import { fail, hasCode } from '../core/errors.ts';
 import { describeHolders, findHolders } from '../storage/binding/open-files.ts';
 import type { Instance, InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
@@ -38,7 +38,12 @@ export async function requireNoNewerSnapshot(
   uris: InstanceUris,
   index: bigint,
 ): Promise<void> {
-  const path = await families.familyOf(uris).newerSnapshot?.(uris, index, { files });
+  const looked = families.familyOf(uris).newerSnapshot?.(uris, index, { files });
+  const path = await looked?.catch((error: unknown) => {
+    // An interrupted attempt has put it away already, and nobody writes behind a fence.
+    if (hasCode(error, 'instance.fenced')) return null;
+    throw error;
+  });
   if (path === undefined || path === null) return;
   const actual = `another process has written ${path}`;
   throw fail('snapshot.kept-elsewhere', { action, replica, actual });
