@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 
 import { replicaText } from '../core/ids.ts';
-import type { Side } from '../core/losses.ts';
+import { sides, type Side } from '../core/losses.ts';
 import type { MigrationState } from '../schemas/binding-record.ts';
 import { stampOf } from '../storage/binding/generation-stamp.ts';
 import { missingLocations, type MigrationSite } from '../storage/binding/location-marker.ts';
@@ -123,10 +123,16 @@ export function readingText(side: Side, reading: Reading<Outlined>): string {
 }
 
 /** Both states as a short read shows them, for an operator who has to choose. */
-export async function bothStates({ context, migration }: Inspection): Promise<string[]> {
+export async function bothStates(inspection: Inspection): Promise<string[]> {
   const states: string[] = [];
-  for (const side of ['source', 'target'] as const) {
-    states.push(readingText(side, await readOutline(context, copyOf(migration, side))));
+  for (const side of sides) {
+    const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
+    const isGone = 'damage' in reading && (await locationDoubt(inspection, side)) !== null;
+    states.push(
+      isGone && reading.isInUse !== true
+        ? `The ${side} cannot be read without its disk`
+        : readingText(side, reading),
+    );
   }
   return states;
 }

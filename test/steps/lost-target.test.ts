@@ -14,6 +14,7 @@ describe.each(familyPairs)('a stopped replica that has moved from $from to $to',
     const { message, details } = await disks.runToWait();
     expect(details['choices']).toBe('target-lost');
     expect(message).toContain(disks.path('new'));
+    expect(message).not.toContain('.quorumshift-');
     expect((await disks.record()).migration?.phase).toBe('rollback-stop');
     expect(await disks.names('new')).toEqual([]);
     await mount();
