@@ -132,7 +132,7 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const isOurs = migration === null || migration.mode !== 'stopped';
   const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening'];
   const isElsewhere = elsewhere.includes(refusal.code);
-  if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal)) {
+  if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal) && refusal.code !== 'state.unsound') {
     return {
       situation: `It is not served: its state is missing or damaged. ${withoutMirror}`,
       next: [],

@@ -2,6 +2,8 @@
  * Finds out whether an instance is still at its location, without opening it (CUT-14). A disk that
  * was wiped, one that is not mounted and a directory that was moved look the same.
  */
+import { dirname } from 'node:path';
+
 import type { InstanceUris } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import type { FileLayer } from '../file-layer.ts';
@@ -28,13 +30,14 @@ export async function missingStorage(where: Where, uris: InstanceUris): Promise<
 }
 
 /**
- * As {@link missingStorage}, for a directory of term and vote that is apart from the log. It may be
- * on a disk of its own, and a process that finds none there starts without its vote.
+ * As {@link missingStorage}, for a directory of term and vote that may be on a disk of its own. A
+ * process that finds none there starts without its vote. One beside the log is not required,
+ * because a program may create it only with its first vote.
  */
 export async function missingVote(where: Where, uris: InstanceUris): Promise<string | null> {
   const places = where.families.familyOf(uris).places(uris);
   const path = places.find(({ role, shared }) => role === 'meta' && !shared)?.path;
-  if (path === undefined) return null;
+  if (path === undefined || dirname(path) === dirname(places[0]?.path ?? '')) return null;
   const isThere = (await where.files.stat(await realLocation(where.files, path))) !== null;
   return isThere ? null : `${path} is missing`;
 }

@@ -37,7 +37,9 @@ function commandLines(text: string): string[] {
 
 /** What is wrong with a whole command; null when nothing is. */
 function fault(shown: string): string | null {
-  const words = (shown.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', ''));
+  const words = (shown.match(/"[^"]*"|<\([^)]*\)|\S+/g) ?? []).map((word) =>
+    word.replaceAll('"', ''),
+  );
   try {
     program.parse(words, { from: 'user' });
     return null;

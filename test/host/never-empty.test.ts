@@ -3,10 +3,13 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
+import { requireStorage } from '../../host/change-of-hands.ts';
 import type { RegisterResponse, StorageHostClient } from '../../host/proto/gen/storage_host.ts';
 import { readJournal } from '../../storage/binding/journal.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
 import { entriesOf } from '../../storage/testing/conformance-env.ts';
+import { recordStoreOf } from '../steps/machine-invariants.ts';
 import { makeHostPlace, type HostPlace } from './host-process.ts';
 import { appendMessage, called, codeOf, openReplica, replica } from './host-session.ts';
 import { Operator, replica as command, started } from './hosts-of-a-test.ts';
@@ -73,12 +76,17 @@ describe('a node that opens its storage itself [CUT-14]', () => {
     expect((await operator.prove()).lastIndex).toBe(6n);
   });
 
-  test('is refused while the directory of its vote is missing', async () => {
-    const { run, at } = await afterFirstRun();
-    await rename(at('n1/raft_meta'), at('unmounted'));
-    await expect(run('n1')).rejects.toThrow(/n1\/raft_meta is missing/);
-    await rename(at('unmounted'), at('n1/raft_meta'));
-    expect(await run('n1')).toBe(5n);
+  test('is refused while the disk of its vote is missing', async () => {
+    const place = await makePlace();
+    const at = (name: string) => join(place.directory, 'data', name);
+    const [logUri, metaUri] = [`local://${at('n1/log')}`, `local://${at('votes/n1')}`];
+    const uris = { log: logUri, meta: metaUri, snapshot: '' };
+    await (await defaultFamilies().open(uris, 'create', { files })).close();
+    const store = recordStoreOf(files, place.directory);
+    const hands = { store, families: defaultFamilies() };
+    await requireStorage(hands, uris);
+    await rename(at('votes'), at('unmounted'));
+    await expect(requireStorage(hands, uris)).rejects.toThrow(/votes\/n1 is missing/);
   });
 
   test('is refused at a copy, and outside of the roots', async () => {
