@@ -76,7 +76,9 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
 /** False if an earlier pass of this rollback has deleted it. */
 async function mayHoldTarget(step: Step): Promise<boolean> {
   const { files, families } = step.context;
-  const { target, targetTag } = step.guard.migration;
+  const { target, targetTag, results } = step.guard.migration;
+  // Its disk may come back, although the empty mount point has been marked and fenced.
+  if (results.some(({ info }) => info['accepted'] === 'target-lost')) return true;
   if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
   const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
   return holdsAnything(files, parked);
