@@ -36,7 +36,7 @@ const remedies: Readonly<Record<string, string>> = {
     'choose an empty place; "import --discard" and "discard" remove what an import or a rolled-back migration left there',
   'owner kept': 'run the agent as that user, or as root',
   'target can be opened':
-    'choose a target that it can open; or let the process keep its state in a storage host, which opens each (docs/storage-host.md); or correct "schemes" in the agent’s configuration',
+    'choose a target that it can open; or let the process keep its state in a storage host, which opens each (docs/operate/storage-host.md); or correct "schemes" in the agent’s configuration',
   'hooks configured':
     'configure them for the replica in the agent’s configuration; "replace" puts the program in place',
   'hooks runnable':

@@ -33,7 +33,7 @@ export async function checkHooks(
     warning:
       'the node is stopped or started by hooks, but no "repoint" hook is configured, so it may start with the URIs of the fenced source and fail',
     remedy:
-      'add a "repoint" hook to the agent’s configuration (docs/hooks.md), unless the "start" hook passes QUORUMSHIFT_LOG_URI and the other URIs to the node',
+      'add a "repoint" hook to the agent’s configuration (docs/integrate/hooks.md), unless the "start" hook passes QUORUMSHIFT_LOG_URI and the other URIs to the node',
   }));
 }
 

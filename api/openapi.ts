@@ -43,7 +43,7 @@ export async function addOpenApi(app: ApiApp): Promise<void> {
         title: 'Quorumshift',
         version: apiVersion,
         description:
-          'Moves the storage of live Raft groups: single replicas, clusters, fleets. See docs/api.md.',
+          'Moves the storage of live Raft groups: single replicas, clusters, fleets. See docs/reference/api.md.',
         license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
       },
       components: {

@@ -1,4 +1,4 @@
-/** docs/benchmarks.md: every aim with today's figure, then what was measured. */
+/** docs/internals/benchmarks.md: every aim with today's figure, then what was measured. */
 import { parseByteSize } from './byte-size.ts';
 import type { BenchmarkCase } from './cases.ts';
 import type { FleetResult, FleetRun } from './fleet.ts';
@@ -183,7 +183,7 @@ export function benchmarkDocument(
   );
   const parts = [
     '# Benchmarks',
-    'Written by `npm run bench` from docs/benchmarks.json; do not edit by hand.',
+    'Written by `npm run bench` from docs/internals/benchmarks.json; do not edit by hand.',
     '## Aims',
     'Quorumshift is compared with the plain tool for the same job. The ratio is its wall time ' +
       "divided by the tool's; below 1 Quorumshift is faster. The CPU ratio is the same of processor " +

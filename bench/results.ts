@@ -1,5 +1,5 @@
 /**
- * Measurements on disk (docs/benchmarks.json), so that a run of some cases replaces theirs in the
+ * Measurements on disk (docs/internals/benchmarks.json), so that a run of some cases replaces theirs in the
  * document and keeps the others. Results of another size, entry size or seed are not comparable and
  * are dropped.
  */

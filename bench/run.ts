@@ -7,7 +7,7 @@
  *     npm run bench -- --only fleet --pairs 3
  *     npm run bench -- --only memory
  *
- * A run of some cases replaces theirs in docs/benchmarks.md and keeps the others.
+ * A run of some cases replaces theirs in docs/internals/benchmarks.md and keeps the others.
  * Pairs run as A B, B A, A B, … in one process, so that what the machine does besides hits both.
  * With Go, raft-wal's own way to copy a log is compared, too.
  * Needs three to five times `--bytes` of disk under `--work`; `memory`, which is measured only when
@@ -41,7 +41,7 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
     kinds: { type: 'string', default: 'text,random' },
     work: { type: 'string', default: tmpdir() },
-    /** Print the document of this run instead of writing docs/benchmarks.md. */
+    /** Print the document of this run instead of writing docs/internals/benchmarks.md. */
     print: { type: 'boolean', default: false },
   },
 });

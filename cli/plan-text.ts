@@ -11,7 +11,7 @@ const passes = 5;
 /** Of these a limit counts so many: what a copy reads it does not count again as it is written. */
 const limitedPasses = 4;
 
-/** A cautious rate of one pass on one busy core; docs/benchmarks.md has what was measured. */
+/** A cautious rate of one pass on one busy core; docs/internals/benchmarks.md has what was measured. */
 const assumedBytesPerSecond = 150 * 1024 * 1024;
 
 /** @param limit of bulk work in bytes per second; null is none */

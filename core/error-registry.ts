@@ -1,5 +1,5 @@
 /**
- * The one registry of errors. `docs/errors.md` is generated from it and held equal by a test.
+ * The one registry of errors. `docs/reference/errors.md` is generated from it and held equal by a test.
  *
  * A message says the action, the required state and the actual one; `{name}` marks a value that the
  * thrower must give, checked by the compiler. The registry is pure data: it is in the workflow

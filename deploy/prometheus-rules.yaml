@@ -1,4 +1,4 @@
-# Alerts of Quorumshift. Prometheus reads them by "rule_files"; docs/monitoring.md says what it
+# Alerts of Quorumshift. Prometheus reads them by "rule_files"; docs/operate/monitoring.md says what it
 # has to scrape.
 groups:
   - name: quorumshift

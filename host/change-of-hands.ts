@@ -1,5 +1,5 @@
 /**
- * A replica changes hands between its process and its storage host (docs/storage-host-protocol.md,
+ * A replica changes hands between its process and its storage host (docs/internals/storage-host-protocol.md,
  * "The host only while it moves"). The holder file decides who has it. What comes before it changes
  * nothing for the present holder, and the next holder completes what comes after it.
  */

@@ -1,7 +1,7 @@
 /**
  * The agent's own configuration, on its machine. Hooks and adapters come from here alone, never
  * from outside, and instances may lie only under the roots that it lists. Editors show the
- * descriptions; docs/agent.md has every setting.
+ * descriptions; docs/operate/agent.md has every setting.
  */
 import { z } from 'zod';
 
@@ -64,7 +64,7 @@ const adapterTimeout = z
 
 const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
 
-/** How a member is asked what it says of itself and its group: docs/cluster-adapters.md. */
+/** How a member is asked what it says of itself and its group: docs/integrate/cluster-adapters.md. */
 export const adapterSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('http'),

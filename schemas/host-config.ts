@@ -1,6 +1,6 @@
 /**
  * The storage host's own configuration, on its machine. Editors show the descriptions;
- * docs/storage-host.md has every setting.
+ * docs/operate/storage-host.md has every setting.
  */
 import { z } from 'zod';
 

@@ -86,7 +86,7 @@ export const rolloutPolicySchema = z
     maxLagEntries: z.number().int().min(0).default(1000),
     /** From its start; what has not been cut over by then is not any more. Null: none. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
-    /** Of each member; see docs/rollouts.md for what the rollout decides itself. */
+    /** Of each member; see docs/operate/rollouts.md for what the rollout decides itself. */
     replica: migrationPolicySchema
       .pick({
         probeEverySeconds: true,

@@ -1,4 +1,4 @@
-// Writes the reference in docs/command-line.md, below its marker, from the program's own
+// Writes the reference in docs/reference/command-line.md, below its marker, from the program's own
 // declaration (dist/, so build first). With --stdout it only prints the page, as its test needs it.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -12,7 +12,7 @@ import { replicaStates } from '../dist/cli/watch/watched-replica.js';
 // Defaults follow a `dev` that runs on this machine: the page has those without one.
 process.env.TEMPORAL_ADDRESS = '';
 
-const page = fileURLToPath(new URL('../docs/command-line.md', import.meta.url));
+const page = fileURLToPath(new URL('../docs/reference/command-line.md', import.meta.url));
 const marker = '<!-- From here on written by "node scripts/write-command-line-doc.mjs". -->';
 
 /** An option that so many commands have, alike, is described once. */

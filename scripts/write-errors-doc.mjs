@@ -1,4 +1,4 @@
-// Writes docs/errors.md from the error registry (dist/core/error-registry.js, so build first). With
+// Writes docs/reference/errors.md from the error registry (dist/core/error-registry.js, so build first). With
 // --stdout it only prints, for the test that holds the document equal to the registry.
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -56,4 +56,4 @@ const document = `${[
 ].join('\n\n')}\n`;
 
 if (process.argv.includes('--stdout')) process.stdout.write(document);
-else writeFileSync(join(root, 'docs', 'errors.md'), document);
+else writeFileSync(join(root, 'docs', 'reference', 'errors.md'), document);

@@ -11,7 +11,7 @@
  *    24       payload
  *
  * It has the size of a braft record, so that a segment becomes canonical by rewriting headers in
- * place; digest leaves and image chunks hold exactly these bytes (docs/image-format.md).
+ * place; digest leaves and image chunks hold exactly these bytes (docs/internals/image-format.md).
  */
 import { fail } from '../core/errors.ts';
 import type { Draft } from './draft.ts';

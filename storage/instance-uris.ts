@@ -1,6 +1,6 @@
 /**
  * Storage URIs, in braft's form: `<scheme>://<parameter>`, split at the first `://`; the scheme is
- * trimmed and of any letter case, nothing is decoded (docs/image-format.md names the source). A
+ * trimmed and of any letter case, nothing is decoded (docs/internals/image-format.md names the source). A
  * short form names all three places of an instance at once.
  */
 import { lstatSync, realpathSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** docs/benchmarks-host.md, and what it is made of (docs/benchmarks-host.json). */
+/** docs/internals/benchmarks-host.md, and what it is made of (docs/internals/benchmarks-host.json). */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,7 +23,7 @@ export function save(measured: readonly Section[], titles: readonly string[]): v
 export function hostDocument(sections: readonly Section[]): string {
   const parts = [
     '# Benchmarks of the storage host',
-    'Written by `npm run bench:host` from docs/benchmarks-host.json; do not edit by hand.',
+    'Written by `npm run bench:host` from docs/internals/benchmarks-host.json; do not edit by hand.',
     ...sections.flatMap(({ title, machine, figures }) => [
       `## ${title}`,
       `On ${machine}.`,

@@ -64,10 +64,12 @@ export function addWatchOptions(
   const parseState = (text: string) => {
     if (states.includes(text)) return text;
     const usual = states.slice(0, 8).join(', ');
-    throw new InvalidArgumentError(`must be a phase or state: ${usual}, … (docs/command-line.md)`);
+    throw new InvalidArgumentError(
+      `must be a phase or state: ${usual}, … (docs/reference/command-line.md)`,
+    );
   };
   return command
-    .option(flags, 'wait until it ends; the exit code says how (docs/command-line.md)')
+    .option(flags, 'wait until it ends; the exit code says how (docs/reference/command-line.md)')
     .addOption(
       new Option('--until <state>', 'stop watching at this phase or state, such as soak')
         .argParser(parseState)

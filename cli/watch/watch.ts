@@ -1,4 +1,4 @@
-/** Watches something until it ends; the exit code says how it went (docs/command-line.md). */
+/** Watches something until it ends; the exit code says how it went (docs/reference/command-line.md). */
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { durationText, toJson, type OutputFormat } from '../output.ts';

@@ -48,7 +48,7 @@ export const agentErrors = {
     ...refused,
     message:
       "Cannot {action} {replica}: the agent's configuration must say how its member is asked: {actual}",
-    remedy: 'Give its cluster an adapter in the configuration: docs/cluster-adapters.md.',
+    remedy: 'Give its cluster an adapter in the configuration: docs/integrate/cluster-adapters.md.',
   },
   'member.transfer-failed': {
     retryable: true,

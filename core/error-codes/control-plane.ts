@@ -102,7 +102,7 @@ export const controlPlaneErrors = {
     ...refused,
     httpStatus: 403,
     message: 'Cannot {action}: the token must have role {required} or more: it has {actual}',
-    remedy: 'Use a token of that role; docs/api.md lists what each may do.',
+    remedy: 'Use a token of that role; docs/reference/api.md lists what each may do.',
   },
   'auth.origin': {
     ...refused,
@@ -117,7 +117,7 @@ export const controlPlaneErrors = {
     message:
       'Cannot {action}: under {setting} its start is the approval of cutovers, so the token must have role {required} or more: it has {actual}',
     remedy:
-      'Use a token of that role, or a policy under which every cutover waits for one; docs/api.md says which.',
+      'Use a token of that role, or a policy under which every cutover waits for one; docs/reference/api.md says which.',
   },
   'proof.not-found': {
     ...refused,
@@ -179,7 +179,7 @@ export const controlPlaneErrors = {
     ...invalid,
     message: 'Cannot read {file}: {reason}',
     remedy:
-      'Name a file that exists and that this user may read. docs/agent.md, docs/storage-host.md and docs/control-plane.md each show a configuration file to begin with.',
+      'Name a file that exists and that this user may read. docs/operate/agent.md, docs/operate/storage-host.md and docs/operate/control-plane.md each show a configuration file to begin with.',
   },
   'config.invalid': {
     ...invalid,
@@ -190,7 +190,7 @@ export const controlPlaneErrors = {
     ...invalid,
     message: 'Cannot use inventory {file}: {problems}',
     remedy:
-      'Correct the lines named; docs/inventory-and-policy.md says what each key means. An editor that reads docs/schemas checks it as you type.',
+      'Correct the lines named; docs/reference/inventory-and-policy.md says what each key means. An editor that reads docs/schemas checks it as you type.',
   },
   'inventory.changed': {
     ...refused,
@@ -208,7 +208,7 @@ export const controlPlaneErrors = {
     ...invalid,
     message: 'Cannot use rollout policy {file}: {problems}',
     remedy:
-      'Correct the lines named; docs/inventory-and-policy.md says what each key means. An editor that reads docs/schemas checks it as you type.',
+      'Correct the lines named; docs/reference/inventory-and-policy.md says what each key means. An editor that reads docs/schemas checks it as you type.',
   },
   'rollout.invalid': {
     ...invalid,
@@ -227,7 +227,7 @@ export const controlPlaneErrors = {
     ...refused,
     message: 'Cannot use the control store {file}: {reason}',
     remedy:
-      'Name the directory of the store by --control-dir or QUORUMSHIFT_CONTROL_DIR; that of "dev" is "control" in the agent’s state directory. If permission is denied, run the command as the user of the control worker, and give the directory and its files to that user (chown -R). A store of a newer release needs that release; a damaged one is restored from a backup (docs/audit.md).',
+      'Name the directory of the store by --control-dir or QUORUMSHIFT_CONTROL_DIR; that of "dev" is "control" in the agent’s state directory. If permission is denied, run the command as the user of the control worker, and give the directory and its files to that user (chown -R). A store of a newer release needs that release; a damaged one is restored from a backup (docs/operate/audit.md).',
   },
   'audit.conflict': {
     ...refused,
@@ -239,7 +239,7 @@ export const controlPlaneErrors = {
     ...corrupt,
     message: 'Cannot trust the audit log {place}: {reason}',
     remedy:
-      'Nothing is written to a log that has lost its end. "quorumshift audit verify" shows what is there, and docs/audit.md how to accept a loss that is understood.',
+      'Nothing is written to a log that has lost its end. "quorumshift audit verify" shows what is there, and docs/operate/audit.md how to accept a loss that is understood.',
   },
   'token.unknown': {
     retryable: false,

@@ -12,7 +12,7 @@ export interface ErrorDefinition {
   readonly formerCode?: string;
 }
 
-/** Process exit codes of the command line; documented in docs/errors.md. */
+/** Process exit codes of the command line; documented in docs/reference/errors.md. */
 export const exitCodes = {
   ok: 0,
   unexpected: 1,

@@ -94,7 +94,7 @@ export const hostErrors = {
   'session.invalid-request': {
     ...invalid,
     message: 'Cannot take request: {reason}',
-    remedy: 'See docs/storage-host-protocol.md.',
+    remedy: 'See docs/internals/storage-host-protocol.md.',
   },
   'session.unknown-replica': {
     ...invalid,

@@ -50,6 +50,6 @@ export const recordErrors = {
     message:
       'Cannot open "{instance}": its generation stamp {stamp} must not be newer than the record\'s {generation}',
     remedy:
-      'The record was lost, or restored from a backup. Find the newer one. docs/recovery.md says what to do if it is gone for good.',
+      'The record was lost, or restored from a backup. Find the newer one. docs/troubleshoot/recovery.md says what to do if it is gone for good.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

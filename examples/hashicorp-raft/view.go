@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// view is what Quorumshift asks of a member before it touches one (docs/cluster-adapters.md).
+// view is what Quorumshift asks of a member before it touches one (docs/integrate/cluster-adapters.md).
 // Indexes and terms are decimal strings: JSON numbers lose digits beyond 2^53.
 type view struct {
 	// RaftID names this node. hashicorp/raft has no witnesses, so that field is left out.

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../docs/schemas/rollout-policy.schema.json
-# How carefully they move. What is not said here has a default: see docs/inventory-and-policy.md.
+# How carefully they move. What is not said here has a default: see docs/reference/inventory-and-policy.md.
 target: 'rocksdb:///data/{cluster}-rocksdb'
 
 # One cluster, then a tenth of all, then all.

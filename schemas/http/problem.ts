@@ -11,7 +11,7 @@ export const fieldProblemSchema = z.object({
 
 export const problemSchema = z
   .object({
-    /** `urn:quorumshift:error:<code>`; docs/errors.md describes each. */
+    /** `urn:quorumshift:error:<code>`; docs/reference/errors.md describes each. */
     type: z.string(),
     title: z.string(),
     status: z.number().int().min(400).max(599),
@@ -24,7 +24,7 @@ export const problemSchema = z
     /** Names this one request in the server's log. */
     instance: z.string(),
     errors: z.array(fieldProblemSchema).exactOptional(),
-    /** The values within `detail`, by the names that docs/errors.md gives them. */
+    /** The values within `detail`, by the names that docs/reference/errors.md gives them. */
     details: z.record(z.string(), z.string()),
   })
   .meta({ id: 'Problem' });

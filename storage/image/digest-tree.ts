@@ -1,6 +1,6 @@
 /**
  * The state digest: one BLAKE3 tree over a replica's canonical state, the same in every family and
- * on every machine (docs/image-format.md, "State digest").
+ * on every machine (docs/internals/image-format.md, "State digest").
  *
  * A leaf hashes the canonical entries of 64 aligned indexes, clipped to the retained range; a node
  * hashes the leaves of 4096 aligned indexes; the log's hash covers the range and all nodes. Aligned

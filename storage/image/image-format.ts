@@ -1,5 +1,5 @@
 /**
- * The canonical image's bytes (docs/image-format.md has the whole format).
+ * The canonical image's bytes (docs/internals/image-format.md has the whole format).
  *
  *     preamble   "QSIMAGE\n", u16 major, u16 minor, u32 crc32c of these 12 bytes
  *     frames     32-byte header and stored bytes each, numbered from 0

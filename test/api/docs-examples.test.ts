@@ -11,7 +11,7 @@ import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { ApiProcess } from './api-process.ts';
 
 test.skipIf(missing('temporal'))(
-  'the examples of docs/api.md do what they say, from the plan to the way back',
+  'the examples of docs/reference/api.md do what they say, from the plan to the way back',
   async () => {
     const temporal = await sharedTemporal();
     const api = await ApiProcess.start(temporal);
@@ -20,7 +20,7 @@ test.skipIf(missing('temporal'))(
       const source = await environment.unpack('node-killed', 'a');
       await environment.start('agent');
       const { replica, host } = environment;
-      const blocks = /```sh\n([^]*?)```/.exec(await readFile('docs/api.md', 'utf8'));
+      const blocks = /```sh\n([^]*?)```/.exec(await readFile('docs/reference/api.md', 'utf8'));
       const script = (blocks?.[1] ?? '')
         .replaceAll('"n1"', `"${replica.member}"`)
         .replaceAll('kv/n1', replicaText(replica))

@@ -115,11 +115,13 @@ describe.skipIf(missing('temporal'))('roles', () => {
     ]);
   });
 
-  test('every route says its role, and docs/api.md says the same', async () => {
-    const documented = (await readFile('docs/api.md', 'utf8')).split('\n').flatMap((line) => {
-      const row = /^\| `([A-Z]+) (\S+)` +\| (\w+) +\|/.exec(line);
-      return row === null ? [] : [`${row[1]} ${row[2]} ${row[3]}`];
-    });
+  test('every route says its role, and docs/reference/api.md says the same', async () => {
+    const documented = (await readFile('docs/reference/api.md', 'utf8'))
+      .split('\n')
+      .flatMap((line) => {
+        const row = /^\| `([A-Z]+) (\S+)` +\| (\w+) +\|/.exec(line);
+        return row === null ? [] : [`${row[1]} ${row[2]} ${row[3]}`];
+      });
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
       .map(({ method, url, role }) => {

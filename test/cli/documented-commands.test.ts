@@ -70,7 +70,7 @@ function nameFault(named: string): string | null {
 
 /** What was; and a format whose labels begin with the product's name. */
 const pages = sourceFiles(['.md']).filter(
-  ({ path }) => !['CHANGELOG.md', 'docs/image-format.md'].includes(path),
+  ({ path }) => !['CHANGELOG.md', 'docs/internals/image-format.md'].includes(path),
 );
 
 function faults(

@@ -14,11 +14,11 @@ import { families } from './open-store.ts';
 
 /** The page that has every setting of the files that a schema describes. */
 const pages = {
-  'agent-config.schema.json': 'docs/agent.md',
-  'host-config.schema.json': 'docs/storage-host.md',
-  'control-config.schema.json': 'docs/control-plane.md',
-  'inventory.schema.json': 'docs/inventory-and-policy.md',
-  'rollout-policy.schema.json': 'docs/inventory-and-policy.md',
+  'agent-config.schema.json': 'docs/operate/agent.md',
+  'host-config.schema.json': 'docs/operate/storage-host.md',
+  'control-config.schema.json': 'docs/operate/control-plane.md',
+  'inventory.schema.json': 'docs/reference/inventory-and-policy.md',
+  'rollout-policy.schema.json': 'docs/reference/inventory-and-policy.md',
 } as const;
 
 interface Setting {

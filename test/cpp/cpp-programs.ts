@@ -27,7 +27,7 @@ export type Flavour = keyof typeof flavours;
 
 export interface CppPrograms {
   readonly driver: string;
-  /** The program of docs/cpp-client.md. */
+  /** The program of docs/integrate/cpp-client.md. */
   readonly example: string;
 }
 
@@ -61,11 +61,11 @@ async function run(command: string, args: readonly string[]): Promise<void> {
 }
 
 async function documentedProgram(): Promise<string> {
-  const page = await readFile('docs/cpp-client.md', 'utf8');
+  const page = await readFile('docs/integrate/cpp-client.md', 'utf8');
   const program = [...page.matchAll(/```cpp\n(.*?)```/gs)].find(([, code]) =>
     code?.includes('int main'),
   )?.[1];
-  if (program === undefined) throw new Error('docs/cpp-client.md has no program');
+  if (program === undefined) throw new Error('docs/integrate/cpp-client.md has no program');
   return program;
 }
 

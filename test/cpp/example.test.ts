@@ -8,7 +8,7 @@ import { started } from '../host/hosts-of-a-test.ts';
 import { missing } from '../setup/toolchain.ts';
 import { buildMs, cppPrograms } from './cpp-programs.ts';
 
-describe.skipIf(missing('cpp'))('docs/cpp-client.md', () => {
+describe.skipIf(missing('cpp'))('docs/integrate/cpp-client.md', () => {
   beforeAll(() => cppPrograms(), buildMs);
 
   test('its program keeps entries, and finds them when it runs again', async () => {

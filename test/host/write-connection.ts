@@ -1,4 +1,4 @@
-/** A client's end of a write connection, byte by byte as docs/storage-host-protocol.md has it. */
+/** A client's end of a write connection, byte by byte as docs/internals/storage-host-protocol.md has it. */
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
 

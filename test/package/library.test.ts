@@ -11,9 +11,9 @@ import { missing } from '../setup/toolchain.ts';
 import { brokenLinks } from '../tidy/page-links.ts';
 import { InstalledPackage } from './installed-package.ts';
 
-/** The programs of docs/library.md, by what they import from the package. */
+/** The programs of docs/integrate/library.md, by what they import from the package. */
 async function programOf(name: string): Promise<string> {
-  const page = await readFile('docs/library.md', 'utf8');
+  const page = await readFile('docs/integrate/library.md', 'utf8');
   const programs = [...page.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, text = '']) => text);
   const [found, ...others] = programs.filter((text) => text.includes(name));
   if (found === undefined || others.length > 0) throw new Error(`not one program has ${name}`);
@@ -72,7 +72,7 @@ describe('an installed package', () => {
     expect(await installed.run(['released.js'])).toEqual({ code: 0, output: 'true\n' });
   });
 
-  test('compares storage as docs/library.md shows it', async () => {
+  test('compares storage as docs/integrate/library.md shows it', async () => {
     const directory = join(installed.root, 'a');
     await mkdir(directory);
     const fixture = resolve('test/fixtures/braft/basic-1.tar.gz');
@@ -89,7 +89,7 @@ describe('an installed package', () => {
     });
   });
 
-  test('proves a family by the conformance suite as docs/library.md shows it', async () => {
+  test('proves a family by the conformance suite as docs/integrate/library.md shows it', async () => {
     expect(await installed.compile('family', await programOf('conformanceCases'))).toEqual([]);
     const { code, output } = await installed.run([
       '--test',
@@ -103,29 +103,32 @@ describe('an installed package', () => {
     });
   });
 
-  test.skipIf(missing('temporal'))('migrates a replica as docs/library.md shows it', async () => {
-    const shared = await sharedTemporal();
-    const environment = await MigrationEnvironment.create(shared);
-    try {
-      const { replica, host } = environment;
-      const program = at(await programOf('migrations.start'), {
-        // Other tests of this run lock the group that most of them name.
-        "'kv'": "'library'",
-        "'n1'": `'${replica.member}'`,
-        "'m1'": `'${host}'`,
-        'local:///data/a': await environment.unpack('node-killed', 'a'),
-        'rocksdb:///data/b': environment.uri('rocksdb', 'b'),
-      });
-      expect(await installed.compile('migrate', program)).toEqual([]);
-      await environment.start('agent');
-      const env = { TEMPORAL_ADDRESS: shared.address, TEMPORAL_NAMESPACE: shared.namespace };
-      const { code, output } = await installed.run(['migrate.js'], env);
-      expect({ code, output }).toMatchObject({
-        code: 0,
-        output: expect.stringMatching(/^ended: finalized$/m),
-      });
-    } finally {
-      await environment.close();
-    }
-  });
+  test.skipIf(missing('temporal'))(
+    'migrates a replica as docs/integrate/library.md shows it',
+    async () => {
+      const shared = await sharedTemporal();
+      const environment = await MigrationEnvironment.create(shared);
+      try {
+        const { replica, host } = environment;
+        const program = at(await programOf('migrations.start'), {
+          // Other tests of this run lock the group that most of them name.
+          "'kv'": "'library'",
+          "'n1'": `'${replica.member}'`,
+          "'m1'": `'${host}'`,
+          'local:///data/a': await environment.unpack('node-killed', 'a'),
+          'rocksdb:///data/b': environment.uri('rocksdb', 'b'),
+        });
+        expect(await installed.compile('migrate', program)).toEqual([]);
+        await environment.start('agent');
+        const env = { TEMPORAL_ADDRESS: shared.address, TEMPORAL_NAMESPACE: shared.namespace };
+        const { code, output } = await installed.run(['migrate.js'], env);
+        expect({ code, output }).toMatchObject({
+          code: 0,
+          output: expect.stringMatching(/^ended: finalized$/m),
+        });
+      } finally {
+        await environment.close();
+      }
+    },
+  );
 });

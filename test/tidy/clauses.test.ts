@@ -1,4 +1,4 @@
-/** The clauses of docs/guarantees.md: whatever is cited is there, and each one has a test. */
+/** The clauses of docs/internals/guarantees.md: whatever is cited is there, and each one has a test. */
 import { expect, test } from 'vitest';
 
 import { sourceFiles, type SourceFile } from './source-files.ts';
@@ -9,7 +9,7 @@ const clause = /\b(?:(?:FAM|LOG|IMG|BOOT|DUAL|EQ|CUT|ROLL|OPS)-\d+|I\d+)\b/g;
 const definition = /^\*\*([A-Z]+-?\d+)\*\*(?:(?!^\*\*[A-Z]+-?\d+\*\*)[^])*/gm;
 
 const files = sourceFiles(['.ts', '.mjs', '.go', '.c', '.md']);
-const isPage = ({ path }: SourceFile) => /^docs\/guarantees[a-z-]*\.md$/.test(path);
+const isPage = ({ path }: SourceFile) => /^docs\/internals\/guarantees[a-z-]*\.md$/.test(path);
 const isTest = ({ path }: SourceFile) => /^(test|storage\/testing)\//.test(path);
 
 const clauses = files

@@ -6,9 +6,9 @@ import { expect, test } from 'vitest';
 import { exitCodes } from '../../core/error-registry.ts';
 import { root } from './source-files.ts';
 
-const page = readFileSync(join(root, 'docs', 'command-line.md'), 'utf8');
+const page = readFileSync(join(root, 'docs', 'reference', 'command-line.md'), 'utf8');
 
-test('docs/command-line.md has every command and option (node scripts/write-command-line-doc.mjs)', () => {
+test('docs/reference/command-line.md has every command and option (node scripts/write-command-line-doc.mjs)', () => {
   const script = join(root, 'scripts', 'write-command-line-doc.mjs');
   const generated = execFileSync(process.execPath, [script, '--stdout'], { encoding: 'utf8' });
   expect(page).toBe(generated);

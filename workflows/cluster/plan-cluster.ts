@@ -30,7 +30,7 @@ export interface ClusterPlan {
 }
 
 const unnamed =
-  'its status has no "raftId", so an adapter that points at another node would go unnoticed: add the field (docs/cluster-adapters.md)';
+  'its status has no "raftId", so an adapter that points at another node would go unnoticed: add the field (docs/integrate/cluster-adapters.md)';
 
 export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan> {
   const group = await checkGroup(rollout);

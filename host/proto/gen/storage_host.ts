@@ -31,7 +31,7 @@ export const protobufFileName = "storage_host.proto";
 
 /**
  * The storage host's protocol, version 1: how a Raft process keeps its durable state in a storage
- * host on the same machine. docs/storage-host-protocol.md is its text for implementers.
+ * host on the same machine. docs/internals/storage-host-protocol.md is its text for implementers.
  *
  * A change that an old peer would misread gets a new package (v2); fields are only ever added.
  */
@@ -153,7 +153,7 @@ export interface Mutation {
 export interface Entries {
   /** The index that the first entry follows. */
   after: bigint;
-  /** Canonical entries back to back: docs/image-format.md, "Canonical entry". */
+  /** Canonical entries back to back: docs/internals/image-format.md, "Canonical entry". */
   canonical: Buffer;
 }
 
@@ -178,7 +178,7 @@ export interface WriteResponse {
 
 /**
  * Since minor version 6: what the host sends on a write connection, which carries WriteRequest
- * messages without gRPC (docs/storage-host-protocol.md, "Write connections").
+ * messages without gRPC (docs/internals/storage-host-protocol.md, "Write connections").
  */
 export interface WriteAnswer {
   /** Of the request that is durable. */

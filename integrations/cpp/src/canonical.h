@@ -1,4 +1,4 @@
-// Canonical entries: the one shape that entries have on their way (docs/image-format.md). 24 bytes
+// Canonical entries: the one shape that entries have on their way (docs/internals/image-format.md). 24 bytes
 // big-endian (term i64, type u8, three zero bytes, payload length u32, index i64), then the
 // payload.
 #ifndef QUORUMSHIFT_SRC_CANONICAL_H_

@@ -1,4 +1,4 @@
-// Who has a replica, as its host has written it (docs/storage-host-protocol.md).
+// Who has a replica, as its host has written it (docs/internals/storage-host-protocol.md).
 #ifndef QUORUMSHIFT_SRC_HOLDER_FILE_H_
 #define QUORUMSHIFT_SRC_HOLDER_FILE_H_
 

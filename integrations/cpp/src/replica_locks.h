@@ -1,4 +1,4 @@
-// The locks that whoever has a replica holds (docs/storage-host-protocol.md).
+// The locks that whoever has a replica holds (docs/internals/storage-host-protocol.md).
 #ifndef QUORUMSHIFT_SRC_REPLICA_LOCKS_H_
 #define QUORUMSHIFT_SRC_REPLICA_LOCKS_H_
 

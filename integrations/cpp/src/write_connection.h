@@ -1,5 +1,5 @@
 // A connection for changes alone, without HTTP/2 and gRPC, which take longer than the host's disk
-// does: docs/storage-host-protocol.md, "Write connections". By blocking calls on the caller's
+// does: docs/internals/storage-host-protocol.md, "Write connections". By blocking calls on the caller's
 // thread, as Http2Connection.
 #ifndef QUORUMSHIFT_SRC_WRITE_CONNECTION_H_
 #define QUORUMSHIFT_SRC_WRITE_CONNECTION_H_

@@ -8,6 +8,6 @@ add_executable(store-driver main.cc commands.cc own_node.cc segment_log.cc)
 target_compile_options(store-driver PRIVATE -Wall -Wextra -Wpedantic -Werror)
 target_link_libraries(store-driver quorumshift::quorumshift Threads::Threads)
 
-# The program of docs/cpp-client.md.
+# The program of docs/integrate/cpp-client.md.
 add_executable(example ${EXAMPLE})
 target_link_libraries(example quorumshift::quorumshift)

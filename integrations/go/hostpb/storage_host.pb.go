@@ -1,5 +1,5 @@
 // The storage host's protocol, version 1: how a Raft process keeps its durable state in a storage
-// host on the same machine. docs/storage-host-protocol.md is its text for implementers.
+// host on the same machine. docs/internals/storage-host-protocol.md is its text for implementers.
 //
 // A change that an old peer would misread gets a new package (v2); fields are only ever added.
 
@@ -737,7 +737,7 @@ type Entries struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The index that the first entry follows.
 	After int64 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
-	// Canonical entries back to back: docs/image-format.md, "Canonical entry".
+	// Canonical entries back to back: docs/internals/image-format.md, "Canonical entry".
 	Canonical     []byte `protobuf:"bytes,2,opt,name=canonical,proto3" json:"canonical,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -901,7 +901,7 @@ func (x *WriteResponse) GetSequence() uint64 {
 }
 
 // Since minor version 6: what the host sends on a write connection, which carries WriteRequest
-// messages without gRPC (docs/storage-host-protocol.md, "Write connections").
+// messages without gRPC (docs/internals/storage-host-protocol.md, "Write connections").
 type WriteAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of the request that is durable.

@@ -1,5 +1,5 @@
 // The storage host's protocol, version 1: how a Raft process keeps its durable state in a storage
-// host on the same machine. docs/storage-host-protocol.md is its text for implementers.
+// host on the same machine. docs/internals/storage-host-protocol.md is its text for implementers.
 //
 // A change that an old peer would misread gets a new package (v2); fields are only ever added.
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The bytes of docs/go-integration.md: another program reads them, and a later version must.
+// The bytes of docs/integrate/go-integration.md: another program reads them, and a later version must.
 func TestEntryHasItsDocumentedBytes(t *testing.T) {
 	log := raft.Log{
 		Index: 7, Term: 3, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("ext"),

@@ -26,7 +26,7 @@ var (
 	ErrFenced = errors.New("another process has opened the replica since: find it, and stop one of the two")
 )
 
-// Error is a refusal: by the host, with a code of docs/errors.md, or by the store itself before
+// Error is a refusal: by the host, with a code of docs/reference/errors.md, or by the store itself before
 // anything was sent. The message names what was required and what is; the remedy is in its end.
 type Error struct {
 	// Code is stable: "log.gap", "session.unknown-replica". Empty when the host gave none.

@@ -34,7 +34,7 @@ type writeStream interface {
 }
 
 // writeConnection is a stream without gRPC, which takes longer than the host's disk does:
-// docs/storage-host-protocol.md, "Write connections". At a time one goroutine sends,
+// docs/internals/storage-host-protocol.md, "Write connections". At a time one goroutine sends,
 // and one receives.
 type writeConnection struct {
 	socket  net.Conn

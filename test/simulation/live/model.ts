@@ -10,7 +10,7 @@ import type { World } from '../world.ts';
 
 export type DataDisk = 'old' | 'new';
 
-/** docs/storage-host.md: a copy that lacks only the last second of entries is not detected. */
+/** docs/operate/storage-host.md: a copy that lacks only the last second of entries is not detected. */
 const noticedAfterMs = 2_000;
 
 export class LiveModel {

@@ -62,7 +62,7 @@ export class Model {
 
   /**
    * Whether a disk that no fault has damaged holds a complete copy of what was proven. Without the
-   * newest state directory, nobody can know which copy that is (docs/recovery.md).
+   * newest state directory, nobody can know which copy that is (docs/troubleshoot/recovery.md).
    */
   async hasSoundCopy(): Promise<boolean> {
     if (this.#struck.has('state')) return false;

@@ -39,7 +39,7 @@ class EntryBatch {
  private:
   friend class Store;
 
-  /// What goes into one request: canonical entries back to back (docs/image-format.md).
+  /// What goes into one request: canonical entries back to back (docs/internals/image-format.md).
   struct Part {
     int64_t first;
     std::string canonical;

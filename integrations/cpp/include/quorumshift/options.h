@@ -18,7 +18,7 @@ using Logger = std::function<void(LogLevel, const std::string& line)>;
 /// Where the storage of a replica lies, for a host whose configuration does not name the replica.
 /// It must be below the host's "roots". A migration may move the storage, and the registration stays
 /// valid. The host refuses a location that the replica never had, unless its directory was moved
-/// there (docs/storage-host.md, "Moved, lost and wiped storage").
+/// there (docs/operate/storage-host.md, "Moved, lost and wiped storage").
 struct Registration {
   /// Storage URIs with absolute paths. `log` alone stands for all three: local:///data/n1.
   std::string log, meta, snapshot;

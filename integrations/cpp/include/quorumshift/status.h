@@ -7,7 +7,7 @@ namespace quorumshift {
 
 /// What came of a call: success, or why not, and what to do about it.
 struct Status {
-  /// Stable, for programs: a code of docs/errors.md, or one of those below. Empty: success.
+  /// Stable, for programs: a code of docs/reference/errors.md, or one of those below. Empty: success.
   std::string code;
   /// What was to be done, what was required and what is, in one line.
   std::string message;
