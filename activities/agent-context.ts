@@ -3,19 +3,21 @@ import { fail } from '../core/errors.ts';
 import { contractVersion } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
-import type { StepRequest, Addressee, BindingView, StepProgress } from './contract.ts';
 import type { BindingRecord } from '../schemas/binding-record.ts';
-import type { findHolders } from '../storage/binding/open-files.ts';
-import { RecordStore } from '../storage/binding/record-store.ts';
+import type { findHolders } from '../storage/binding/fences/open-files.ts';
+import { requireUnderRoots } from '../storage/binding/locations/allowed-roots.ts';
+import { RecordStore } from '../storage/binding/record/record-store.ts';
+import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
-import type { FileLayer } from '../storage/file-layer.ts';
-import type { MemberAdapters } from './raft-adapters/member-adapter.ts';
+import type { FileLayer } from '../storage/files/file-layer.ts';
+import type { StepRequest, Addressee, BindingView, StepProgress } from './contract.ts';
+import type { MemberAdapters } from './members/adapters/member-adapter.ts';
 
 export interface AgentContext {
   readonly config: AgentConfig;
   /** Persisted uuid of this machine's agent. */
   readonly agentId: string;
-  /** Tells this agent from its clone (core/roll-call.ts). */
+  /** Tells this agent from its clone (core/migration/clone-detection.ts). */
   readonly runsOn?: { readonly computer: string; readonly process: string };
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
@@ -95,4 +97,12 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
 export function claimOf(request: StepRequest, attempt: Attempt) {
   const { lease, step, migrationId } = request;
   return { migrationId, token: { lease, step, attempt: attempt.attempt } };
+}
+
+/** @throws `path.not-allowed` */
+export function checkRoots(
+  { files, families, config }: AgentContext,
+  instances: readonly InstanceUris[],
+): Promise<void> {
+  return requireUnderRoots({ files, families, roots: config.roots }, instances);
 }

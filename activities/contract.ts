@@ -2,19 +2,19 @@
  * The messages between workflows and agents: plain JSON, one object each way, with a
  * `contractVersion`. They never carry bulk data, and each stays below 10 kB.
  */
-import type { JournalSummary } from '../storage/binding/journal-summary.ts';
-import type { FleetCluster, FleetPage } from '../control/fleet-page.ts';
-import type { ClusterResult } from '../control/rollout-table.ts';
+import type { FleetCluster, FleetPage } from '../control/rollouts/fleet-page.ts';
+import type { ClusterResult } from '../control/rollouts/rollout-table.ts';
 import type { ReplicaName } from '../core/ids.ts';
-import type { Loss } from '../core/losses.ts';
+import type { AnsweringAgent } from '../core/migration/clone-detection.ts';
+import type { Loss } from '../core/migration/losses.ts';
 import type { Direction, MigrationMode, Phase, StepPhase } from '../core/phases.ts';
-import type { RaftView } from '../core/raft-view.ts';
-import type { AnsweringAgent } from '../core/roll-call.ts';
+import type { RaftView } from '../core/raft/raft-view.ts';
 import type { StepResult } from '../schemas/binding-record.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
 import type { MaintenanceWindow } from '../schemas/rollout-policy.ts';
-import type { OperatorRecovery } from '../storage/binding/operator-recovery.ts';
+import type { OperatorRecovery } from '../storage/binding/migration/operator-recovery.ts';
+import type { JournalSummary } from '../storage/binding/record/journal-summary.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 
 /** Named by every activity that touches a machine: a mismatch is refused before any effect. */

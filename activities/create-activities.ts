@@ -1,6 +1,8 @@
 /** All activities of an agent, by the names under which workflows call them. */
+import { contractVersion } from '../core/ids.ts';
 import type { StepPhase } from '../core/phases.ts';
 import type { AgentContext } from './agent-context.ts';
+import { logged } from './agent-log.ts';
 import type {
   ControlActivities,
   DecisionRequest,
@@ -8,19 +10,22 @@ import type {
   StepAnswer,
   StepRequest,
 } from './contract.ts';
-import { checkSoak } from './check-soak.ts';
-import { own, readBinding } from './own.ts';
-import { preflight } from './preflight.ts';
-import { decideToAccept, decideToGoForward, decideToRollBack, type Decide } from './decide.ts';
-import { loggedStep } from './logged-step.ts';
-import { listJournal, readLatency } from './observe-replica.ts';
-import { listProofs, readProofPart } from './proof-files.ts';
-import { listReplicas, readMachine } from './read-machine.ts';
-import { readMember, transferLeadership } from './read-member.ts';
-import { setControl } from './set-control.ts';
+import { setControl } from './control/pause-and-throttle.ts';
+import {
+  decideToAccept,
+  decideToGoForward,
+  decideToRollBack,
+  type Decide,
+} from './control/record-decision.ts';
+import { own, readBinding } from './control/take-replica.ts';
+import { checkSoak } from './members/check-soak.ts';
+import { readMember, transferLeadership } from './members/read-member.ts';
+import { preflight } from './preflight/preflight.ts';
+import { listJournal, readLatency } from './queries/observe-replica.ts';
+import { listProofs, readProofPart } from './queries/proof-files.ts';
+import { listReplicas, readMachine } from './queries/read-machine.ts';
+import { loggedStep } from './step-runner/step-runner.ts';
 import { asActivity } from './temporal-attempt.ts';
-import { contractVersion } from '../core/ids.ts';
-import { logged } from './work-log.ts';
 
 export function stepActivity(
   context: AgentContext,

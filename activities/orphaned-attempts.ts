@@ -9,17 +9,17 @@
  */
 import { dirname } from 'node:path';
 
-import type { FileLayer } from '../storage/file-layer.ts';
-import { isErrno, readWhole, writeDurably } from '../storage/files.ts';
-import { knownReplicas } from '../storage/binding/named-instances.ts';
-import type { ReplicaDirectory } from '../storage/binding/replica-directory.ts';
+import { knownReplicas } from '../storage/binding/record/named-instances.ts';
+import type { ReplicaDirectory } from '../storage/binding/record/replica-directory.ts';
+import { isErrno, readWhole, writeDurably } from '../storage/files/durable-files.ts';
+import type { FileLayer } from '../storage/files/file-layer.ts';
 
 /** A task token has some hundred bytes. */
 const maxTokenBytes = 64 * 1024;
 
 /**
- * An attempt of a recovery has no task (worker/recover-replica.ts). Then the token that a killed
- * agent has left stays, for the next agent to report.
+ * An attempt of a recovery has no task (worker/recovery/recover-replica.ts). Then the token that a
+ * killed agent has left stays, for the next agent to report.
  */
 export async function noteAttempt(
   files: FileLayer,

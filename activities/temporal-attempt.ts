@@ -3,7 +3,7 @@ import { Context } from '@temporalio/activity';
 import { ApplicationFailure, CancelledFailure } from '@temporalio/common';
 
 import { QuorumshiftError } from '../core/errors.ts';
-import { systemFailure } from '../storage/system-failure.ts';
+import { systemFailure } from '../storage/files/system-errors.ts';
 import type { Attempt } from './agent-context.ts';
 import type { StepProgress } from './contract.ts';
 

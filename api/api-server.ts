@@ -8,21 +8,21 @@ import fastify, { type FastifyError, type FastifyReply, type FastifyRequest } fr
 import { serializerCompiler, type ZodTypeProvider } from 'fastify-type-provider-zod';
 import { safeParse, type $ZodType } from 'zod/v4/core';
 
-import type { ControlStore } from '../control/control-store.ts';
+import type { ControlStore } from '../control/store/control-store.ts';
 import { fail } from '../core/errors.ts';
 import type { ProxyConfig } from '../schemas/control-config.ts';
-import { inPlainWords } from '../schemas/plain-issue.ts';
-import { Authentication } from './authentication.ts';
-import { Changes, requireKey } from './changes.ts';
+import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
+import { Authentication } from './auth/authentication.ts';
+import type { RouteRole } from './auth/principal.ts';
 import { clientsOf, type ApiApp } from './context.ts';
-import { EventStreams } from './event-stream.ts';
-import { ReadBody, takeJsonAlone } from './json-body.ts';
+import { EventStreams } from './events/event-stream.ts';
 import { limits } from './limits.ts';
 import { ApiMetrics } from './metrics.ts';
 import { addOpenApi, docsPrefix } from './openapi.ts';
-import type { RouteRole } from './principal.ts';
 import { problemOf, requestProblem, sendProblem, UnfitRequest } from './problems.ts';
-import { refuseConnection } from './refuse-connection.ts';
+import { Changes, requireKey } from './requests/idempotent-changes.ts';
+import { ReadBody, takeJsonAlone } from './requests/json-body.ts';
+import { refuseConnection } from './requests/refuse-connection.ts';
 import { completeSchema, isChange } from './route-schemas.ts';
 import { addRoutes } from './routes/all-routes.ts';
 

@@ -5,16 +5,16 @@ import type { Client } from '@temporalio/client';
 import type { FastifyBaseLogger, FastifyInstance, RawServerDefault } from 'fastify';
 import type { ZodTypeProvider } from 'fastify-type-provider-zod';
 
-import { ClusterClient } from '../client/cluster-client.ts';
-import { FleetClient } from '../client/fleet-client.ts';
-import { MachineClient } from '../client/machine-client.ts';
-import { MigrationClient } from '../client/migration-client.ts';
-import { ScheduleClient } from '../client/schedule-client.ts';
-import type { ControlStore } from '../control/control-store.ts';
-import type { Authentication } from './authentication.ts';
-import type { Changes } from './changes.ts';
-import type { EventStreams } from './event-stream.ts';
+import { ClusterClient } from '../client/temporal/cluster-client.ts';
+import { FleetClient } from '../client/temporal/fleet-client.ts';
+import { MachineClient } from '../client/temporal/machine-client.ts';
+import { MigrationClient } from '../client/temporal/migration-client.ts';
+import { ScheduleClient } from '../client/temporal/schedule-client.ts';
+import type { ControlStore } from '../control/store/control-store.ts';
+import type { Authentication } from './auth/authentication.ts';
+import type { EventStreams } from './events/event-stream.ts';
 import type { ApiMetrics } from './metrics.ts';
+import type { Changes } from './requests/idempotent-changes.ts';
 
 export interface Clients {
   readonly migrations: MigrationClient;

@@ -8,7 +8,7 @@ import {
   type GaugeConfiguration,
 } from 'prom-client';
 
-import { runKinds, type Overview } from '../client/overview.ts';
+import { runKinds, type Overview } from '../client/temporal/overview.ts';
 
 const msPerSecond = 1000;
 /** Seconds: from a read of memory to a request that no control worker takes. */

@@ -8,8 +8,8 @@ import type { z } from 'zod';
 
 import { fail, QuorumshiftError } from '../core/errors.ts';
 import type { FieldProblem, Problem } from '../schemas/http/problem.ts';
-import { systemFailure } from '../storage/system-failure.ts';
-import { temporalFailure } from '../worker/temporal-connection.ts';
+import { systemFailure } from '../storage/files/system-errors.ts';
+import { temporalFailure } from '../worker/temporal/temporal-connection.ts';
 import { limits } from './limits.ts';
 
 export const problemType = 'application/problem+json';

@@ -6,7 +6,7 @@ import type { FastifySchema, RouteOptions } from 'fastify';
 import { z } from 'zod';
 
 import { problemSchema } from '../schemas/http/problem.ts';
-import type { RouteRole } from './principal.ts';
+import type { RouteRole } from './auth/principal.ts';
 import { problemType } from './problems.ts';
 
 /** Each status of the registry that a request may be answered with, in words. */

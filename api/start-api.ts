@@ -1,13 +1,13 @@
 /** The API as a process runs it: connected, listening, and ended in order. */
 import type { AddressInfo } from 'node:net';
 
-import type { ControlStore } from '../control/control-store.ts';
+import type { ControlStore } from '../control/store/control-store.ts';
 import { fail } from '../core/errors.ts';
 import type { ApiConfig } from '../schemas/control-config.ts';
-import { listenFailure } from '../storage/system-failure.ts';
-import { connectClient, type TemporalTarget } from '../worker/temporal-connection.ts';
+import { listenFailure } from '../storage/files/system-errors.ts';
+import { connectClient, type TemporalTarget } from '../worker/temporal/temporal-connection.ts';
 import { createApiServer } from './api-server.ts';
-import { isLoopback } from './loopback.ts';
+import { isLoopback } from './auth/loopback.ts';
 
 export interface RunningApi {
   readonly url: string;

@@ -5,20 +5,20 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
+import { textField } from '../storage/braft-payloads/protobuf.ts';
 import { EntryType, entryHeaderBytes, writeEntryHeader } from '../storage/entry-batch.ts';
 import {
   encodeLogMeta,
   encodeSnapshotTable,
   encodeStableMeta,
-} from '../storage/families/local/messages.ts';
-import { frameMessage } from '../storage/families/local/protobuf-file.ts';
-import { textField } from '../storage/braft-payloads/protobuf.ts';
-import { writeRecordHeader } from '../storage/families/local/record.ts';
+} from '../storage/families/local/format/messages.ts';
+import { frameMessage } from '../storage/families/local/format/protobuf-file.ts';
+import { writeRecordHeader } from '../storage/families/local/format/record.ts';
 import {
   closedSegmentName,
   logMetaName,
   openSegmentName,
-} from '../storage/families/local/segment-name.ts';
+} from '../storage/families/local/format/segment-name.ts';
 import { PayloadSource, type PayloadKind } from './payload-source.ts';
 
 export interface BraftDirectoryOptions {

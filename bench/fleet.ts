@@ -1,7 +1,7 @@
 /**
- * Fleet throughput: rollouts of simulated clusters (test/soak/simulated-fleet.ts), each beside a
- * workflow whose children, in the same window, run as many activities that do nothing. Both have
- * one server and one machine to themselves, one after the other.
+ * Fleet throughput: rollouts of simulated clusters (test/soak/fleet/simulated-fleet.ts), each
+ * beside a workflow whose children, in the same window, run as many activities that do nothing.
+ * Both have one server and one machine to themselves, one after the other.
  */
 import { rolloutPolicySchema } from '../schemas/rollout-policy.ts';
 import { readActivityLog } from '../test/soak/activity-log.ts';
@@ -10,7 +10,7 @@ import {
   placed,
   SimulatedFleet,
   simulatedRollouts,
-} from '../test/soak/simulated-fleet.ts';
+} from '../test/soak/fleet/simulated-fleet.ts';
 
 /** What every run moves. */
 const shape = { clusters: 12, members: 3, machines: 12, window: 4 } as const;

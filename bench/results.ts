@@ -1,7 +1,7 @@
 /**
- * Measurements on disk (docs/internals/benchmarks.json), so that a run of some cases replaces theirs in the
- * document and keeps the others. Results of another size, entry size or seed are not comparable and
- * are dropped.
+ * Measurements on disk (docs/internals/benchmarks.json), so that a run of some cases replaces
+ * theirs in the document and keeps the others. Results of another size, entry size or seed are not
+ * comparable and are dropped.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 

@@ -19,17 +19,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
+import { findTemporalBinary } from '../worker/dev/temporal-server-source.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { parseByteSize } from './byte-size.ts';
-import { findTemporalBinary } from '../worker/temporal-server-source.ts';
 import { benchmarkCases, quorumshift, type BenchmarkCase, type Workplace } from './cases.ts';
 import { measureFleet, type FleetResult } from './fleet.ts';
 import { bash, machineText, measure, type Measurement } from './measure.ts';
 import { measureMemory, type MemoryResult } from './memory.ts';
 import type { PayloadKind } from './payload-source.ts';
 import { benchmarkDocument, resultLine, type ReportedCase } from './report.ts';
-import { measureUnits, type UnitCosts } from './unit-costs.ts';
 import { mergedResults, writeResults, type CaseResult } from './results.ts';
+import { measureUnits, type UnitCosts } from './unit-costs.ts';
 
 const { values } = parseArgs({
   options: {

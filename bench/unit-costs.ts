@@ -3,15 +3,15 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, readdirSync, readSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
-import { bulkCrc32c } from '../storage/crc32c.ts';
-import { doneWith, pack, unpack } from '../storage/lz4.ts';
-import { nodeFileLayer } from '../storage/node-file-layer.ts';
-import { StreamedFile } from '../storage/streamed-file.ts';
+import { bulkCrc32c } from '../storage/bulk/crc32c.ts';
+import { doneWith, pack, unpack } from '../storage/bulk/lz4.ts';
+import { Blake3Hasher } from '../storage/bulk/native-packages.ts';
+import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
+import { StreamedFile } from '../storage/files/streamed-file.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { quorumshift } from './cases.ts';
 import { measure, median } from './measure.ts';
 import type { PayloadKind } from './payload-source.ts';
-import { Blake3Hasher } from '../storage/native-packages.ts';
 
 const mebibyte = 1024 * 1024;
 const pieceBytes = mebibyte / 2;

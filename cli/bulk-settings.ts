@@ -1,8 +1,8 @@
 /** Settings of V8 for a command that does bulk work. */
 import { setFlagsFromString } from 'node:v8';
 
-import { nativePart } from '../storage/native-part.ts';
-import { collectEverything } from '../storage/spent-buffers.ts';
+import { collectEverything } from '../storage/bulk/buffer-collection.ts';
+import { nativePart } from '../storage/bulk/native-addon.ts';
 
 /** Of bytecode that a function has run, in bytes. What runs for each entry still gets there. */
 const interruptBudget = 2_000_000;

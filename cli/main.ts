@@ -8,8 +8,8 @@ import { CommanderError } from 'commander';
 
 import { exitCodes } from '../core/error-registry.ts';
 import { fail } from '../core/errors.ts';
-import { printError, type OutputFormat } from './output.ts';
 import { buildProgram, purpose } from './program/build-program.ts';
+import { printError, type OutputFormat } from './text/output.ts';
 
 const firstSteps = `${purpose}
 

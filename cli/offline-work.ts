@@ -1,12 +1,12 @@
 /** What the commands share that work on files without a migration. */
 import { fail } from '../core/errors.ts';
-import { instanceText } from '../core/instance-text.ts';
-import { requireUnnamed } from '../storage/binding/named-instances.ts';
-import { discardImport, type OfflineTarget } from '../storage/binding/offline-import.ts';
+import { instanceText } from '../core/text/instance-text.ts';
+import { discardImport, type OfflineTarget } from '../storage/binding/offline/offline-import.ts';
+import { requireUnnamed } from '../storage/binding/record/named-instances.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
-import { nodeFileLayer } from '../storage/node-file-layer.ts';
-import { print, type OutputFormat } from './output.ts';
+import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
+import { print, type OutputFormat } from './text/output.ts';
 
 /**
  * @throws `usage.invalid` for an instance that would be gone with this command,

@@ -12,21 +12,21 @@ import { promisify } from 'node:util';
 
 import pc from 'picocolors';
 
-import { MigrationClient } from '../client/migration-client.ts';
+import { MigrationClient } from '../client/temporal/migration-client.ts';
 import { fail } from '../core/errors.ts';
 import { contractVersion } from '../core/ids.ts';
 import { agentConfigSchema } from '../schemas/agent-config.ts';
 import { migrationInputSchema } from '../schemas/migration.ts';
 import { digestInstance } from '../storage/equivalence/state-digest.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
-import { nodeFileLayer } from '../storage/node-file-layer.ts';
-import { endsText } from '../worker/agent-ends.ts';
-import { startDev } from '../worker/dev.ts';
-import { connectClient } from '../worker/temporal-connection.ts';
-import { identity } from './identity.ts';
-import { interruptedCode, onStop } from './on-stop.ts';
-import { printError } from './output.ts';
-import { explained } from './quickstart-steps.ts';
+import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
+import { endsText } from '../worker/agent/crash-counter.ts';
+import { startDev } from '../worker/dev/dev.ts';
+import { connectClient } from '../worker/temporal/temporal-connection.ts';
+import { identity } from './connection/identity.ts';
+import { interruptedCode, onStop } from './stop-signals.ts';
+import { printError } from './text/output.ts';
+import { explained } from './text/quickstart-steps.ts';
 
 const fixture = fileURLToPath(
   new URL('../../test/fixtures/braft/node-killed.tar.gz', import.meta.url),

@@ -2,13 +2,13 @@
  * The interface that rolls out clusters and fleets. It is the same through the HTTP API and through
  * Temporal, so each command is written once.
  */
-import type { DeclaredInventory } from '../control/inventory-file.ts';
+import type { DeclaredInventory } from '../control/inventory/inventory-file.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { FleetSchedule } from '../schemas/fleet-schedule.ts';
-import type { ClusterClient } from './cluster-client.ts';
-import type { FleetClient, StartedFleet } from './fleet-client.ts';
 import type { Migrations } from './migrations.ts';
-import type { ScheduleClient } from './schedule-client.ts';
+import type { ClusterClient } from './temporal/cluster-client.ts';
+import type { FleetClient, StartedFleet } from './temporal/fleet-client.ts';
+import type { ScheduleClient } from './temporal/schedule-client.ts';
 
 /** As {@link ClusterClient} documents them. */
 export type Clusters = Pick<

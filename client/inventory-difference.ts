@@ -5,10 +5,10 @@
 import { resolve } from 'node:path';
 
 import type { HostedReplica } from '../activities/contract.ts';
-import type { DeclaredInventory, DeclaredMember } from '../control/inventory-file.ts';
+import type { DeclaredInventory, DeclaredMember } from '../control/inventory/inventory-file.ts';
 import { replicaText } from '../core/ids.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
-import { parseUri } from '../storage/instance-uris.ts';
+import { parseUri } from '../storage/uris/instance-uris.ts';
 import type { Asked } from '../workflows/questions/read-machines.ts';
 
 export interface InventoryDifference {

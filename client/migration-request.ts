@@ -4,10 +4,10 @@
  */
 import { contractVersion, type ReplicaName } from '../core/ids.ts';
 import { migrationInputSchema, type MigrationInput } from '../schemas/migration.ts';
-import { inPlainWords } from '../schemas/plain-issue.ts';
-import { requestedUris } from '../storage/absolute-uris.ts';
+import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
+import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
 /** A {@link MigrationInput} is one with nothing left out. */

@@ -4,13 +4,13 @@
  */
 import type { ProofName, StepProgress } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
-import type { Loss } from '../core/losses.ts';
+import type { Loss } from '../core/migration/losses.ts';
 import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
-import type { AttemptReport } from './attempt-report.ts';
 import type { MigrationRequest } from './migration-request.ts';
+import type { AttemptReport } from './temporal/attempt-report.ts';
+import type { OperationOptions, RunState } from './temporal/workflow-calls.ts';
 import type { WatchOptions } from './watch-runs.ts';
-import type { OperationOptions, RunState } from './workflow-calls.ts';
 
 /** What can be said of a migration from outside, even when its workflow does not answer. */
 export interface MigrationReport {

@@ -1,6 +1,6 @@
 /** Finds the present places of an inventory's members, from their machines. */
 import type { HostedReplica } from '../activities/contract.ts';
-import type { DeclaredInventory } from '../control/inventory-file.ts';
+import type { DeclaredInventory } from '../control/inventory/inventory-file.ts';
 import { replicaText } from '../core/ids.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';

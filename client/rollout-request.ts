@@ -4,14 +4,14 @@
  */
 import type { z } from 'zod';
 
-import { memberTarget } from '../control/rollout-input.ts';
+import { memberTarget } from '../control/rollouts/rollout-input.ts';
 import { contractVersion } from '../core/ids.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
-import { inPlainWords } from '../schemas/plain-issue.ts';
+import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import { rolloutPolicySchema, type RolloutPolicy } from '../schemas/rollout-policy.ts';
-import { requestedUris } from '../storage/absolute-uris.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
+import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
 /** A policy as a file has it: only what differs from the defaults. */

@@ -1,7 +1,7 @@
 /** Reports of a run until it has ended. */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import type { RunState } from './workflow-calls.ts';
+import type { RunState } from './temporal/workflow-calls.ts';
 
 export interface WatchOptions {
   /** Absent: one second. */

@@ -1,15 +1,16 @@
 /**
- * The one registry of errors. `docs/reference/errors.md` is generated from it and held equal by a test.
+ * The one registry of errors. `docs/reference/errors.md` is generated from it and held equal by a
+ * test.
  *
  * A message says the action, the required state and the actual one; `{name}` marks a value that the
  * thrower must give, checked by the compiler. The registry is pure data: it is in the workflow
  * bundle.
  */
 import { agentErrors } from './error-codes/agent.ts';
+import { controlPlaneErrors } from './error-codes/control-plane.ts';
 import { hostErrors } from './error-codes/host.ts';
 import { migrationErrors } from './error-codes/migration.ts';
 import { recordErrors } from './error-codes/record.ts';
-import { controlPlaneErrors } from './error-codes/control-plane.ts';
 import { storageErrors } from './error-codes/storage.ts';
 
 export { exitCodes, type ErrorDefinition } from './error-codes/definition.ts';

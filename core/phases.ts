@@ -25,7 +25,7 @@
  *       forward-digest → forward-restore → repoint → admit → start → probe → soak
  *         changed since it was fenced:  → copy → …, the reversal goes on
  *
- * A live one, which its storage host moves (host/live-mirror.ts):
+ * A live one, which its storage host moves (host/mirror/live-mirror.ts):
  *
  *     mirror → validate → SWAP → probe → soak → finalize → ended
  *       the proof no longer covers what was written:  swap → validate
@@ -289,7 +289,9 @@ export function rollbackPlan(position: Position): readonly Phase[] {
   return start === null ? [] : stepsFrom(start, position.mode ?? 'stopped');
 }
 
-/** Whether a step of `phase` may begin where the record says `stands`: the soak waits for nobody. */
+/**
+ * Whether a step of `phase` may begin where the record says `stands`: the soak waits for nobody.
+ */
 export function mayBegin(phase: Phase, stands: Phase): boolean {
   const inSoak = stands === 'soak' || stands === 'soak-validate';
   return phase === stands || (inSoak && (phase === 'finalize' || phase === 'soak-validate'));

@@ -14,23 +14,23 @@ import { replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import { adminSocketOf, type HostConfig } from '../schemas/host-config.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
-import type { FileLayer } from '../storage/file-layer.ts';
-import { isErrno } from '../storage/files.ts';
-import { listenFailure } from '../storage/system-failure.ts';
-import { storageHostAdminCalls } from './admin-calls.ts';
-import { ClientListener } from './client-listener.ts';
-import { findReplica } from './find-replica.ts';
-import { HostActivity } from './host-activity.ts';
-import { HostedReplicas, type HostedReplica } from './hosted-replicas.ts';
-import { maxWriteBytes, storageHostCalls } from './host-calls.ts';
-import type { HostMetrics } from './host-metrics.ts';
-import { servedService } from './read-answers.ts';
+import { isErrno } from '../storage/files/durable-files.ts';
+import type { FileLayer } from '../storage/files/file-layer.ts';
+import { listenFailure } from '../storage/files/system-errors.ts';
+import { reopenElsewhere } from './disk-checks/reopen-check.ts';
+import { digestElsewhere } from './disk-checks/restart-check.ts';
+import { ProcessReplicas } from './handover/process-replicas.ts';
+import { HostActivity } from './metrics/host-activity.ts';
+import type { HostMetrics } from './metrics/host-metrics.ts';
 import { StorageHostAdminService } from './proto/gen/storage_host_admin.ts';
-import { ProcessReplicas } from './process-replicas.ts';
-import { readRegistrations, type Registration } from './registration.ts';
-import { reopenElsewhere } from './reopen-check.ts';
-import { digestElsewhere } from './restart-check.ts';
-import { ServedReplica } from './served-replica.ts';
+import { storageHostAdminCalls } from './protocol/admin-calls.ts';
+import { ClientListener } from './protocol/client-listener.ts';
+import { maxWriteBytes, storageHostCalls } from './protocol/host-calls.ts';
+import { servedService } from './protocol/read-responses.ts';
+import { findReplica } from './replicas/find-replica.ts';
+import { HostedReplicas, type HostedReplica } from './replicas/hosted-replicas.ts';
+import { readRegistrations, type Registration } from './replicas/registration.ts';
+import { ServedReplica } from './replicas/served-replica.ts';
 
 /** Beyond the entries: names, metadata, framing. */
 const messageOverheadBytes = 1024 * 1024;
@@ -184,7 +184,7 @@ function metricsSocketOf({ metrics }: HostConfig): readonly string[] {
 /** Null unless they are asked for: prom-client is loaded then alone. */
 async function newMetrics({ metrics }: HostConfig): Promise<HostMetrics | null> {
   if (metrics === null) return null;
-  const { HostMetrics: Metrics } = await import('./host-metrics.ts');
+  const { HostMetrics: Metrics } = await import('./metrics/host-metrics.ts');
   return new Metrics();
 }
 

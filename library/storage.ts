@@ -13,7 +13,7 @@ export { digestInstance } from '../storage/equivalence/state-digest.ts';
 export type { DigestOptions } from '../storage/equivalence/state-digest.ts';
 export { defaultFamilies } from '../storage/families/registry.ts';
 export { FamilyRegistry } from '../storage/family-registry.ts';
-export type { FileLayer } from '../storage/file-layer.ts';
+export type { FileLayer } from '../storage/files/file-layer.ts';
 export { fileSink, streamSink } from '../storage/image/image-sink.ts';
 export type { ImageSink } from '../storage/image/image-sink.ts';
 export { beginImage, fileBytes, streamBytes } from '../storage/image/image-source.ts';
@@ -23,6 +23,6 @@ export type { ExportImageOptions, ImportImageOptions } from '../storage/image/tr
 export { manageInstance } from '../storage/managed-instance.ts';
 export type { ManagedInstanceOptions, StoreEngine } from '../storage/managed-instance.ts';
 export type { MutationPlan } from '../storage/mutation-plan.ts';
-export { nodeFileLayer } from '../storage/node-file-layer.ts';
+export { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 export { conformanceCases, storeCases } from '../storage/testing/conformance.ts';
 export type { ConformanceCase, ConformanceEnv } from '../storage/testing/conformance.ts';

@@ -64,7 +64,9 @@ const adapterTimeout = z
 
 const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
 
-/** How a member is asked what it says of itself and its group: docs/integrate/cluster-adapters.md. */
+/**
+ * How a member is asked what it says of itself and its group: docs/integrate/cluster-adapters.md.
+ */
 export const adapterSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('http'),

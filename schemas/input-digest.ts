@@ -1,7 +1,7 @@
 /** The digest of a migration's input. The same id with another input is a conflict. */
 import { createHash } from 'node:crypto';
 
-import { migrationInputText } from '../core/migration-input-text.ts';
+import { migrationInputText } from '../core/migration/migration-input-text.ts';
 import type { MigrationInput } from './migration.ts';
 
 /** Hex SHA-256 of what the input means. */

@@ -1,7 +1,7 @@
 /** What a user asks for: the input of a replica's migration. Parsed once, at the border. */
 import { z } from 'zod';
 
-import { migrationDefaults as defaults } from '../core/migration-defaults.ts';
+import { migrationDefaults as defaults } from '../core/migration/migration-defaults.ts';
 import { nameSchema } from './names.ts';
 
 export const replicaNameSchema = z.strictObject({ cluster: nameSchema, member: nameSchema });

@@ -1,8 +1,8 @@
 /** The state of a member as adapters report it: a `RaftView`, checked on arrival. */
 import { z } from 'zod';
 
-import { raftIdKey } from '../core/raft-id.ts';
-import type { RaftView } from '../core/raft-view.ts';
+import { raftIdKey } from '../core/raft/raft-id.ts';
+import type { RaftView } from '../core/raft/raft-view.ts';
 
 const largest = (1n << 64n) - 1n;
 

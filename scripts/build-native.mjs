@@ -1,5 +1,6 @@
-// npm run build:native: the native part, from native/ to dist/native/, where storage/native-part.ts
-// finds it. With `--if-possible` the package is made without it where it cannot be built.
+// npm run build:native: the native part, from native/ to dist/native/, where
+// storage/bulk/native-addon.ts finds it. With `--if-possible` the package is made without it where
+// it cannot be built.
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 

@@ -1,7 +1,10 @@
-// The last step of a build: the workflow code as one script (see worker/workflow-bundle.ts), and
-// the command line in fewer files.
-import { writeWorkflowBundle } from '../dist/worker/workflow-bundle.js';
+// The steps of a build that follow the compiler.
+import { writeWorkflowBundle } from '../dist/worker/control/workflow-bundle.js';
 import { writeCommandBundles } from './command-bundles.mjs';
+import { writeForwardingModules } from './forwarding-modules.mjs';
+import { removeStaleOutput } from './stale-output.mjs';
 
+removeStaleOutput();
+writeForwardingModules();
 await writeWorkflowBundle();
 await writeCommandBundles();

@@ -16,7 +16,10 @@ const commandList = join(dist, 'cli', 'program', 'command-list.js');
  */
 const bundles = {
   offline: { commands: ['transfer', 'inspect'], programs: [] },
-  commands: { commands: null, programs: ['host/digest-process.js', 'host/reopen-process.js'] },
+  commands: {
+    commands: null,
+    programs: ['host/disk-checks/digest-process.js', 'host/disk-checks/reopen-process.js'],
+  },
 };
 
 /**

@@ -23,7 +23,7 @@ const supported = ['22', '24', '26'];
 
 /** The path of the newest release's program; kept in the product's cache. */
 async function nodeProgram(major) {
-  const compiled = join(root, 'dist', 'worker', 'product-cache.js');
+  const compiled = join(root, 'dist', 'worker', 'dev', 'product-cache.js');
   const { productCache } = await import(pathToFileURL(compiled).href);
   const directory = join(productCache(process.env), 'nodes', major);
   mkdirSync(directory, { recursive: true });
@@ -34,7 +34,7 @@ async function nodeProgram(major) {
 }
 
 async function passes(node, env) {
-  const tests = [program('vitest/vitest.mjs'), 'run', 'dist/test/node-versions'];
+  const tests = [program('vitest/vitest.mjs'), 'run', 'dist/test/package/native-parts'];
   const quickstart = [join(root, 'dist', 'cli', 'quickstart.js')];
   const codes = [await run(node, tests, { env }), await run(node, quickstart, { env })];
   return codes.every((code) => code === 0);

@@ -34,7 +34,7 @@ function compiled(path) {
 /** No request is made, so Temporal is not reached. */
 async function writeDocument() {
   const { Client, Connection } = await import('@temporalio/client');
-  const { openControlStore } = await compiled('control/control-store.js');
+  const { openControlStore } = await compiled('control/store/control-store.js');
   const { createApiServer } = await compiled('api/api-server.js');
   const controlDir = mkdtempSync(join(tmpdir(), 'quorumshift-openapi-'));
   const store = await openControlStore({ controlDir });

@@ -134,13 +134,13 @@ export async function build() {
 }
 
 /**
- * A Temporal server for this machine, in the order that worker/temporal-server-source.ts gives;
+ * A Temporal server for this machine, in the order that worker/dev/temporal-server-source.ts gives;
  * installs a binary when there is none. Needs the build.
  * @returns {Promise<{ address: string } | { binary: string }>}
  */
 export async function temporal({ external }) {
   return part('Temporal server', async () => {
-    const compiled = join(root, 'dist', 'worker', 'temporal-server-source.js');
+    const compiled = join(root, 'dist', 'worker', 'dev', 'temporal-server-source.js');
     const { resolveTemporalServer } = await import(pathToFileURL(compiled).href);
     const log = (line) => console.log(`   ${line}`);
     const source = await resolveTemporalServer({ env: process.env, external, install: true, log });

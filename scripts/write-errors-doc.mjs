@@ -1,4 +1,5 @@
-// Writes docs/reference/errors.md from the error registry (dist/core/error-registry.js, so build first). With
+// Writes docs/reference/errors.md from the error registry (dist/core/error-registry.js, so build
+// first). With
 // --stdout it only prints, for the test that holds the document equal to the registry.
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

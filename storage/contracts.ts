@@ -7,7 +7,7 @@
  *   after.
  */
 import type { EntryBatch } from './entry-batch.ts';
-import type { FileLayer } from './file-layer.ts';
+import type { FileLayer } from './files/file-layer.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
 export type Auxiliary = ReadonlyMap<string, Uint8Array>;
@@ -155,7 +155,10 @@ export interface EqualRun {
   readonly count: number;
   /** Of each side. */
   readonly bytes: number;
-  /** Hashes of the digest's leaves that lie whole in the run, back to back (leaf-hashes.ts). */
+  /**
+   * Hashes of the digest's leaves that lie whole in the run, back to back
+   * (storage/bulk/leaf-hashes.ts).
+   */
   readonly leaves: Uint8Array;
   /** Canonical entries before the first leaf that begins in the run, and behind the last. */
   readonly head: Uint8Array;

@@ -14,9 +14,9 @@
  * place; digest leaves and image chunks hold exactly these bytes (docs/internals/image-format.md).
  */
 import { fail } from '../core/errors.ts';
-import type { Draft } from './draft.ts';
-import type { LeafHashes } from './leaf-hashes.ts';
-import { nativePart, offsetRoom } from './native-part.ts';
+import type { Draft } from './bulk/draft.ts';
+import { leafHashesFrom, type LeafHashes } from './bulk/leaf-hashes.ts';
+import { nativePart, offsetRoom, type NativeRun } from './bulk/native-addon.ts';
 
 export const entryHeaderBytes = 24;
 
@@ -60,8 +60,8 @@ export interface EntryBatch {
   /** Of leaves in the batch, where the reader has made them; saves the digest the work. */
   readonly leafHashes?: LeafHashes;
   /**
-   * All the entries as lz4.ts packs them, where the reader had them so; saves a writer that keeps
-   * them so the compression. Lasts as long as `bytes`.
+   * All the entries as storage/bulk/lz4.ts packs them, where the reader had them so; saves a writer
+   * that keeps them so the compression. Lasts as long as `bytes`.
    */
   readonly packed?: Buffer;
 }
@@ -231,4 +231,45 @@ class IndexHalves {
 
 function malformed(at: number, what: string): Error {
   return fail('log.invalid-batch', { reason: `${what} at byte ${at}` });
+}
+
+/** The entries of `batch` within `from..to`; null when there is none. */
+export function clipBatch(
+  batch: EntryBatch,
+  { from, to }: { from: bigint; to: bigint },
+): EntryBatch | null {
+  const start = from > batch.firstIndex ? from - batch.firstIndex : 0n;
+  const last = to < lastIndexOf(batch) ? to : lastIndexOf(batch);
+  const end = last - batch.firstIndex + 1n;
+  return end > start ? sliceBatch(batch, Number(start), Number(end)) : null;
+}
+
+/** The batch in pieces of at most `maxBytes`, one larger entry aside. */
+export function* splitBatch(batch: EntryBatch, maxBytes: number): Generator<EntryBatch> {
+  if (batchBytes(batch) <= maxBytes) {
+    yield batch;
+    return;
+  }
+  for (let start = 0; start < batch.count;) {
+    const end = Math.max(start + 1, endWithin(batch, start, maxBytes));
+    yield sliceBatch(batch, start, end);
+    start = end;
+  }
+}
+
+/** The batch of a run that the native addon has read. Its entries begin at the start of `bytes`. */
+export function batchOfRun(bytes: Buffer, firstIndex: bigint, run: NativeRun): EntryBatch {
+  const { count, numbers, crcCount, checked, oneTerm, plainNoOps } = run;
+  const crcs = numbers.subarray(count + 1, count + 1 + crcCount);
+  const leaves = numbers.subarray(count + 1 + crcCount);
+  return {
+    firstIndex,
+    count,
+    bytes,
+    offsets: numbers.subarray(0, count + 1),
+    oneTerm,
+    plainNoOps,
+    ...(crcCount > 0 && (checked ? { payloadCrc32c: crcs } : { statedCrc32c: crcs })),
+    ...(leaves.length > 0 && { leafHashes: leafHashesFrom(firstIndex, leaves) }),
+  };
 }

@@ -8,7 +8,7 @@ import type {
   OpenMode,
   StagingInstance,
 } from './contracts.ts';
-import { parseUri } from './instance-uris.ts';
+import { parseUri } from './uris/instance-uris.ts';
 
 export class FamilyRegistry {
   readonly #byScheme = new Map<string, Family>();

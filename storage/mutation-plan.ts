@@ -3,6 +3,7 @@
  * out the plan and adds no rules.
  */
 import { fail } from '../core/errors.ts';
+import type { Draft } from './bulk/draft.ts';
 import type {
   DurableState,
   FamilyLimits,
@@ -24,7 +25,6 @@ import {
   typeAt,
   type EntryBatch,
 } from './entry-batch.ts';
-import type { Draft } from './draft.ts';
 import { nextMeta, rawVoteKeys, sameVote } from './meta-rules.ts';
 
 /** What to do, in this order (LOG-1) or in one transaction. Absent parts change nothing. */

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 
+import { timeText } from './clock.ts';
 import { connection, updatedAt } from './live.ts';
 import { Audit } from './pages/audit.tsx';
 import { Cluster } from './pages/cluster.tsx';
@@ -11,7 +12,6 @@ import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
 import { route, type Route } from './route.ts';
 import { identity, sessionToken, signInReason, signOut } from './session.ts';
-import { timeText } from './clock.ts';
 
 const sections = [
   { page: 'overview', link: '#/', text: 'Overview' },

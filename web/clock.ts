@@ -1,7 +1,7 @@
 /** The time, for what is shown as "for 3 min". */
 import { signal } from '@preact/signals';
 
-import { durationText } from '../core/amount-text.ts';
+import { durationText } from '../core/text/amount-text.ts';
 
 const now = signal(Date.now());
 

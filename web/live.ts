@@ -6,7 +6,7 @@ import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 
 import { serverSentEvents } from '../client/http/server-sent-events.ts';
-import { applyPatch, type JsonPatch } from '../core/json-patch.ts';
+import { applyPatch, type JsonPatch } from '../core/text/json-patch.ts';
 import { isProblem, Refusal, request } from './api.ts';
 
 /** Before another connection. */

@@ -4,8 +4,8 @@ import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 
-import { auditLines, verifyStore } from '../../control/audit-verification.ts';
-import type { ControlStore } from '../../control/control-store.ts';
+import { auditLines, verifyStore } from '../../control/audit/audit-verification.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import {
   auditFilterSchema,
@@ -13,7 +13,7 @@ import {
   auditVerificationSchema,
 } from '../../schemas/http/audit.ts';
 import { answer, type ApiApp, type ApiContext } from '../context.ts';
-import { cursorOf, placeOf } from '../cursor.ts';
+import { cursorOf, placeOf } from '../requests/cursor.ts';
 
 const tags = ['audit'];
 

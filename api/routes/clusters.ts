@@ -1,7 +1,8 @@
 /** Rollouts of single clusters. */
-import { rolloutDigest, type ClusterReportSeen } from '../../client/cluster-client.ts';
+import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { assert } from '../../core/errors.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
@@ -15,12 +16,11 @@ import {
   startClusterSchema,
   type StartCluster,
 } from '../../schemas/http/rollout.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { requireApprover } from '../approving-start.ts';
-import type { Asker, Change } from '../changes.ts';
+import { requireApprover } from '../auth/approving-start.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import { rolloutsOf } from '../rollout-input.ts';
-import { runsPage } from '../runs-page.ts';
+import type { Asker, Change } from '../requests/idempotent-changes.ts';
+import { rolloutsOf } from '../requests/rollout-input.ts';
+import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { shownMigration } from './migrations.ts';
 import { steering } from './steering.ts';

@@ -1,10 +1,10 @@
 /** Streams of events, the same for each kind of subject. */
 import { z } from 'zod';
 
-import type { RunState } from '../../core/run-state.ts';
-import { principalOf } from '../authentication.ts';
+import type { RunState } from '../../core/temporal/run-state.ts';
+import { principalOf } from '../auth/authentication.ts';
 import type { ApiApp, ApiContext } from '../context.ts';
-import type { Seen } from '../event-subject.ts';
+import type { Seen } from '../events/event-subject.ts';
 import { eventHeader } from '../route-schemas.ts';
 
 const text =

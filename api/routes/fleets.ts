@@ -1,7 +1,7 @@
 /** Rollouts of fleets. */
-import { planWaves } from '../../core/fleet-plan.ts';
 import { assert } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
+import { planWaves } from '../../core/migration/fleet-plan.ts';
 import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
@@ -14,12 +14,12 @@ import {
   startFleetSchema,
   type StartFleet,
 } from '../../schemas/http/rollout.ts';
-import { requireApprover } from '../approving-start.ts';
-import type { Asker, Change } from '../changes.ts';
+import { requireApprover } from '../auth/approving-start.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
-import { rolloutsOf } from '../rollout-input.ts';
-import { runsPage } from '../runs-page.ts';
+import type { Asker, Change } from '../requests/idempotent-changes.ts';
+import { rolloutsOf } from '../requests/rollout-input.ts';
+import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { steering } from './steering.ts';
 

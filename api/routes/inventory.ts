@@ -4,13 +4,13 @@ import { z } from 'zod';
 
 import { contradicts, inventoryDifferences } from '../../client/inventory-difference.ts';
 
-import type { ControlStore } from '../../control/control-store.ts';
-import { inventoryChanges } from '../../control/inventory-changes.ts';
+import { inventoryChanges } from '../../control/inventory/inventory-changes.ts';
 import {
   revisionTag,
   type StoredInventory,
   type StoredInventoryText,
-} from '../../control/inventory-table.ts';
+} from '../../control/inventory/inventory-table.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
 import { assert, fail } from '../../core/errors.ts';
 import {
   compareInventoryOperationSchema,
@@ -26,11 +26,11 @@ import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inventorySchema } from '../../schemas/inventory.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { answer, type ApiApp, type ApiContext } from '../context.ts';
-import { cursorOf, placeOf } from '../cursor.ts';
-import { readInventoryBody } from '../inventory-body.ts';
-import { ReadBody } from '../json-body.ts';
 import { limits } from '../limits.ts';
-import type { GivenInventory } from '../read-inventory.ts';
+import { cursorOf, placeOf } from '../requests/cursor.ts';
+import { readInventoryBody } from '../requests/inventory-body.ts';
+import { ReadBody } from '../requests/json-body.ts';
+import type { GivenInventory } from '../requests/read-inventory.ts';
 import { conditionalHeaders, problemAnswer } from '../route-schemas.ts';
 
 const tags = ['inventory'];

@@ -22,11 +22,11 @@ import {
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
-import { requireApprover } from '../approving-start.ts';
-import type { Asker, Change } from '../changes.ts';
+import { requireApprover } from '../auth/approving-start.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import { runsPage } from '../runs-page.ts';
-import { migrationInput } from '../migration-input.ts';
+import type { Asker, Change } from '../requests/idempotent-changes.ts';
+import { migrationInput } from '../requests/migration-input.ts';
+import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { steering } from './steering.ts';
 

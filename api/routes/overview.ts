@@ -1,9 +1,9 @@
 /** What is under way in all, and who asks: what the web page begins with. */
 import { z } from 'zod';
 
-import { OverviewReader } from '../../client/overview.ts';
+import { OverviewReader } from '../../client/temporal/overview.ts';
 import { identitySchema, overviewSchema } from '../../schemas/http/overview.ts';
-import { principalOf } from '../authentication.ts';
+import { principalOf } from '../auth/authentication.ts';
 import { answer, type ApiApp, type ApiContext } from '../context.ts';
 import { addEvents } from './events.ts';
 

@@ -9,8 +9,8 @@ import {
   proofParamsSchema,
 } from '../../schemas/http/proof.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import { cursorOf, placeOf } from '../cursor.ts';
-import { hostOf } from '../replica-host.ts';
+import { cursorOf, placeOf } from '../requests/cursor.ts';
+import { hostOf } from '../requests/replica-machine.ts';
 import { problemAnswer } from '../route-schemas.ts';
 
 const tags = ['migrations'];

@@ -6,7 +6,7 @@ import {
   latencySchema,
 } from '../../schemas/http/replica.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import { hostOf } from '../replica-host.ts';
+import { hostOf } from '../requests/replica-machine.ts';
 
 const tags = ['migrations'];
 

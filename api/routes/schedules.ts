@@ -1,5 +1,5 @@
 /** Schedules of fleets' rollouts. */
-import type { ScheduleClient } from '../../client/schedule-client.ts';
+import type { ScheduleClient } from '../../client/temporal/schedule-client.ts';
 import { assert, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
@@ -13,10 +13,10 @@ import {
   scheduleSchema,
   type CreateSchedule,
 } from '../../schemas/http/schedule.ts';
-import type { Asker, Change } from '../changes.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
-import { rolloutsOf } from '../rollout-input.ts';
+import type { Asker, Change } from '../requests/idempotent-changes.ts';
+import { rolloutsOf } from '../requests/rollout-input.ts';
 
 const tags = ['schedules'];
 

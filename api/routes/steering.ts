@@ -4,7 +4,7 @@
  */
 import type { z } from 'zod';
 
-import type { Role } from '../../control/token-table.ts';
+import type { Role } from '../../control/store/token-table.ts';
 import { steeringSchema } from '../../schemas/http/operation.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
 

@@ -6,8 +6,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { BraftCluster, type LoadResult } from '../../test/braft/braft-cluster.ts';
-import { braftPrograms } from '../../test/braft/braft-programs.ts';
+import { BraftCluster, type LoadResult } from '../../test/integrations/braft/braft-cluster.ts';
+import { braftPrograms } from '../../test/integrations/braft/braft-programs.ts';
 import { median } from '../measure.ts';
 import type { Figure } from './figures.ts';
 import { alternating, type Setting } from './setting.ts';

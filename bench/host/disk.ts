@@ -2,8 +2,8 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
-import type { FileHandle } from '../../storage/file-layer.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
+import type { FileHandle } from '../../storage/files/file-layer.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { median } from '../measure.ts';
 import type { Figure } from './figures.ts';
 import { alternating, type Setting } from './setting.ts';

@@ -1,4 +1,6 @@
-/** docs/internals/benchmarks-host.md, and what it is made of (docs/internals/benchmarks-host.json). */
+/**
+ * docs/internals/benchmarks-host.md, and what it is made of (docs/internals/benchmarks-host.json).
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

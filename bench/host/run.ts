@@ -5,9 +5,9 @@
  *     npm run bench:host -- --only "Dual write,Idle"
  *     npm run bench:host -- --quick
  *
- * A run of some sections replaces theirs in docs/internals/benchmarks-host.md and keeps the others; `--quick`
- * prints and writes nothing. Needs Go, and 6 GiB of disk under `--work`. The
- * section about braft is left out unless BRAFT_ROOT names a directory with braft and brpc.
+ * A run of some sections replaces theirs in docs/internals/benchmarks-host.md and keeps the others;
+ * `--quick` prints and writes nothing. Needs Go, and 6 GiB of disk under `--work`. The section
+ * about braft is left out unless BRAFT_ROOT names a directory with braft and brpc.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -2,16 +2,16 @@
 
 import { startApi, type RunningApi } from '../../api/start-api.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
-import { openControlStore, type ControlStore } from '../../control/control-store.ts';
+import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import {
   controlConfigSchema,
   type ApiConfig,
   type ControlConfig,
 } from '../../schemas/control-config.ts';
-import { temporalTarget, type TemporalTarget } from '../../worker/temporal-connection.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
-import { onStop } from '../on-stop.ts';
-import { type TemporalOptions } from '../temporal-options.ts';
+import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-connection.ts';
+import { type TemporalOptions } from '../options/temporal-options.ts';
+import { onStop } from '../stop-signals.ts';
 
 interface ApiOptions extends TemporalOptions {
   readonly logFormat: LogFormat;

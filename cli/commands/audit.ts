@@ -3,23 +3,23 @@ import { once } from 'node:events';
 
 import pc from 'picocolors';
 
-import type { AuditHead } from '../../control/audit-chain.ts';
-import type { AuditFilter } from '../../control/audit-table.ts';
+import type { AuditHead } from '../../control/audit/audit-chain.ts';
+import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import {
   auditLines,
   parseHead,
   verifyExport,
   verifyStore,
-} from '../../control/audit-verification.ts';
+} from '../../control/audit/audit-verification.ts';
 import { fail } from '../../core/errors.ts';
-import { byApi, type ConnectionOptions } from '../connection.ts';
+import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import {
   controlDirOf,
   withControlStore,
   type ControlStoreOptions,
-} from '../control-store-options.ts';
-import { oneLine, print, toJson, type OutputFormat } from '../output.ts';
-import { textTable } from '../text-table.ts';
+} from '../options/control-store-options.ts';
+import { oneLine, print, toJson, type OutputFormat } from '../text/output.ts';
+import { textTable } from '../text/text-table.ts';
 
 interface FilterOptions extends ControlStoreOptions, AuditFilter {}
 

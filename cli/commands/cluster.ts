@@ -5,16 +5,16 @@ import { exitCodes } from '../../core/error-registry.ts';
 import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Accepted } from '../../workflows/messages.ts';
-import { clusterPlanText, clusterText, isRefused } from '../cluster-text.ts';
-import { withControlPlane, type ConnectionOptions } from '../connection.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { planEndText } from '../plan-text.ts';
-import { withRollouts, type RolloutInputOptions } from '../rollout-input.ts';
-import { printRuns } from '../run-list.ts';
-import { watchedCluster } from '../watch/watched-cluster.ts';
+import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { confirmName } from '../options/confirm-name.ts';
+import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
+import { clusterPlanText, clusterText, isRefused } from '../text/cluster-text.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { planEndText } from '../text/plan-text.ts';
+import { printRuns } from '../text/run-list.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
-import { confirmName } from '../confirm-name.ts';
+import { watchedCluster } from '../watch/watched-cluster.ts';
 
 interface ClusterOptions extends ConnectionOptions {
   readonly output: OutputFormat;

@@ -1,12 +1,17 @@
 /** `quorumshift copy`: offline, on this machine, without Temporal. */
-import { instanceText } from '../../core/instance-text.ts';
-import { copyOffline } from '../../storage/binding/offline-copy.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { copyOffline } from '../../storage/binding/offline/offline-copy.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
-import { areWhole, instanceUris, sideOptions, type SideOptions } from '../instance-options.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { withProgress } from '../progress.ts';
+import {
+  areWhole,
+  instanceUris,
+  sideOptions,
+  type SideOptions,
+} from '../options/instance-options.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { withProgress } from '../text/progress.ts';
 
 interface CopyOptions extends SideOptions {
   readonly discard?: boolean;

@@ -1,10 +1,10 @@
 /** `quorumshift discard`: removes fences that no record on this machine needs any more. */
 
-import { discardFences } from '../../storage/binding/discard-fence.ts';
+import { discardFences } from '../../storage/binding/fences/discard-fence.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
-import { instanceUris, type InstanceOptions } from '../instance-options.ts';
-import { print, type OutputFormat } from '../output.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
+import { print, type OutputFormat } from '../text/output.ts';
 
 interface DiscardOptions extends InstanceOptions {
   readonly output: OutputFormat;

@@ -5,15 +5,15 @@ import {
   HealthChecks,
   type ExpectedMachine,
   type HealthCheck,
-} from '../../client/health-checks.ts';
-import { readInventory } from '../../control/inventory-file.ts';
+} from '../../client/temporal/health-checks.ts';
+import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import { nativePartMissing } from '../../storage/bulk/native-addon.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nativePartMissing } from '../../storage/native-part.ts';
+import { devBeside } from '../../worker/dev/dev-discovery.ts';
+import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
 import { packageVersion } from '../package-version.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { devBeside } from '../../worker/dev-note.ts';
-import { withTemporal, type TemporalOptions } from '../temporal-options.ts';
+import { print, type OutputFormat } from '../text/output.ts';
 
 interface DoctorOptions extends TemporalOptions {
   readonly inventory?: string;

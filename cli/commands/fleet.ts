@@ -4,18 +4,18 @@ import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import type { Accepted } from '../../workflows/messages.ts';
-import { selectionOf, type SelectionOptions } from '../cluster-selection.ts';
-import { withControlPlane, type ConnectionOptions } from '../connection.ts';
-import { planFleet } from '../fleet-plan.ts';
-import { fleetPlanText, fleetText, type FleetTree } from '../fleet-text.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { planEndText } from '../plan-text.ts';
-import { withRollouts, type RolloutInputOptions } from '../rollout-input.ts';
-import { printRuns } from '../run-list.ts';
+import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { planFleet } from '../fleet-estimate.ts';
+import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import { confirmName } from '../options/confirm-name.ts';
+import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
+import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { planEndText } from '../text/plan-text.ts';
+import { printRuns } from '../text/run-list.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedFleet } from '../watch/watched-fleet.ts';
-import { confirmName } from '../confirm-name.ts';
 
 interface FleetOptions extends ConnectionOptions {
   readonly output: OutputFormat;

@@ -3,17 +3,17 @@
  * machine, and continues or rolls back. They use Temporal directly, because only an administrator
  * can read the record.
  */
+import type { StartedMigration } from '../../client/migrations.ts';
+import { MigrationClient } from '../../client/temporal/migration-client.ts';
 import { fail } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
 import { rollbackStart } from '../../core/phases.ts';
-import { MigrationClient } from '../../client/migration-client.ts';
-import type { StartedMigration } from '../../client/migrations.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
-import { readControl } from '../../storage/binding/control-file.ts';
-import { localRecord, storeOf } from '../machine-record.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { pausedText } from '../rollback-text.ts';
-import { withTemporal, type TemporalOptions } from '../temporal-options.ts';
+import { readControl } from '../../storage/binding/record/control-file.ts';
+import { localRecord, storeOf } from '../connection/machine-record.ts';
+import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { pausedText } from '../text/request-text.ts';
 
 interface FromRecordOptions extends TemporalOptions {
   readonly output: OutputFormat;

@@ -3,7 +3,7 @@
 import { exitCodes } from '../../core/error-registry.ts';
 import { loadEngines } from '../../storage/families/load-engines.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
-import { onStop } from '../on-stop.ts';
+import { onStop } from '../stop-signals.ts';
 
 interface HostOptions {
   readonly config: string;
@@ -22,9 +22,9 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
     import('../../host/storage-host.ts'),
     import('../../host/early-compilation.ts'),
     import('../../schemas/host-config.ts'),
-    import('../../schemas/configuration-file.ts'),
+    import('../../schemas/parsing/configuration-file.ts'),
     import('../../storage/families/registry.ts'),
-    import('../../storage/node-file-layer.ts'),
+    import('../../storage/files/node-file-layer.ts'),
   ]);
   const config = await readConfiguration(file, hostConfigSchema);
   const log = processLog('host', logFormat);

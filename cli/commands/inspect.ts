@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { configurationPeers, decodeFileMeta } from '../../storage/braft-payloads/configuration.ts';
 import type { Instance, SnapshotReader } from '../../storage/contracts.ts';
 import {
   EntryType,
@@ -11,13 +12,12 @@ import {
   type EntryBatch,
 } from '../../storage/entry-batch.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
-import { configurationPeers, decodeFileMeta } from '../../storage/braft-payloads/configuration.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
-import { openNamed } from '../../storage/open-named.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
-import { instanceUris, type InstanceOptions } from '../instance-options.ts';
-import { toJson, type OutputFormat } from '../output.ts';
+import { openNamed } from '../../storage/uris/open-checked-family.ts';
+import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
+import { toJson, type OutputFormat } from '../text/output.ts';
 
 interface InspectOptions extends InstanceOptions {
   readonly entries?: boolean;

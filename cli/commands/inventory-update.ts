@@ -1,17 +1,17 @@
 /** `quorumshift inventory update`: writes the places that members have now into the file. */
 import pc from 'picocolors';
 
-import { MachineClient } from '../../client/machine-client.ts';
 import { presentSources, type PresentSources } from '../../client/present-sources.ts';
-import { withSources } from '../../control/inventory-edit.ts';
-import { parseInventory, readInventoryText } from '../../control/inventory-file.ts';
-import { replaceInventory } from '../../control/replace-inventory.ts';
-import { selectClusters } from '../../control/rollout-input.ts';
+import { MachineClient } from '../../client/temporal/machine-client.ts';
+import { withSources } from '../../control/inventory/inventory-edit.ts';
+import { parseInventory, readInventoryText } from '../../control/inventory/inventory-file.ts';
+import { replaceInventory } from '../../control/inventory/replace-inventory.ts';
+import { selectClusters } from '../../control/rollouts/rollout-input.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { selectionOf, type SelectionOptions } from '../cluster-selection.ts';
-import { print } from '../output.ts';
-import { exitCodeOf, type UpdateOutput } from '../update-output.ts';
-import { withTemporal, type TemporalOptions } from '../temporal-options.ts';
+import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
+import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
+import { print } from '../text/output.ts';
 
 interface UpdateOptions extends SelectionOptions, TemporalOptions {
   readonly dryRun?: boolean;

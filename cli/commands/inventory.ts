@@ -1,12 +1,12 @@
 /** `quorumshift inventory validate|show|diff|put`: what a rollout would follow. */
 import pc from 'picocolors';
 
+import type { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import {
   contradicts,
   inventoryDifferences,
   type InventoryDifference,
 } from '../../client/inventory-difference.ts';
-import type { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import {
   checkInventory,
   readChecked,
@@ -14,16 +14,16 @@ import {
   readInventoryText,
   readPolicy,
   type DeclaredInventory,
-} from '../../control/inventory-file.ts';
-import { clusterRollouts, selectClusters } from '../../control/rollout-input.ts';
+} from '../../control/inventory/inventory-file.ts';
+import { clusterRollouts, selectClusters } from '../../control/rollouts/rollout-input.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
-import { problemText } from '../../schemas/yaml-file.ts';
+import { problemText } from '../../schemas/parsing/yaml-file.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { selectionOf, type SelectionOptions } from '../cluster-selection.ts';
-import { byApi, type ConnectionOptions } from '../connection.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { textTable } from '../text-table.ts';
+import { byApi, type ConnectionOptions } from '../connection/connection.ts';
+import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { textTable } from '../text/text-table.ts';
 
 interface SelectOptions extends SelectionOptions {
   readonly output: OutputFormat;
@@ -123,8 +123,8 @@ export async function diff(
   const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
   // Only a comparison needs Temporal.
   const [{ withTemporal }, { MachineClient }] = await Promise.all([
-    import('../temporal-options.ts'),
-    import('../../client/machine-client.ts'),
+    import('../options/temporal-options.ts'),
+    import('../../client/temporal/machine-client.ts'),
   ]);
   const asked = await withTemporal(options, ({ client }) =>
     new MachineClient(client).replicas(hosts),

@@ -2,11 +2,15 @@
 
 import { fail } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
-import { readJournal, verifyJournal, type JournalLine } from '../../storage/binding/journal.ts';
-import { journalSummary } from '../../storage/binding/journal-summary.ts';
-import { storeOf } from '../machine-record.ts';
-import { oneLine, print, toJson, type OutputFormat } from '../output.ts';
-import { textTable } from '../text-table.ts';
+import { journalSummary } from '../../storage/binding/record/journal-summary.ts';
+import {
+  readJournal,
+  verifyJournal,
+  type JournalLine,
+} from '../../storage/binding/record/journal.ts';
+import { storeOf } from '../connection/machine-record.ts';
+import { oneLine, print, toJson, type OutputFormat } from '../text/output.ts';
+import { textTable } from '../text/text-table.ts';
 
 /** @throws `record.missing`; `data.corrupt`, naming the first line that does not follow */
 export async function showJournal(

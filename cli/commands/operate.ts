@@ -1,15 +1,15 @@
 /** Steering: `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, … */
-import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
-import type { Loss } from '../../core/losses.ts';
 import type { Migrations } from '../../client/migrations.ts';
+import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { Loss } from '../../core/migration/losses.ts';
 import type { Accepted } from '../../workflows/messages.ts';
-import { confirmName } from '../confirm-name.ts';
-import { storeOf } from '../machine-record.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { identity } from '../identity.ts';
-import { rollbackText } from '../rollback-text.ts';
-import { printRuns } from '../run-list.ts';
-import { withMigrations, type ConnectionOptions } from '../connection.ts';
+import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
+import { identity } from '../connection/identity.ts';
+import { storeOf } from '../connection/machine-record.ts';
+import { confirmName } from '../options/confirm-name.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { rollbackText } from '../text/request-text.ts';
+import { printRuns } from '../text/run-list.ts';
 
 interface OperateOptions extends ConnectionOptions {
   readonly output: OutputFormat;

@@ -1,12 +1,12 @@
 /** `quorumshift plan`: what a start would do, with every check measured; changes nothing. */
-import type { MigrationInput } from '../../schemas/migration.ts';
-import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { phases } from '../../core/phases.ts';
-import { bytesText, print } from '../output.ts';
-import { findingText, planEndText, planEstimateText } from '../plan-text.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
+import { withMigrations } from '../connection/connection.ts';
+import { bytesText, print } from '../text/output.ts';
+import { findingText, planEndText, planEstimateText } from '../text/plan-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
-import { withMigrations } from '../connection.ts';
 import { migrationInput, type StartOptions } from './start.ts';
 
 export async function plan(replica: string, options: StartOptions): Promise<void> {

@@ -1,18 +1,18 @@
 /** Long-running processes: `quorumshift dev`, `agent` and `control`. */
 
-import { readAgentConfig } from '../../worker/agent-configuration.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
-import type { ControlStore } from '../../control/control-store.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
 import { loadEngines } from '../../storage/families/load-engines.ts';
-import { createControlWorker } from '../../worker/control-worker.ts';
-import { defaultAddress, noteDev } from '../../worker/dev-note.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { runAgent } from '../../worker/agent/run-agent.ts';
+import { createControlWorker } from '../../worker/control/control-worker.ts';
+import { createStoreWorker } from '../../worker/control/store-worker.ts';
+import { defaultAddress, noteDev } from '../../worker/dev/dev-discovery.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
-import { runAgent } from '../../worker/run-agent.ts';
-import { createStoreWorker } from '../../worker/store-worker.ts';
-import { temporalTarget } from '../../worker/temporal-connection.ts';
-import { connectWorker } from '../../worker/worker-connection.ts';
-import { interruptedCode, onStop } from '../on-stop.ts';
-import { type TemporalOptions } from '../temporal-options.ts';
+import { temporalTarget } from '../../worker/temporal/temporal-connection.ts';
+import { connectWorker } from '../../worker/temporal/worker-connection.ts';
+import { type TemporalOptions } from '../options/temporal-options.ts';
+import { interruptedCode, onStop } from '../stop-signals.ts';
 
 interface ControlOptions extends TemporalOptions {
   readonly logFormat: LogFormat;
@@ -38,7 +38,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
   const log = processLog('dev', options.logFormat);
   // Not above: an agent on every machine would have the API in its memory.
   const { apiText, overridden, serveApi } = await import('./api.ts');
-  const { devControlConfig, startDev } = await import('../../worker/dev.ts');
+  const { devControlConfig, startDev } = await import('../../worker/dev/dev.ts');
   const config = await readAgentConfig(options.config);
   const controlConfig =
     options.controlConfig === undefined

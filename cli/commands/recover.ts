@@ -3,27 +3,27 @@ import type { StepProgress } from '../../activities/contract.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
-import type { Loss } from '../../core/losses.ts';
-import { AdminClient } from '../../host/admin-client.ts';
+import type { Loss } from '../../core/migration/losses.ts';
+import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
-import { readControl } from '../../storage/binding/control-file.ts';
-import { readAgentConfig } from '../../worker/agent-configuration.ts';
-import { agentContext } from '../../worker/configured-agent.ts';
+import { readControl } from '../../storage/binding/record/control-file.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { agentContext } from '../../worker/agent/configured-agent.ts';
 import { processLog } from '../../worker/process-log.ts';
-import { recoverReplica } from '../../worker/recover-replica.ts';
+import { recoverReplica } from '../../worker/recovery/recover-replica.ts';
 import {
   recoveryObstacles,
   recoverySteps,
   type RecoveryOrder,
-} from '../../worker/recovery-plan.ts';
-import { askForName } from '../confirm-name.ts';
-import { identity } from '../identity.ts';
-import { localRecord, storeOf } from '../machine-record.ts';
-import { interruptedCode, onStop } from '../on-stop.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { ProgressLine } from '../progress.ts';
-import { recoveredText, recoveryPlanText, type ShownPlan } from '../recovery-text.ts';
+} from '../../worker/recovery/recovery-plan.ts';
+import { identity } from '../connection/identity.ts';
+import { localRecord, storeOf } from '../connection/machine-record.ts';
+import { askForName } from '../options/confirm-name.ts';
+import { interruptedCode, onStop } from '../stop-signals.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { ProgressLine } from '../text/progress.ts';
+import { recoveredText, recoveryPlanText, type ShownPlan } from '../text/recovery-text.ts';
 
 interface RecoverOptions {
   readonly config: string;

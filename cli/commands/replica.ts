@@ -1,13 +1,13 @@
 /** `quorumshift replica …`: replicas that this machine's storage host serves, and their mirrors. */
 
-import type { AdminClient, Asked } from '../../host/admin-client.ts';
 import type { Progress, ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
+import type { AdminClient, Asked } from '../../host/protocol/admin-client.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { confirmName } from '../confirm-name.ts';
-import { identity } from '../identity.ts';
-import { instanceUris } from '../instance-options.ts';
-import { bytesText, print, type OutputFormat } from '../output.ts';
-import { ProgressLine } from '../progress.ts';
+import { identity } from '../connection/identity.ts';
+import { confirmName } from '../options/confirm-name.ts';
+import { instanceUris } from '../options/instance-options.ts';
+import { bytesText, print, type OutputFormat } from '../text/output.ts';
+import { ProgressLine } from '../text/progress.ts';
 
 interface ReplicaOptions {
   readonly socket: string;
@@ -268,6 +268,6 @@ async function asked<Result>(
   socket: string,
   ask: (client: AdminClient) => Promise<Result>,
 ): Promise<Result> {
-  const { AdminClient: Client } = await import('../../host/admin-client.ts');
+  const { AdminClient: Client } = await import('../../host/protocol/admin-client.ts');
   return Client.use({ socket }, ask);
 }

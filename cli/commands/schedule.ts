@@ -1,15 +1,15 @@
 /** `quorumshift schedule`: fleets that are rolled out by themselves. */
 
 import type { ScheduleGiven, Schedules } from '../../client/control-plane.ts';
-import type { ScheduleReport } from '../../client/schedule-client.ts';
+import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { fail } from '../../core/errors.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
-import { inPlainWords } from '../../schemas/plain-issue.ts';
-import { selectionOf, type SelectionOptions } from '../cluster-selection.ts';
-import { withControlPlane, type ConnectionOptions } from '../connection.ts';
-import { scheduleNotes, scheduleText, whenText } from '../fleet-text.ts';
-import { print, toJson, type OutputFormat } from '../output.ts';
-import { withRollouts, type RolloutInputOptions } from '../rollout-input.ts';
+import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
+import { scheduleNotes, scheduleText, whenText } from '../text/fleet-text.ts';
+import { print, toJson, type OutputFormat } from '../text/output.ts';
 
 interface ScheduleOptions extends ConnectionOptions {
   readonly output: OutputFormat;

@@ -5,17 +5,17 @@ import {
 } from '../../client/migration-request.ts';
 import { fail } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
-import { migrationDefaults } from '../../core/migration-defaults.ts';
+import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { instanceUris, sideOptions, type SideOptions } from '../instance-options.ts';
-import { identity } from '../identity.ts';
-import { storeOf } from '../machine-record.ts';
-import { defaultHostSocket, print, type OutputFormat } from '../output.ts';
+import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
+import { identity } from '../connection/identity.ts';
+import { storeOf } from '../connection/machine-record.ts';
+import { instanceUris, sideOptions, type SideOptions } from '../options/instance-options.ts';
+import { defaultHostSocket, print, type OutputFormat } from '../text/output.ts';
 import type { WatchOptions } from '../watch/watch.ts';
 import { watchReplica } from './status.ts';
-import { withMigrations, type ConnectionOptions } from '../connection.ts';
 
 export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptions {
   readonly wait?: boolean;

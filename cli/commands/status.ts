@@ -1,11 +1,20 @@
 /** `quorumshift status`: where a replica's migration stands, once or until it ends. */
 import type { MigrationReport, Migrations } from '../../client/migrations.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
-import { readHolder, type Holder } from '../../storage/binding/holder-file.ts';
-import { migrationStatus, withMigrations, type ConnectionOptions } from '../connection.ts';
-import { localRecord, lookAtMachine, storeOf, type MachinePlaces } from '../machine-record.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { recordText, reportText, withProcessText, type MergedReport } from '../status-text.ts';
+import { readHolder, type Holder } from '../../storage/binding/record/holder-file.ts';
+import {
+  migrationStatus,
+  withMigrations,
+  type ConnectionOptions,
+} from '../connection/connection.ts';
+import {
+  localRecord,
+  lookAtMachine,
+  storeOf,
+  type MachinePlaces,
+} from '../connection/machine-record.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { recordText, reportText, withProcessText, type MergedReport } from '../text/status-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedReplica } from '../watch/watched-replica.ts';
@@ -55,7 +64,7 @@ async function withoutRecord(replica: ReplicaName, stateDir: string): Promise<Ho
 async function configuredPlaces(file?: string): Promise<Partial<MachinePlaces>> {
   if (file === undefined) return {};
   // A status without it loads no schemas, and answers sooner.
-  const { readAgentConfig } = await import('../../worker/agent-configuration.ts');
+  const { readAgentConfig } = await import('../../worker/agent/agent-configuration.ts');
   const { stateDir, hostAdminSocket: socket } = await readAgentConfig(file);
   return { stateDir, socket };
 }

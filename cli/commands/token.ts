@@ -3,15 +3,15 @@ import { randomUUID } from 'node:crypto';
 
 import pc from 'picocolors';
 
-import type { ControlStore } from '../../control/control-store.ts';
-import type { TokenInfo } from '../../control/token-table.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import type { TokenInfo } from '../../control/store/token-table.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import type { Role } from '../../core/roles.ts';
-import { withControlStore, type ControlStoreOptions } from '../control-store-options.ts';
-import { identity } from '../identity.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { textTable } from '../text-table.ts';
+import { identity } from '../connection/identity.ts';
+import { withControlStore, type ControlStoreOptions } from '../options/control-store-options.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { textTable } from '../text/text-table.ts';
 
 interface TokenOptions extends ControlStoreOptions {
   readonly output: OutputFormat;

@@ -1,29 +1,29 @@
 /** `quorumshift export`, `import` and `verify`: offline, on this machine, without Temporal. */
 
 import { fail } from '../../core/errors.ts';
-import { instanceText } from '../../core/instance-text.ts';
-import { importOffline } from '../../storage/binding/offline-import.ts';
-import { instanceAccess, isPublic } from '../../storage/binding/instance-access.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { instanceAccess, isPublic } from '../../storage/binding/locations/instance-access.ts';
+import { importOffline } from '../../storage/binding/offline/offline-import.ts';
 import type { Instance, InstanceUris, StagingInstance } from '../../storage/contracts.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
-import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts';
 import type { JudgedOptions } from '../../storage/equivalence/compare.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts';
 import { exportImage, importImage } from '../../storage/image/transfer-image.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
-import { openNamed } from '../../storage/open-named.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
+import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
-import { imageBytes, imageSink, isStandardOutput } from '../image-option.ts';
+import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
+import { imageBytes, imageSink, isStandardOutput } from '../options/image-option.ts';
 import {
   areWhole,
   instanceUris,
   sideOptions,
   type InstanceOptions,
   type SideOptions,
-} from '../instance-options.ts';
-import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
-import { bytesText, print, type OutputFormat } from '../output.ts';
-import { withProgress } from '../progress.ts';
+} from '../options/instance-options.ts';
+import { bytesText, print, type OutputFormat } from '../text/output.ts';
+import { withProgress } from '../text/progress.ts';
 
 const files = nodeFileLayer;
 

@@ -1,14 +1,14 @@
 /** `quorumshift verify --proof`: compares an earlier proof with the present instances. */
 import { fail } from '../../core/errors.ts';
 import type { Proof } from '../../schemas/proof.ts';
-import { urisBehindFences } from '../../storage/binding/behind-fence.ts';
+import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { checkProof, type ProofVerdict } from '../../storage/equivalence/check-proof.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
-import { print, type OutputFormat } from '../output.ts';
-import { withProgress } from '../progress.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+import { withProgress } from '../text/progress.ts';
 
 /** The text for a side that cannot be read. */
 type SideVerdict = ProofVerdict | 'deleted';

@@ -1,7 +1,7 @@
 /** `quorumshift api`: the HTTP API, over Temporal and the control plane's store. */
 import type { Command } from 'commander';
 
-import { logFormatOption } from '../output.ts';
+import { logFormatOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addTemporalOptions } from './shared-options.ts';
 

@@ -1,7 +1,7 @@
 /** `quorumshift audit verify|list|export`: who did what, and whether the audit log is complete. */
 import { InvalidArgumentError, type Command } from 'commander';
 
-import { outputOption, parseCount } from '../output.ts';
+import { outputOption, parseCount } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addApiOption, addControlStoreOptions } from './shared-options.ts';
 

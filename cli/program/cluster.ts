@@ -1,7 +1,7 @@
 /** `quorumshift cluster`: a group's members, one after the other, and how that is steered. */
 import type { Command } from 'commander';
 
-import { outputOption, parseListLimit, parseLimit } from '../output.ts';
+import { outputOption, parseListLimit, parseLimit } from '../text/output.ts';
 import { clusterStates } from '../watch/watched-cluster.ts';
 import { onDemand } from './on-demand.ts';
 import { addConnectionOptions, addRolloutInput, addWatchOptions } from './shared-options.ts';

@@ -1,8 +1,8 @@
 /** `quorumshift discard`: removes fences that no record on this machine needs any more. */
 import type { Command } from 'commander';
 
-import { addInstanceOptions } from '../instance-options.ts';
-import { outputOption, stateDirOption } from '../output.ts';
+import { addInstanceOptions } from '../options/instance-options.ts';
+import { outputOption, stateDirOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/discard.ts'));

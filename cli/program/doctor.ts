@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';
-import { outputOption } from '../output.ts';
+import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addTemporalOptions } from './shared-options.ts';
 

@@ -1,7 +1,7 @@
 /** `quorumshift fleet`: many clusters in waves, and how that is steered. */
 import type { Command } from 'commander';
 
-import { outputOption, parseCount, parseListLimit, parseLimit } from '../output.ts';
+import { outputOption, parseCount, parseListLimit, parseLimit } from '../text/output.ts';
 import { fleetStates } from '../watch/watched-fleet.ts';
 import { onDemand } from './on-demand.ts';
 import {

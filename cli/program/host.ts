@@ -1,7 +1,7 @@
 /** `quorumshift host`: the storage host of this machine. */
 import type { Command } from 'commander';
 
-import { logFormatOption } from '../output.ts';
+import { logFormatOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/host.ts'));

@@ -1,8 +1,8 @@
 /** `quorumshift inspect`: what an instance holds, read without changing it. */
 import type { Command } from 'commander';
 
-import { addInstanceOptions } from '../instance-options.ts';
-import { outputOption } from '../output.ts';
+import { addInstanceOptions } from '../options/instance-options.ts';
+import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/inspect.ts'));

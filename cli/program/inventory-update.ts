@@ -1,8 +1,8 @@
 /** `quorumshift inventory update`, and where it writes. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
-import { outputFormats } from '../output.ts';
-import { exitCodeOf, type UpdateOutput } from '../update-output.ts';
+import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
+import { outputFormats } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addSelection, addTemporalOptions } from './shared-options.ts';
 

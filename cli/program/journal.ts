@@ -1,7 +1,7 @@
 /** `quorumshift journal`: what was done to a replica of this machine, when, and for whom. */
 import type { Command } from 'commander';
 
-import { outputOption, stateDirOption } from '../output.ts';
+import { outputOption, stateDirOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/journal.ts'));

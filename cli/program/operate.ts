@@ -3,14 +3,14 @@
  */
 import { Argument, Option, type Command } from 'commander';
 
-import { lossNames } from '../../core/losses.ts';
+import { lossNames } from '../../core/migration/losses.ts';
 import {
   outputOption,
   hostSocketOption,
   stateDirOption,
   parseListLimit,
   parseLimit,
-} from '../output.ts';
+} from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
 import { addConnectionOptions, addWatchOptions } from './shared-options.ts';

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
-import { logFormatOption, parsePort } from '../output.ts';
+import { logFormatOption, parsePort } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addTemporalOptions } from './shared-options.ts';
 

@@ -1,9 +1,9 @@
 /** `quorumshift recover`: finishes on its machine what a migration left in transition. */
 import { Option, type Command } from 'commander';
 
-import { lossNames } from '../../core/losses.ts';
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
-import { outputOption } from '../output.ts';
+import { lossNames } from '../../core/migration/losses.ts';
+import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/recover.ts'));

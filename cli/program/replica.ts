@@ -1,7 +1,7 @@
 /** `quorumshift replica …`: replicas that this machine's storage host serves, and their mirrors. */
 import { Option, type Command } from 'commander';
 
-import { outputOption, hostSocketOption, parseBytes } from '../output.ts';
+import { outputOption, hostSocketOption, parseBytes } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/replica.ts'));

@@ -1,7 +1,7 @@
 /** `quorumshift schedule`: fleets that are rolled out by themselves. */
 import { Option, type Command } from 'commander';
 
-import { outputOption, parseListLimit, parseDuration } from '../output.ts';
+import { outputOption, parseListLimit, parseDuration } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import {
   addConnectionOptions,

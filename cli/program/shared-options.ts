@@ -1,7 +1,7 @@
 /** Options that several commands have: where the control plane is, and what a rollout follows. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
-import { parseDuration } from '../output.ts';
+import { parseDuration } from '../text/output.ts';
 
 export function addTemporalOptions(command: Command): Command {
   return command

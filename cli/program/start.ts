@@ -1,9 +1,15 @@
 /** `quorumshift start`: begins a migration, or finds the one with the same id. */
 import { Option, type Command } from 'commander';
 
-import { migrationDefaults } from '../../core/migration-defaults.ts';
-import { addSideOptions } from '../instance-options.ts';
-import { outputOption, stateDirOption, parseBytes, parseCount, parseSeconds } from '../output.ts';
+import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
+import { addSideOptions } from '../options/instance-options.ts';
+import {
+  outputOption,
+  stateDirOption,
+  parseBytes,
+  parseCount,
+  parseSeconds,
+} from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
 import { addConnectionOptions, addWatchOptions } from './shared-options.ts';

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { roles } from '../../core/roles.ts';
-import { outputOption } from '../output.ts';
+import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addControlStoreOptions } from './shared-options.ts';
 

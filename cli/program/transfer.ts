@@ -1,8 +1,8 @@
 /** `quorumshift copy`, `export`, `import` and `verify`: on this machine, without Temporal. */
 import type { Command } from 'commander';
 
-import { addInstanceOptions, addSideOptions } from '../instance-options.ts';
-import { outputOption, stateDirOption } from '../output.ts';
+import { addInstanceOptions, addSideOptions } from '../options/instance-options.ts';
+import { outputOption, stateDirOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/transfer.ts'));

@@ -1,7 +1,9 @@
-/** Watches something until it ends; the exit code says how it went (docs/reference/command-line.md). */
+/**
+ * Watches something until it ends; the exit code says how it went (docs/reference/command-line.md).
+ */
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
-import { durationText, toJson, type OutputFormat } from '../output.ts';
+import { durationText, toJson, type OutputFormat } from '../text/output.ts';
 import { Screen } from './screen.ts';
 import type { Watched } from './watched.ts';
 

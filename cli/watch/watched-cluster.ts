@@ -1,7 +1,7 @@
 /** A cluster's rollout, as it is watched. */
-import type { ClusterReportSeen } from '../../client/cluster-client.ts';
+import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import type { ClusterStage, RolloutOutcome, RolloutWaiting } from '../../workflows/messages.ts';
-import { oneLine } from '../output.ts';
+import { oneLine } from '../text/output.ts';
 import { endingNews, tenthsText, type Watched } from './watched.ts';
 
 /** Those that a rollout without trouble comes by. */

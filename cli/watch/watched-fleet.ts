@@ -1,5 +1,5 @@
 /** A fleet's rollout, as it is watched. */
-import type { FleetReport } from '../../client/fleet-client.ts';
+import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
 import { rolloutOutcomes, silent, waitingText } from './watched-cluster.ts';
 import { endingNews, type Watched } from './watched.ts';

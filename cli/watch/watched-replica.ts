@@ -2,8 +2,8 @@
 import type { MigrationReport } from '../../client/migrations.ts';
 import { hasReached, isPhase, phaseNames } from '../../core/phases.ts';
 import type { MigrationOutcome, Waiting } from '../../workflows/messages.ts';
-import { oneLine } from '../output.ts';
-import { isAgentAway, phaseText } from '../status-text.ts';
+import { oneLine } from '../text/output.ts';
+import { isAgentAway, phaseText } from '../text/status-text.ts';
 import { endingNews, tenthsText, type Watched } from './watched.ts';
 
 const outcomes: readonly MigrationOutcome[] = ['finalized', 'rolled-back', 'abandoned'];

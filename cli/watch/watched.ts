@@ -1,5 +1,5 @@
 /** What a watch asks of a report, whether it is of a replica, a cluster or a fleet. */
-import type { RunState } from '../../client/workflow-calls.ts';
+import type { RunState } from '../../client/temporal/workflow-calls.ts';
 
 export interface Watched {
   readonly run: RunState;

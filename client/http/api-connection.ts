@@ -7,7 +7,7 @@ import createClient, { type Client } from 'openapi-fetch';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
 import type { Accepted } from '../../workflows/messages.ts';
-import type { OperationOptions } from '../workflow-calls.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import { eventsOf } from './event-source.ts';
 import type { components, paths } from './gen/paths.ts';
 

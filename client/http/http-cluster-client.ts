@@ -1,11 +1,15 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
-import type { Accepted } from '../../workflows/messages.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { ClusterListing, ClusterReportSeen, StartedRollout } from '../cluster-client.ts';
+import type { Accepted } from '../../workflows/messages.ts';
 import type { Clusters } from '../control-plane.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
+import type {
+  ClusterListing,
+  ClusterReportSeen,
+  StartedRollout,
+} from '../temporal/cluster-client.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import type { OperationOptions } from '../workflow-calls.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 

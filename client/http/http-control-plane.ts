@@ -1,12 +1,12 @@
 /** The control plane behind the HTTP API. Who asks, and for which machines, it knows itself. */
-import type { AuditLine } from '../../control/audit-chain.ts';
-import type { AuditFilter } from '../../control/audit-table.ts';
-import type { DeclaredInventory } from '../../control/inventory-file.ts';
+import type { AuditLine } from '../../control/audit/audit-chain.ts';
+import type { AuditFilter } from '../../control/audit/audit-table.ts';
+import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { ControlPlane, ScheduleGiven } from '../control-plane.ts';
-import type { StartedFleet } from '../fleet-client.ts';
+import type { StartedFleet } from '../temporal/fleet-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 import { HttpClusterClient, type PresentClusterRollout } from './http-cluster-client.ts';

@@ -1,9 +1,9 @@
 /** Watches and steers fleets' rollouts through the HTTP API. */
 import type { Accepted } from '../../workflows/messages.ts';
 import type { Fleets } from '../control-plane.ts';
-import type { FleetListing, FleetReport } from '../fleet-client.ts';
+import type { FleetListing, FleetReport } from '../temporal/fleet-client.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import type { OperationOptions } from '../workflow-calls.ts';
 import { ApiConnection, type ApiPlace } from './api-connection.ts';
 
 export class HttpFleetClient implements Fleets {

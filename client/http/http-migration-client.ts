@@ -11,8 +11,8 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import type { OperationOptions } from '../workflow-calls.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 

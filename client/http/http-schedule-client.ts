@@ -1,6 +1,6 @@
 /** Shows and steers schedules through the HTTP API. */
 import type { Schedules } from '../control-plane.ts';
-import type { ScheduleReport } from '../schedule-client.ts';
+import type { ScheduleReport } from '../temporal/schedule-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 
 /** Most that one answer has. */

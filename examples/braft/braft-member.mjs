@@ -4,8 +4,8 @@
 //   node braft-member.mjs transfer --peer 10.0.0.1:8100:0:0 --group kv --braft-cli /opt/braft_cli
 //
 // braft_cli only gives orders; what a node says of itself it says on its own page, /raft_stat, as
-// text. Both are read here as braft's NodeImpl::describe prints them. docs/integrate/cluster-adapters.md says
-// what braft does not tell.
+// text. Both are read here as braft's NodeImpl::describe prints them.
+// docs/integrate/cluster-adapters.md says what braft does not tell.
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 

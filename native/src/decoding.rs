@@ -1,4 +1,4 @@
-//! What a frame of an image stores of a log (storage/image/image-frames.ts), checked and taken
+//! What a frame of an image stores of a log (storage/image/format/image-frames.ts), checked and taken
 //! apart.
 
 use crc32c::crc32c;

@@ -20,7 +20,7 @@ use napi::bindgen_prelude::{
 use napi::{Env, Result, Task};
 use napi_derive::napi;
 
-/// Raised when a function changes; storage/native-part.ts asks for this very one.
+/// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
 pub const INTERFACE_VERSION: u32 = 6;
 

@@ -1,4 +1,4 @@
-//! Bulk in LZ4 as storage/lz4.ts has it: a little-endian u32 of the content's size and one block.
+//! Bulk in LZ4 as storage/bulk/lz4.ts has it: a little-endian u32 of the content's size and one block.
 
 use lz4_flex::block::{compress_into, decompress_into, get_maximum_output_size};
 

@@ -1,4 +1,4 @@
-//! Records of braft's segments and canonical entries (storage/families/local/record.ts has the
+//! Records of braft's segments and canonical entries (storage/families/local/format/record.ts has the
 //! layout). Both have 24 bytes of header and a payload. Whatever is not as it should be is refused;
 //! the caller then finds out the same way more slowly, and says what is wrong.
 

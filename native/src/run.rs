@@ -6,7 +6,7 @@ use crate::records::{Header, NO_OP, end_of, header_at, u32_of};
 pub const TERM_BYTES: usize = 8;
 pub const CONFIGURATION: u8 = 3;
 
-/// Leaves of the state digest, as storage/image/digest-tree.ts has them.
+/// Leaves of the state digest, as storage/image/digest/digest-tree.ts has them.
 pub const LEAF_INDEXES: i64 = 64;
 const LEAF_CONTEXT: &str = "quorumshift state digest v1 log leaf";
 

@@ -1,7 +1,7 @@
 /** A change that was asked of the API: where it stands, and what came of it. */
 import { z } from 'zod';
 
-import { lossNames } from '../../core/losses.ts';
+import { lossNames } from '../../core/migration/losses.ts';
 import { problemSchema } from './problem.ts';
 
 /** What all operations have in common. */

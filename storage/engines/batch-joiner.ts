@@ -2,8 +2,7 @@
  * Joins small batches that follow each other. A database spends as much on a row of one entry as on
  * some kilobytes of a large one, and so does a reader on a batch.
  */
-import { batchBytes, type EntryBatch } from '../entry-batch.ts';
-import { splitBatch } from '../split-batch.ts';
+import { batchBytes, splitBatch, type EntryBatch } from '../entry-batch.ts';
 import { joinBatches } from './chunk-cutting.ts';
 
 /** Batches are joined up to this many bytes; larger ones are passed on without a copy. */

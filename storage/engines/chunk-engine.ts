@@ -1,11 +1,10 @@
 /** Carries out mutation plans on a {@link ChunkStore}. Each plan is one atomic, durable write. */
 import { assert, fail } from '../../core/errors.ts';
 import type { DurableState, ReadOptions, SnapshotStorage } from '../contracts.ts';
-import { lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
+import { clipBatch, lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
 import type { StoreEngine } from '../managed-instance.ts';
 import type { MutationPlan } from '../mutation-plan.ts';
-import { preparedRecord, type SnapshotTrees } from '../snapshot-tree.ts';
-import { clipBatch } from '../split-batch.ts';
+import { preparedRecord, type SnapshotTrees } from '../snapshots/snapshot-tree.ts';
 import { BatchJoiner, joinSmall } from './batch-joiner.ts';
 import { chunkOf, cutChunks, parseChunk } from './chunk-cutting.ts';
 import type { ChunkStore, StoredChunk, StoreWrite } from './chunk-store.ts';

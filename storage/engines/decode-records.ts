@@ -5,7 +5,7 @@
 import { z } from 'zod';
 
 import { fail } from '../../core/errors.ts';
-import type { SnapshotRecord } from '../snapshot-record.ts';
+import type { SnapshotRecord } from '../snapshots/snapshot-record.ts';
 import type { EngineState, StagingCheckpoint } from './engine-records.ts';
 import { checkSeal } from './sealed-record.ts';
 

@@ -21,22 +21,22 @@ import type {
   OpenMode,
   StagingInstance,
 } from '../contracts.ts';
-import type { FileLayer } from '../file-layer.ts';
-import { readFence, refuseFenced } from '../fence-text.ts';
-import { isErrno, makeDirectories, readWhole, removeTree } from '../files.ts';
-import { refuseNewerFormat } from '../format-name.ts';
-import { lockInstance } from '../instance-lock.ts';
-import { absolutePath, parseUri } from '../instance-uris.ts';
-import { manageInstance } from '../managed-instance.ts';
-import { initialMeta } from '../meta-rules.ts';
-import { SnapshotTrees } from '../snapshot-tree.ts';
+import { isErrno, makeDirectories, readWhole, removeTree } from '../files/durable-files.ts';
+import { readFence, refuseFenced } from '../files/fence-text.ts';
+import type { FileLayer } from '../files/file-layer.ts';
+import { refuseNewerFormat } from '../files/format-name.ts';
+import { lockInstance } from '../files/instance-lock.ts';
 import {
   readStagingMarker,
   refuseStaging,
   removeStagingMarker,
   stagingMarkerName,
   writeStagingMarker,
-} from '../staging-marker.ts';
+} from '../files/staging-marker.ts';
+import { manageInstance } from '../managed-instance.ts';
+import { initialMeta } from '../meta-rules.ts';
+import { SnapshotTrees } from '../snapshots/snapshot-tree.ts';
+import { absolutePath, parseUri } from '../uris/instance-uris.ts';
 import { ChunkEngine, durableState, endOfIndexes } from './chunk-engine.ts';
 import type { ChunkStore, StoreOpenOptions } from './chunk-store.ts';
 import { encodeState, type EngineState, type StagingCheckpoint } from './engine-records.ts';

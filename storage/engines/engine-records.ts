@@ -19,7 +19,7 @@
  * decode-records.ts reads them.
  */
 import type { RaftMeta, SnapshotMeta, StagingProgress } from '../contracts.ts';
-import type { SnapshotRecord } from '../snapshot-record.ts';
+import type { SnapshotRecord } from '../snapshots/snapshot-record.ts';
 import { sealRecord } from './sealed-record.ts';
 
 export const recordNames = ['format', 'range', 'meta', 'snapshot'] as const;

@@ -7,6 +7,7 @@
 import { join } from 'node:path';
 
 import { assert, fail } from '../../core/errors.ts';
+import { WorkBehind } from '../bulk/background-work.ts';
 import type {
   FamilyLimits,
   InstanceUris,
@@ -16,18 +17,16 @@ import type {
   StagingInstance,
   StagingProgress,
 } from '../contracts.ts';
-import { lastIndexOf, type EntryBatch } from '../entry-batch.ts';
-import type { FileLayer } from '../file-layer.ts';
-import { isErrno, writeDurably } from '../files.ts';
+import { lastIndexOf, splitBatch, type EntryBatch } from '../entry-batch.ts';
+import { isErrno, writeDurably } from '../files/durable-files.ts';
+import type { FileLayer } from '../files/file-layer.ts';
+import { removeStagingMarker, writeStagingMarker } from '../files/staging-marker.ts';
 import { checkLimits } from '../mutation-plan.ts';
-import { preparedRecord, type SnapshotTrees } from '../snapshot-tree.ts';
-import { splitBatch } from '../split-batch.ts';
-import { removeStagingMarker, writeStagingMarker } from '../staging-marker.ts';
+import { preparedRecord, type SnapshotTrees } from '../snapshots/snapshot-tree.ts';
 import { chunkOf, cutChunks } from './chunk-cutting.ts';
 import type { ChunkStore, NewChunk } from './chunk-store.ts';
 import { encodeCheckpoint, encodeState, type EngineState } from './engine-records.ts';
 import { VoteFile } from './vote-file.ts';
-import { WorkBehind } from '../work-behind.ts';
 
 /** The last checkpoint, in the instance's directory; without meaning where no marker is. */
 export const checkpointName = 'quorumshift-checkpoint.json';

@@ -5,7 +5,7 @@
  *
  * It is the CRC-32C of all bytes before `,"crc32c"`. Readers that know nothing of it pass over it.
  */
-import { crc32c } from '../native-packages.ts';
+import { crc32c } from '../bulk/native-packages.ts';
 
 const sealBytes = ',"crc32c":"00000000"}'.length;
 

@@ -1,8 +1,8 @@
 /**
  * Term and vote a second time, beside the database's own files: `quorumshift-vote`, with a checksum
- * (sealed-json.ts). An engine that finds the end of its log damaged takes it for a write that a
- * crash has torn, and opens at the state before; nothing in the database says that it had been
- * acknowledged. This file does:
+ * (storage/files/checksummed-json.ts). An engine that finds the end of its log damaged takes it for
+ * a write that a crash has torn, and opens at the state before; nothing in the database says that
+ * it had been acknowledged. This file does:
  *
  *     { "meta": { "term": "7", "votedFor": "<base64>" or null, "auxiliary": { … } },
  *       "write": 57, "acknowledged": 56 }
@@ -20,15 +20,15 @@ import { join } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import type { RaftMeta } from '../contracts.ts';
-import type { FileLayer } from '../file-layer.ts';
-import { sameVote, voteText } from '../meta-rules.ts';
 import {
   metaFromJson,
   metaToJson,
   readSealed,
   writeSealed,
   type MetaJson,
-} from '../sealed-json.ts';
+} from '../files/checksummed-json.ts';
+import type { FileLayer } from '../files/file-layer.ts';
+import { sameVote, voteText } from '../meta-rules.ts';
 import type { EngineState } from './engine-records.ts';
 
 export const voteFileName = 'quorumshift-vote';

@@ -1,7 +1,7 @@
 /** Compares an instance with an earlier proof (EQ-3). The instance may have been written since. */
-import type { Instance } from '../contracts.ts';
 import type { Proof } from '../../schemas/proof.ts';
-import { LogDigest } from '../image/digest-tree.ts';
+import type { Instance } from '../contracts.ts';
+import { LogDigest } from '../image/digest/digest-tree.ts';
 import type { TransferOptions } from '../image/state-stream.ts';
 import { digestInstance, type DigestOptions } from './state-digest.ts';
 

@@ -4,11 +4,11 @@
  */
 import { assert } from '../../core/errors.ts';
 import type { Difference, EquivalenceReport } from '../../schemas/equivalence-report.ts';
+import { prefetch } from '../bulk/prefetch.ts';
 import type { Instance } from '../contracts.ts';
 import { canonicalBytes, lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
 import { readImage, verifiedState } from '../image/image-reader.ts';
 import type { ImageBytes } from '../image/image-source.ts';
-import { prefetch } from '../prefetch.ts';
 import { Pacer } from '../image/rate-limit.ts';
 import type { StateDigest } from '../image/state-section.ts';
 import {

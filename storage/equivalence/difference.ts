@@ -1,13 +1,13 @@
 /** The earliest difference of each part of two states, in words (EQ-4). */
 
 import type { Difference } from '../../schemas/equivalence-report.ts';
+import { Blake3Hasher } from '../bulk/native-packages.ts';
 import type { Auxiliary, RaftMeta, SnapshotMeta } from '../contracts.ts';
 import { payloadAt, termAt, typeAt, type EntryBatch } from '../entry-batch.ts';
-import { compareTextBytes } from '../image/canonical-encoding.ts';
-import type { DigestedFile } from '../image/digest-tree.ts';
+import type { DigestedFile } from '../image/digest/digest-tree.ts';
+import { compareTextBytes } from '../image/format/canonical-encoding.ts';
 import type { StateDigest } from '../image/state-section.ts';
 import { normaliseVote, sameVote } from '../meta-rules.ts';
-import { Blake3Hasher } from '../native-packages.ts';
 
 type Kind = Difference['kind'];
 

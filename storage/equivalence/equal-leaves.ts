@@ -2,12 +2,12 @@
  * Goes ahead of a comparison where the two instances know a faster way to compare their logs. What
  * it finds equal is read back already; the comparison reads the rest, and says what differs.
  */
+import { leafAt, leafIndexes } from '../bulk/leaf-hashes.ts';
 import type { EqualRun, Instance } from '../contracts.ts';
-import { digestContexts } from '../image/digest-tree.ts';
-import { LeafHasher } from '../image/leaf-hasher.ts';
+import { digestContexts } from '../image/digest/digest-tree.ts';
+import { LeafHasher } from '../image/digest/leaf-hasher.ts';
 import { Pacer } from '../image/rate-limit.ts';
 import type { TransferOptions } from '../image/state-stream.ts';
-import { leafAt, leafIndexes } from '../leaf-hashes.ts';
 import type { StateJudge } from '../state-judge.ts';
 import type { MadeLeaf, ReadBack } from './read-back.ts';
 

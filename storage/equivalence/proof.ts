@@ -5,9 +5,9 @@
 import { assert, fail } from '../../core/errors.ts';
 import type { EquivalenceReport } from '../../schemas/equivalence-report.ts';
 import { proofSchema, type Proof } from '../../schemas/proof.ts';
-import type { FileLayer } from '../file-layer.ts';
-import { readWhole, writeDurably } from '../files.ts';
-import { refuseNewerFormat } from '../format-name.ts';
+import { readWhole, writeDurably } from '../files/durable-files.ts';
+import type { FileLayer } from '../files/file-layer.ts';
+import { refuseNewerFormat } from '../files/format-name.ts';
 import type { StateDigest } from '../image/state-section.ts';
 
 /** Bound on a proof file: a handful of digests and URIs. */

@@ -5,8 +5,8 @@
  * that it had read. Metadata is always read again.
  */
 import type { SnapshotFile } from '../contracts.ts';
-import type { DigestedFile } from '../image/digest-tree.ts';
-import { LeafRun } from '../image/leaf-run.ts';
+import type { DigestedFile } from '../image/digest/digest-tree.ts';
+import { LeafRun } from '../image/digest/leaf-run.ts';
 
 /** A leaf's first index and its hash, which those of the next leaves may follow. */
 export interface MadeLeaf {

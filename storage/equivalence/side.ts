@@ -1,11 +1,11 @@
 /** One of two states that are read and compared. */
 import { assert } from '../../core/errors.ts';
+import type { LeafHashes } from '../bulk/leaf-hashes.ts';
 import { batchBytes, sliceBatch, type EntryBatch } from '../entry-batch.ts';
-import type { DigestedFile } from '../image/digest-tree.ts';
-import type { ReadAhead } from './equal-leaves.ts';
-import type { LeafHashes } from '../leaf-hashes.ts';
-import { StateDigester, type StateDigesterOptions } from '../image/state-digester.ts';
+import type { DigestedFile } from '../image/digest/digest-tree.ts';
+import { StateDigester, type StateDigesterOptions } from '../image/digest/state-digester.ts';
 import type { StateDigest, StateSection } from '../image/state-section.ts';
+import type { ReadAhead } from './equal-leaves.ts';
 import { statesChecksumsOf } from './stated-payloads.ts';
 
 /** What is known of entries whose bytes were found to be those of the other side's. */

@@ -1,11 +1,11 @@
 /** The state digest of an instance, by reading all of it back (EQ-3). */
 import { fail, InvariantError } from '../../core/errors.ts';
 import type { Instance } from '../contracts.ts';
-import type { LogDigestState } from '../image/digest-tree.ts';
-import type { StateJudge } from '../state-judge.ts';
-import { StateDigester } from '../image/state-digester.ts';
+import type { LogDigestState } from '../image/digest/digest-tree.ts';
+import { StateDigester } from '../image/digest/state-digester.ts';
 import type { StateDigest } from '../image/state-section.ts';
 import { exportState, type TransferOptions, type TransferProgress } from '../image/state-stream.ts';
+import type { StateJudge } from '../state-judge.ts';
 
 export interface DigestProgress extends TransferProgress {
   /**

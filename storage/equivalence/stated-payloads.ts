@@ -5,9 +5,9 @@
  */
 
 import { fail } from '../../core/errors.ts';
+import { crc32c } from '../bulk/native-packages.ts';
 import type { Instance } from '../contracts.ts';
 import { lastIndexOf, payloadAt, type EntryBatch } from '../entry-batch.ts';
-import { crc32c } from '../native-packages.ts';
 
 /**
  * Whether the checksums that `batch` states, if it only states them, are those of `twin`, which

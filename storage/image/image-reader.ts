@@ -6,6 +6,8 @@ import { constants } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 
 import { hasCode, messageOf } from '../../core/errors.ts';
+import { unpack } from '../bulk/lz4.ts';
+import { nativePart } from '../bulk/native-addon.ts';
 import type { SnapshotFile } from '../contracts.ts';
 import {
   entryHeaderBytes,
@@ -13,15 +15,14 @@ import {
   parseCanonicalRun,
   type EntryBatch,
 } from '../entry-batch.ts';
-import { unpack } from '../lz4.ts';
-import { nativePart } from '../native-part.ts';
+import type { StateDigester } from './digest/state-digester.ts';
 import {
   ByteReader,
   compareTextBytes,
   decodeMeta,
   decodeSnapshotFile,
   decodeSnapshotMeta,
-} from './canonical-encoding.ts';
+} from './format/canonical-encoding.ts';
 import {
   corrupt,
   decodeImageHeader,
@@ -31,10 +32,14 @@ import {
   Section,
   type ImageHeader,
   type ImageTrailer,
-} from './image-format.ts';
-import { FrameMemory, readFrames, type Frame, type ReadImageOptions } from './image-frames.ts';
+} from './format/image-format.ts';
+import {
+  FrameMemory,
+  readFrames,
+  type Frame,
+  type ReadImageOptions,
+} from './format/image-frames.ts';
 import { ByteCursor, type ImageBytes } from './image-source.ts';
-import type { StateDigester } from './state-digester.ts';
 import type { StateSection } from './state-section.ts';
 
 export type ImageSection =

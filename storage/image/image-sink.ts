@@ -4,9 +4,9 @@ import { basename, dirname, join } from 'node:path';
 import type { Writable } from 'node:stream';
 
 import { fail } from '../../core/errors.ts';
-import type { FileHandle, FileLayer, PathLock } from '../file-layer.ts';
-import { StreamedFile } from '../streamed-file.ts';
-import { SyncBehind } from '../sync-behind.ts';
+import { SyncBehind } from '../files/background-sync.ts';
+import type { FileHandle, FileLayer, PathLock } from '../files/file-layer.ts';
+import { StreamedFile } from '../files/streamed-file.ts';
 
 /** Some disks take no write during a sync, so the export would wait for a longer one. */
 const syncBehindBytes = 8 * 1024 * 1024;

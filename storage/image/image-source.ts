@@ -1,8 +1,8 @@
 /** Where the bytes of an image come from. */
 import { fail } from '../../core/errors.ts';
-import type { FileHandle, FileLayer } from '../file-layer.ts';
-import { buffersSpent } from '../spent-buffers.ts';
-import { corrupt, preambleBytes, readPreamble } from './image-format.ts';
+import { buffersSpent } from '../bulk/buffer-collection.ts';
+import type { FileHandle, FileLayer } from '../files/file-layer.ts';
+import { corrupt, preambleBytes, readPreamble } from './format/image-format.ts';
 
 /** The bytes of one image in order; read once. */
 export interface ImageBytes {

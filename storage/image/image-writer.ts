@@ -4,12 +4,15 @@
  */
 
 import { assert, fail } from '../../core/errors.ts';
+import { bulkCrc32c } from '../bulk/crc32c.ts';
+import { doneWith, pack } from '../bulk/lz4.ts';
+import { Blake3Hasher } from '../bulk/native-packages.ts';
 import {
   ByteWriter,
   encodeMeta,
   encodeSnapshotFile,
   encodeSnapshotMeta,
-} from './canonical-encoding.ts';
+} from './format/canonical-encoding.ts';
 import {
   encodeImageHeader,
   encodeLeftOut,
@@ -25,13 +28,10 @@ import {
   writeFrameHeader,
   writePreamble,
   type ImageHeader,
-} from './image-format.ts';
+} from './format/image-format.ts';
+import { addBytes, addEntries, ChunkMemory, finishChunk } from './format/log-chunks.ts';
 import type { ImageSink } from './image-sink.ts';
-import { bulkCrc32c } from '../crc32c.ts';
-import { doneWith, pack } from '../lz4.ts';
-import { addBytes, addEntries, ChunkMemory, finishChunk } from './log-chunks.ts';
 import type { StateCounts, StateDigest, StateSection, StateStream } from './state-section.ts';
-import { Blake3Hasher } from '../native-packages.ts';
 
 /**
  * Frames being compressed, by libuv's threads, while another is written: two threads never wait for

@@ -10,6 +10,7 @@
  */
 
 import { assert, fail } from '../../core/errors.ts';
+import { Blake3Hasher } from '../bulk/native-packages.ts';
 import type { RaftMeta, SnapshotMeta, StagingInstance } from '../contracts.ts';
 import {
   batchBytes,
@@ -18,12 +19,11 @@ import {
   sliceBatch,
   type EntryBatch,
 } from '../entry-batch.ts';
-import { encodeSnapshotMeta } from './canonical-encoding.ts';
-import { metaDigest } from './digest-tree.ts';
+import { metaDigest } from './digest/digest-tree.ts';
+import type { StateDigester } from './digest/state-digester.ts';
+import { encodeSnapshotMeta } from './format/canonical-encoding.ts';
 import { SnapshotPipe } from './snapshot-pipe.ts';
-import type { StateDigester } from './state-digester.ts';
 import type { StateSection, StateStream } from './state-section.ts';
-import { Blake3Hasher } from '../native-packages.ts';
 
 /** A checkpoint waits for all that was written: every 64 MiB that was a twentieth of the work. */
 const checkpointBytes = 256 * 1024 * 1024;

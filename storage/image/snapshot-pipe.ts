@@ -1,6 +1,6 @@
 /** Connects a stream that pushes sections with a snapshot writer that pulls bytes. */
 import { assert } from '../../core/errors.ts';
-import { BytePipe } from '../byte-pipe.ts';
+import { BytePipe } from '../bulk/byte-pipe.ts';
 import type { PreparedSnapshot, SnapshotFile, SnapshotWriter } from '../contracts.ts';
 
 /**

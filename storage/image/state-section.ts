@@ -1,7 +1,7 @@
 /** A durable state as a stream of sections: what every pass over one yields. */
 import type { RaftMeta, SnapshotFile, SnapshotMeta } from '../contracts.ts';
 import type { EntryBatch } from '../entry-batch.ts';
-import type { DigestedFile } from './digest-tree.ts';
+import type { DigestedFile } from './digest/digest-tree.ts';
 
 /** What a whole stream held; compared with what was received. */
 export interface StateCounts {

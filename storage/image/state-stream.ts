@@ -6,15 +6,15 @@
  * their paths' bytes. A stream ends with `end` or it is not whole.
  */
 import { fail } from '../../core/errors.ts';
+import { prefetch } from '../bulk/prefetch.ts';
 import type { DurableState, Instance, SnapshotFile, SnapshotReader } from '../contracts.ts';
 import { batchBytes, type EntryBatch } from '../entry-batch.ts';
 import type { StateJudge } from '../state-judge.ts';
-import { prefetch } from '../prefetch.ts';
+import { stateOutline, type KnownFile } from './digest/digest-tree.ts';
+import type { LeafRun } from './digest/leaf-run.ts';
+import { StateDigester } from './digest/state-digester.ts';
 import { Pacer, type GiveWay, type RateLimit } from './rate-limit.ts';
-import { StateDigester } from './state-digester.ts';
 import type { StateSection } from './state-section.ts';
-import { stateOutline, type KnownFile } from './digest-tree.ts';
-import type { LeafRun } from './leaf-run.ts';
 
 /** How far a pass over a state has come. */
 export interface TransferProgress {

@@ -2,17 +2,17 @@
  * Export of an instance to an image, import of an image into a staging place, and its check alone.
  */
 import { assert } from '../../core/errors.ts';
+import { prefetch } from '../bulk/prefetch.ts';
 import type { Instance, StagingInstance } from '../contracts.ts';
 import { StateJudge } from '../state-judge.ts';
-import type { ImageHeader } from './image-format.ts';
+import { StateDigester } from './digest/state-digester.ts';
+import type { ImageHeader } from './format/image-format.ts';
 import { readImage, verifiedState } from './image-reader.ts';
 import type { ImageSink } from './image-sink.ts';
 import type { ImageBytes } from './image-source.ts';
 import { writeImage, type WrittenImage } from './image-writer.ts';
 import { importState } from './import-state.ts';
 import { JudgedImage } from './judged-image.ts';
-import { prefetch } from '../prefetch.ts';
-import { StateDigester } from './state-digester.ts';
 import type { StateCounts, StateDigest, StateSection } from './state-section.ts';
 import {
   exportState,

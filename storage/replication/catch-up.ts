@@ -8,8 +8,8 @@
 import type { Instance } from '../contracts.ts';
 import { batchBytes } from '../entry-batch.ts';
 import { lastCommon } from './log-match.ts';
-import { metaUpdateTo } from './recover-pair.ts';
-import { copySnapshot, haveSameSnapshot } from './settle-snapshots.ts';
+import { metaUpdateTo } from './recovery/recover-pair.ts';
+import { copySnapshot, haveSameSnapshot } from './recovery/settle-snapshots.ts';
 
 export interface BringForwardOptions {
   /** `copy-if-other`: compares metadata and list of files. `require`: it must be the same. */

@@ -1,14 +1,15 @@
 /** How far two logs hold the same entries, looked for from their ends. */
 import { fail } from '../../core/errors.ts';
 import type { Instance } from '../contracts.ts';
-import { sameMeta } from '../meta-rules.ts';
 import {
   canonicalBytes,
   entryAt,
   sliceBatch,
+  termAt,
   type EntryBatch,
   type LogEntry,
 } from '../entry-batch.ts';
+import { sameMeta } from '../meta-rules.ts';
 
 /** Entries compared first; twice as many each time that none of them is common. */
 const firstStride = 64;
@@ -121,4 +122,14 @@ async function* entriesIn(
     }
   }
   return undefined;
+}
+
+/** The term of the entry at `index`, or of the snapshot that ends there; null for neither. */
+export async function entryTerm(instance: Instance, index: bigint): Promise<bigint | null> {
+  const { firstIndex, lastIndex, snapshot } = instance.state();
+  if (index < firstIndex || index > lastIndex) {
+    return snapshot?.lastIncludedIndex === index ? snapshot.lastIncludedTerm : null;
+  }
+  for await (const batch of instance.read(index, index)) return termAt(batch, 0);
+  return null;
 }

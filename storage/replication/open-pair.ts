@@ -1,13 +1,13 @@
 /** Opens a replica's store: a primary, with or without its mirror, as one instance. */
 import type { FamilyLimits, Instance } from '../contracts.ts';
 import { manageInstance, type ManagedInstance } from '../managed-instance.ts';
-import { entryTerm } from './entry-term.ts';
+import { entryTerm } from './log-match.ts';
 import { PairEngine, type PairOptions } from './pair-engine.ts';
 import { pairLimits } from './pair-limits.ts';
-import { requireAcknowledged, requireSnapshot } from './plan-recovery.ts';
-import { recoverPair } from './recover-pair.ts';
-import { discardFound } from './settle-snapshots.ts';
-import type { Watermark } from './watermark.ts';
+import { requireAcknowledged, requireSnapshot } from './recovery/plan-recovery.ts';
+import { recoverPair } from './recovery/recover-pair.ts';
+import { discardFound } from './recovery/settle-snapshots.ts';
+import type { Watermark } from './recovery/watermark.ts';
 
 export interface OpenPairOptions extends PairOptions {
   readonly limits: { readonly primary: FamilyLimits; readonly mirror: FamilyLimits | null };

@@ -8,8 +8,8 @@
  * - A mutation that publishes a snapshot or drops the beginning of the log goes to the primary
  *   first.
  * - A mutation that removes something is named in the watermark before, durably, and the name is
- *   cleared afterwards. So recovery can complete it (recover-pair.ts). This is done without a
- *   mirror too, for one that comes later.
+ *   cleared afterwards. So recovery can complete it (storage/replication/recovery/recover-pair.ts).
+ *   This is done without a mirror too, for one that comes later.
  */
 import { assert, fail, messageOf } from '../../core/errors.ts';
 import type { Instance, Mutation, ReadOptions } from '../contracts.ts';
@@ -18,13 +18,13 @@ import type { StoreEngine } from '../managed-instance.ts';
 import type { MutationPlan } from '../mutation-plan.ts';
 import { cutOf, missingEntries } from '../state-judge.ts';
 import { ChangeTracker } from './change-tracker.ts';
-import { entryTerm } from './entry-term.ts';
 import { LatencyWindow } from './latency-window.ts';
+import { entryTerm } from './log-match.ts';
 import { inTime } from './mirror-limit.ts';
-import { PairSnapshots, preparedOn, tagOf } from './pair-snapshots.ts';
 import { splitMutation, type PairWindow } from './pair-window.ts';
+import type { LogPosition, NamedLogChange, Watermark } from './recovery/watermark.ts';
 import { SlowMirrorWatch, type SlowMirrorLimit } from './slow-mirror.ts';
-import type { LogPosition, NamedLogChange, Watermark } from './watermark.ts';
+import { PairSnapshots, preparedOn, tagOf } from './snapshots/pair-snapshots.ts';
 
 /** What is done about a mirror that fails or is too slow. */
 export interface MirrorPolicy {

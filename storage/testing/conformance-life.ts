@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { hasCode } from '../../core/errors.ts';
 import type { InstanceUris, StagingInstance } from '../contracts.ts';
 import { batchOf } from '../entry-batch.ts';
+import { byPathBytes } from '../snapshots/snapshot-path.ts';
 import type { ConformanceCase, ConformanceEnv } from './conformance-env.ts';
 import {
   appendOf,
@@ -16,7 +17,6 @@ import {
   voteA,
   withSubject,
 } from './conformance-env.ts';
-import { byPathBytes } from '../snapshot-path.ts';
 import { dumpSnapshot, dumpSnapshotMeta, dumpState } from './state-dump.ts';
 import {
   applyToModel,

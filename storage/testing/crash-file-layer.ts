@@ -9,8 +9,8 @@ import type {
   FileStat,
   OpenHow,
   PathLock,
-} from '../file-layer.ts';
-import { directAlignment } from '../file-layer.ts';
+} from '../files/file-layer.ts';
+import { directAlignment } from '../files/file-layer.ts';
 import { CrashTree, type DirectoryNode, type FileNode, type Node } from './crash-tree.ts';
 import { seededRandom, type SeededRandom } from './seeded-random.ts';
 

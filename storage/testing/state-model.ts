@@ -11,7 +11,7 @@ import type {
   SnapshotStorage,
 } from '../contracts.ts';
 import { batchOf, type LogEntry } from '../entry-batch.ts';
-import { byPathBytes } from '../snapshot-path.ts';
+import { byPathBytes } from '../snapshots/snapshot-path.ts';
 import { dumpEntry, dumpFile, dumpMeta, dumpSnapshotMeta, type StateDump } from './state-dump.ts';
 
 export interface ModelFile {

@@ -5,12 +5,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
-import { openControlStore, type ControlStore } from '../../control/control-store.ts';
-import type { Role } from '../../control/token-table.ts';
+import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
+import type { Role } from '../../control/store/token-table.ts';
 import type { ApiConfig } from '../../schemas/control-config.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';
-import { eventually } from '../e2e/migration-environment.ts';
+import { eventually } from '../e2e/support/migration-environment.ts';
 import type { SharedTemporal } from '../setup/shared-temporal.ts';
 
 export interface ApiAnswer<Body = unknown> {

@@ -4,9 +4,9 @@ import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { limits } from '../../api/limits.ts';
-import { eventually } from '../e2e/migration-environment.ts';
-import { missing } from '../setup/toolchain.ts';
+import { eventually } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 const clusters = 20_000;

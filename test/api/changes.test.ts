@@ -2,11 +2,15 @@ import { randomUUID } from 'node:crypto';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
-import type { AuditLine } from '../../control/audit-chain.ts';
-import type { TemporalServer } from '../../worker/temporal-server.ts';
-import { eventually, MigrationEnvironment, statusOf } from '../e2e/migration-environment.ts';
+import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
+import {
+  eventually,
+  MigrationEnvironment,
+  statusOf,
+} from '../e2e/support/migration-environment.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';

@@ -1,10 +1,10 @@
 import { describe, expectTypeOf, test } from 'vitest';
 import type { z } from 'zod';
 
-import type { ClusterReportSeen } from '../../client/cluster-client.ts';
-import type { FleetReport } from '../../client/fleet-client.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
-import type { ScheduleReport } from '../../client/schedule-client.ts';
+import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
+import type { FleetReport } from '../../client/temporal/fleet-client.ts';
+import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import type { migrationSchema, planSchema } from '../../schemas/http/migration.ts';
 import type { clusterSchema, fleetSchema } from '../../schemas/http/rollout.ts';
 import type { scheduleSchema } from '../../schemas/http/schedule.ts';

@@ -6,9 +6,9 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { forPersons } from '../../client/overview.ts';
-import { makeHostPlace } from '../host/host-process.ts';
-import { started } from '../host/hosts-of-a-test.ts';
+import { forPersons } from '../../client/temporal/overview.ts';
+import { makeHostPlace } from '../host/support/host-process.ts';
+import { started } from '../host/support/hosts-of-a-test.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';

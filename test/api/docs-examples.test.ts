@@ -5,9 +5,9 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 import { replicaText } from '../../core/ids.ts';
-import { MigrationEnvironment } from '../e2e/migration-environment.ts';
-import { missing } from '../setup/toolchain.ts';
+import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 test.skipIf(missing('temporal'))(

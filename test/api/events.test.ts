@@ -3,11 +3,11 @@ import { get, type IncomingMessage } from 'node:http';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { EventStreams } from '../../api/event-stream.ts';
+import { EventStreams } from '../../api/events/event-stream.ts';
 import { limits } from '../../api/limits.ts';
-import { eventually, MigrationEnvironment } from '../e2e/migration-environment.ts';
-import { missing } from '../setup/toolchain.ts';
+import { eventually, MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 describe.skipIf(missing('temporal'))('streams of events', () => {

@@ -4,7 +4,7 @@ import { get } from 'node:http';
 import fastify from 'fastify';
 import { expect, test } from 'vitest';
 
-import { EventStreams } from '../../api/event-stream.ts';
+import { EventStreams } from '../../api/events/event-stream.ts';
 
 test('a client that goes before its first state leaves no stream behind', async () => {
   const streams = new EventStreams();

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { HttpMigrationClient } from '../../client/http/http-migration-client.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
-import { eventually, MigrationEnvironment } from '../e2e/migration-environment.ts';
-import { runCli } from '../e2e/run-cli.ts';
+import { eventually, MigrationEnvironment } from '../e2e/support/migration-environment.ts';
+import { runCli } from '../e2e/support/run-cli.ts';
 import { freePort } from '../setup/free-ports.ts';
-import { missing } from '../setup/toolchain.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 describe.skipIf(missing('temporal'))('the typed client of the API', () => {

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
-import { missing } from '../setup/toolchain.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 const path = '/v1/inventory';

@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { missing } from '../setup/toolchain.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 interface Operation {

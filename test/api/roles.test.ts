@@ -4,10 +4,10 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createApiServer, type ApiServer } from '../../api/api-server.ts';
-import { roles } from '../../control/token-table.ts';
-import { missing } from '../setup/toolchain.ts';
+import { roles } from '../../control/store/token-table.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
-import { connectClient } from '../../worker/temporal-connection.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 describe.skipIf(missing('temporal'))('roles', () => {

@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { eventually } from '../e2e/migration-environment.ts';
-import { missing } from '../setup/toolchain.ts';
+import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
+import { eventually } from '../e2e/support/migration-environment.ts';
 import { startTestServer } from '../setup/test-server.ts';
-import type { TemporalServer } from '../../worker/temporal-server.ts';
+import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 /** Names of this run's own, on machines whose agents never come. */

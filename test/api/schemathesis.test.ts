@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
-import { MigrationEnvironment } from '../e2e/migration-environment.ts';
+import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { isLong } from '../setup/long.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';

@@ -1,8 +1,8 @@
 import fastify from 'fastify';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { EventStreams } from '../../api/event-stream.ts';
-import type { Seen } from '../../api/event-subject.ts';
+import { EventStreams } from '../../api/events/event-stream.ts';
+import type { Seen } from '../../api/events/event-subject.ts';
 import { serverSentEvents } from '../../client/http/server-sent-events.ts';
 
 /** A server with one stream, of what `read` says. */

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { writeBraftDirectory } from '../../bench/braft-directory.ts';
 import { localFamily } from '../../storage/families/local/family.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
 let scratch: string;
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { unpackFixture } from '../local/braft-fixtures.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { missing } from '../setup/toolchain.ts';
+import { unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { program, runCli } from './run-cli.ts';
 
 /** Nothing listens there. */

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { writeBraftDirectory } from '../../bench/braft-directory.ts';
-import { copyOffline } from '../../storage/binding/offline-copy.ts';
+import { copyOffline } from '../../storage/binding/offline/offline-copy.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
-import { fixtureUris, unpackFixture } from '../local/braft-fixtures.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { fixtureUris, unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { jsonLines, program, runCli } from './run-cli.ts';
 
 let directory: string;

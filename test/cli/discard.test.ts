@@ -6,9 +6,13 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
-import { unpackFixture } from '../local/braft-fixtures.ts';
-import { machineContext, MachineDriver, migrationInput } from '../steps/machine-driver.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import {
+  machineContext,
+  MachineDriver,
+  migrationInput,
+} from '../activities/steps/machine-driver.ts';
+import { unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { runCli } from './run-cli.ts';
 
 const families = defaultFamilies();

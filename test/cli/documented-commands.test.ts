@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { beforeAll, expect, test } from 'vitest';
 
-import { messageOf } from '../../core/errors.ts';
 import { commandSections } from '../../cli/program/command-list.ts';
+import { messageOf } from '../../core/errors.ts';
 import { root, sourceFiles } from '../tidy/source-files.ts';
 
 const program = new Command();

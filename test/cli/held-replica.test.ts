@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises';
 
 import { expect, test } from 'vitest';
 
-import { makeHostPlace } from '../host/host-process.ts';
-import { Operator, started } from '../host/hosts-of-a-test.ts';
-import { OwnStorageProcess } from '../host/own-storage-process.ts';
+import { makeHostPlace } from '../host/support/host-process.ts';
+import { Operator, started } from '../host/support/hosts-of-a-test.ts';
+import { OwnStorageProcess } from '../host/support/own-storage-process.ts';
 import { runCli } from './run-cli.ts';
 
 test('status --local says who has a replica, also when the host that has it is gone, and what is safe', async () => {

@@ -11,7 +11,7 @@ import {
   fixtureUris,
   treeFingerprint,
   unpackFixture,
-} from '../local/braft-fixtures.ts';
+} from '../storage/families/local/braft-fixtures.ts';
 import { jsonLines, runCli } from './run-cli.ts';
 
 type Described = Record<string, unknown>;

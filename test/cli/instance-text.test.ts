@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 
-import { recordText } from '../../cli/status-text.ts';
+import { recordText } from '../../cli/text/status-text.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
 import { bindingRecordSchema } from '../../schemas/binding-record.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { instanceText } from '../../core/instance-text.ts';
 
 const families = defaultFamilies();
 const token = { lease: 0, step: 0, attempt: 0 };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { planEstimateText } from '../../cli/plan-text.ts';
+import { planEstimateText } from '../../cli/text/plan-text.ts';
 
 const mebibyte = 1024 * 1024;
 

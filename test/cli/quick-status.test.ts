@@ -9,9 +9,9 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { MigrationReport } from '../../client/migrations.ts';
-import { quickStatus } from '../../client/quick-status.ts';
+import { quickStatus } from '../../client/temporal/quick-status/quick-status.ts';
 import { replicaText } from '../../core/ids.ts';
-import { eventually, MigrationEnvironment } from '../e2e/migration-environment.ts';
+import { eventually, MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal, type SharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { packagesOf } from './loaded-packages.ts';

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
-import { listenFailure, systemFailure } from '../../storage/system-failure.ts';
-import { unpackFixture } from '../local/braft-fixtures.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { listenFailure, systemFailure } from '../../storage/files/system-errors.ts';
+import { unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { runCli } from './run-cli.ts';
 
 let directory: string;

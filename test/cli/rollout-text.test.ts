@@ -2,9 +2,9 @@ import { stripVTControlCharacters } from 'node:util';
 
 import { describe, expect, test } from 'vitest';
 
-import { clusterText } from '../../cli/cluster-text.ts';
-import { fleetText } from '../../cli/fleet-text.ts';
-import { parsePolicy } from '../../control/inventory-file.ts';
+import { clusterText } from '../../cli/text/cluster-text.ts';
+import { fleetText } from '../../cli/text/fleet-text.ts';
+import { parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import type { FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
 

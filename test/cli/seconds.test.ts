@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { parseSeconds } from '../../cli/output.ts';
+import { parseSeconds } from '../../cli/text/output.ts';
 
 test.each([
   ['0', 0],

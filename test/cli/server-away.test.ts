@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:net';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { leftMs } from '../../cli/temporal-place.ts';
+import { leftMs } from '../../cli/options/temporal-address.ts';
 import { runCli } from './run-cli.ts';
 
 describe('a server that is away is reported at once, not waited for', () => {

@@ -6,14 +6,14 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { inputDigest } from '../../schemas/input-digest.ts';
-import { RecordStore } from '../../storage/binding/record-store.ts';
-import { ownReplica } from '../../storage/binding/replica-lease.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
-import { migrationInput } from '../steps/machine-driver.ts';
 import { writeBraftDirectory } from '../../bench/braft-directory.ts';
-import { fixtureUris, unpackFixture } from '../local/braft-fixtures.ts';
+import { inputDigest } from '../../schemas/input-digest.ts';
+import { ownReplica } from '../../storage/binding/migration/replica-lease.ts';
+import { RecordStore } from '../../storage/binding/record/record-store.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { migrationInput } from '../activities/steps/machine-driver.ts';
+import { fixtureUris, unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { jsonLines, program, runCli } from './run-cli.ts';
 
 describe('export, import and verify as commands', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { unpackFixture } from '../local/braft-fixtures.ts';
+import { unpackFixture } from '../storage/families/local/braft-fixtures.ts';
 import { jsonLines, runCli } from './run-cli.ts';
 
 /** braft deletes every segment of a log without `log_meta`. */

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { fencePath, parkedName } from '../../storage/binding/path-fence.ts';
+import { fencePath, parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { makeProof, writeProof } from '../../storage/equivalence/proof.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer as files } from '../../storage/node-file-layer.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { appendOf } from '../../storage/testing/conformance-env.ts';
 import { applyToInstance, type ModelMutation } from '../../storage/testing/state-model.ts';
 import { runCli } from './run-cli.ts';

@@ -1,5 +1,5 @@
 /** Appends audit lines until it is killed; prints the id of each that was durable. */
-import { openControlStore } from '../../control/control-store.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 
 const [controlDir = '', name = ''] = process.argv.slice(2);
 const store = await openControlStore({ controlDir });

@@ -4,10 +4,10 @@ import { join, resolve } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { lineAfter, type AuditHead } from '../../control/audit-chain.ts';
-import { auditLines, verifyExport, verifyStore } from '../../control/audit-verification.ts';
-import { openControlStore, type ControlStore } from '../../control/control-store.ts';
-import { connect } from '../../storage/sqlite-connection.ts';
+import { lineAfter, type AuditHead } from '../../control/audit/audit-chain.ts';
+import { auditLines, verifyExport, verifyStore } from '../../control/audit/audit-verification.ts';
+import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { withStore } from './open-store.ts';
 
 const entry = (id: string, more: object = {}) => ({

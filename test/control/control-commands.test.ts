@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import { runCli, jsonLines } from '../cli/run-cli.ts';
 
 describe('commands of the control plane', () => {

@@ -6,9 +6,9 @@ import { join, resolve } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
-import { parseInventory } from '../../control/inventory-file.ts';
-import { connect } from '../../storage/sqlite-connection.ts';
+import { parseInventory } from '../../control/inventory/inventory-file.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { families, manyRollouts, withStore } from './open-store.ts';
 
 describe('the control store', () => {

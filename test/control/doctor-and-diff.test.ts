@@ -6,10 +6,10 @@ import proto from '@temporalio/proto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { groupLeaseWorkflowId, releasedTaskQueue } from '../../core/ids.ts';
-import { searchAttributeNames } from '../../core/search-attributes.ts';
-import { MigrationEnvironment, eventually } from '../e2e/migration-environment.ts';
-import { ReadyProcesses } from '../e2e/ready-processes.ts';
-import { runCli } from '../e2e/run-cli.ts';
+import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
+import { MigrationEnvironment, eventually } from '../e2e/support/migration-environment.ts';
+import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
+import { runCli } from '../e2e/support/run-cli.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 

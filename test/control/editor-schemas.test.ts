@@ -7,9 +7,9 @@ import { join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { readControlConfig } from '../../control/control-config-file.ts';
-import { readInventory, readPolicy } from '../../control/inventory-file.ts';
-import { clusterRollouts } from '../../control/rollout-input.ts';
-import { readAgentConfig } from '../../worker/agent-configuration.ts';
+import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
+import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { families } from './open-store.ts';
 
 /** The page that has every setting of the files that a schema describes. */

@@ -13,9 +13,9 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { withSources } from '../../control/inventory-edit.ts';
-import { parseInventory } from '../../control/inventory-file.ts';
-import { replaceInventory } from '../../control/replace-inventory.ts';
+import { withSources } from '../../control/inventory/inventory-edit.ts';
+import { parseInventory } from '../../control/inventory/inventory-file.ts';
+import { replaceInventory } from '../../control/inventory/replace-inventory.ts';
 import { families } from './open-store.ts';
 
 /** The text with each member at its new place, by short URIs. */

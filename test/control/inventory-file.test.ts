@@ -5,8 +5,12 @@ import {
   checkPolicy,
   parseInventory,
   parsePolicy,
-} from '../../control/inventory-file.ts';
-import { clusterRollouts, parseLabels, selectClusters } from '../../control/rollout-input.ts';
+} from '../../control/inventory/inventory-file.ts';
+import {
+  clusterRollouts,
+  parseLabels,
+  selectClusters,
+} from '../../control/rollouts/rollout-input.ts';
 import { families } from './open-store.ts';
 
 const good = `version: 1

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { exitCodes } from '../../core/error-registry.ts';
-import { MigrationEnvironment } from '../e2e/migration-environment.ts';
-import { runCli } from '../e2e/run-cli.ts';
+import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
+import { runCli } from '../e2e/support/run-cli.ts';
 import { isLong } from '../setup/long.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';

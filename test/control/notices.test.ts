@@ -4,11 +4,11 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import type { ControlStore } from '../../control/control-store.ts';
-import { NoticeSender } from '../../control/notice-sender.ts';
+import { NoticeSender } from '../../control/notifications/notification-sender.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
 import { controlConfigSchema, type NotifyConfig } from '../../schemas/control-config.ts';
-import { connect } from '../../storage/sqlite-connection.ts';
-import { eventually } from '../e2e/migration-environment.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
+import { eventually } from '../e2e/support/migration-environment.ts';
 import { withStore } from './open-store.ts';
 
 const notice = { kind: 'failed', subject: 'cluster/kv', text: 'n2: the probe failed' };

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { openControlStore, type ControlStore } from '../../control/control-store.ts';
-import { parseInventory, parsePolicy } from '../../control/inventory-file.ts';
-import { clusterRollouts } from '../../control/rollout-input.ts';
+import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
+import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
+import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import { withStore } from './open-store.ts';
 
 const rollout = { fleet: 'f1', rolloutId: 'r1' };

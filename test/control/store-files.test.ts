@@ -5,10 +5,10 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
-import { ControlTables } from '../../control/control-tables.ts';
-import { LogCheckpoints } from '../../control/log-checkpoints.ts';
-import { connect } from '../../storage/sqlite-connection.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
+import { ControlTables } from '../../control/store/control-tables.ts';
+import { LogCheckpoints } from '../../control/store/log-checkpoints.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
 
 const service = 64_001;
 const mebibyte = 1024 * 1024;

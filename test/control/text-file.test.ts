@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { decodeText, encodeText } from '../../schemas/text-file.ts';
+import { decodeText, encodeText } from '../../schemas/parsing/text-file.ts';
 
 const text = 'host: "m\u{e4}"\n';
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
-import { connect } from '../../storage/sqlite-connection.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { withStore } from './open-store.ts';
 
 const given = { name: 'ci', role: 'operate', createdBy: 'alice', expiresAt: null } as const;

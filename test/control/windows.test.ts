@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
-import { windowAt } from '../../control/windows.ts';
+import { windowAt } from '../../control/rollouts/windows.ts';
 import { windowSchema, type MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 const minuteMs = 60_000;

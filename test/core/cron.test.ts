@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
-import { clockChangeNotes } from '../../core/clock-changes.ts';
-import { parseCron, serverDifference, type Cron } from '../../core/cron.ts';
+import { clockChangeNotes } from '../../core/time/clock-changes.ts';
+import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts';
 
 function cronOf(expression: string): Cron {
   const cron = parseCron(expression);

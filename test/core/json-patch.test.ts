@@ -1,7 +1,7 @@
 import { array, assert, constantFrom, jsonValue, nat, property, record } from 'fast-check';
 import { expect, test } from 'vitest';
 
-import { applyPatch, patchBetween } from '../../core/json-patch.ts';
+import { applyPatch, patchBetween } from '../../core/text/json-patch.ts';
 
 test('whatever has changed, the patch makes the second value from the first, which stays', () => {
   // Few names, so that items return, move and have doubles.

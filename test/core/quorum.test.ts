@@ -9,8 +9,8 @@ import {
   type Candidate,
   type GroupHealth,
   type SeenMember,
-} from '../../core/quorum.ts';
-import type { RaftRole, RaftView } from '../../core/raft-view.ts';
+} from '../../core/raft/quorum.ts';
+import type { RaftRole, RaftView } from '../../core/raft/raft-view.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];
 

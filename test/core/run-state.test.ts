@@ -1,7 +1,7 @@
 import { temporal } from '@temporalio/proto';
 import { expect, test } from 'vitest';
 
-import { runState, runStateByNumber } from '../../core/run-state.ts';
+import { runState, runStateByNumber } from '../../core/temporal/run-state.ts';
 
 const { WorkflowExecutionStatus } = temporal.api.enums.v1;
 const prefix = 'WORKFLOW_EXECUTION_STATUS_';

@@ -1,8 +1,8 @@
 /** Groups with witnesses, and members whose ids are spelled in several ways. */
 import { describe, expect, test } from 'vitest';
 
-import { orderOf, refusalsOf, successorOf, type GroupHealth } from '../../core/quorum.ts';
-import type { RaftView } from '../../core/raft-view.ts';
+import { orderOf, refusalsOf, successorOf, type GroupHealth } from '../../core/raft/quorum.ts';
+import type { RaftView } from '../../core/raft/raft-view.ts';
 import { raftViewSchema } from '../../schemas/raft-view.ts';
 
 const names = ['a', 'b', 'c'];

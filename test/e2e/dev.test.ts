@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 
 import { missing } from '../setup/toolchain.ts';
-import { makeDevPlace, pidsNaming, startDev } from './dev-process.ts';
-import { eventually } from './migration-environment.ts';
+import { makeDevPlace, pidsNaming, startDev } from './support/dev-process.ts';
+import { eventually } from './support/migration-environment.ts';
 
 const run = promisify(execFile);
 const noHooks = { stop: 'none', repoint: 'none', start: 'none', probe: 'none' };

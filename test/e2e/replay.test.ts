@@ -13,31 +13,31 @@ import type { Client } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { describe, expect, test } from 'vitest';
 
-import { quiet } from '../../core/log.ts';
 import { clusterWorkflowId, groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
-import { urisNow } from '../../storage/binding/parking.ts';
+import { quiet } from '../../core/log.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { batchOf, EntryType } from '../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { releasedWorkflows } from '../../worker/control/released-workflows.ts';
+import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
+import { installRuntime } from '../../worker/temporal/temporal-runtime.ts';
 import * as workflows from '../../workflows/index.ts';
 import type { ClusterStatus } from '../../workflows/messages.ts';
-import { releasedWorkflows } from '../../worker/released-workflows.ts';
-import { workflowBundle } from '../../worker/workflow-bundle.ts';
-import { installRuntime } from '../../worker/temporal-runtime.ts';
-import { FleetEnvironment } from '../fleet/fleet-environment.ts';
-import { holdPhase } from '../soak/hold-phase.ts';
-import { MigratingReplica } from '../soak/migrating-replica.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
-import { ClusterEnvironment } from './cluster-environment.ts';
-import { eventually, MigrationEnvironment } from './migration-environment.ts';
+import { holdPhase } from '../soak/hold-phase.ts';
+import { MigratingReplica } from '../soak/migrating-replica.ts';
+import { ClusterEnvironment } from './cluster/cluster-environment.ts';
+import { FleetEnvironment } from './fleet/fleet-environment.ts';
+import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
 import {
   othersByType,
   recordedFleets,
   recordQuestions,
   recordSchedule,
   runsOf,
-} from './recorded-fleets.ts';
+} from './support/recorded-fleets.ts';
 
 const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');

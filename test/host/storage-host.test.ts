@@ -5,8 +5,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { Mutation } from '../../host/proto/gen/storage_host.ts';
 import { entriesOf } from '../../storage/testing/conformance-env.ts';
-import { makeHostPlace, startHost } from './host-process.ts';
-import { started } from './hosts-of-a-test.ts';
+import { makeHostPlace, startHost } from './support/host-process.ts';
 import {
   appendMessage,
   called,
@@ -16,7 +15,8 @@ import {
   replica,
   stateOf,
   WriteStream,
-} from './host-session.ts';
+} from './support/host-session.ts';
+import { started } from './support/hosts-of-a-test.ts';
 
 const metadata = (term: bigint, vote?: string): Mutation => ({
   truncate: undefined,

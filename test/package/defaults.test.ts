@@ -2,10 +2,10 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 
-import { migrationInput as inputOfRequest } from '../../client/migration-request.ts';
 import { migrationInput as inputOfCommand } from '../../cli/commands/start.ts';
 import { addStartOptions } from '../../cli/program/start.ts';
-import { migrationDefaults } from '../../core/migration-defaults.ts';
+import { migrationInput as inputOfRequest } from '../../client/migration-request.ts';
+import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
 import { startMigrationSchema } from '../../schemas/http/migration.ts';
 
 const replica = { cluster: 'kv', member: 'n1' };

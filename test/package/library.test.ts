@@ -1,11 +1,13 @@
 import { execFile } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { MigrationEnvironment } from '../e2e/migration-environment.ts';
+import { nativePart } from '../../storage/bulk/native-addon.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { brokenLinks } from '../tidy/page-links.ts';
@@ -27,6 +29,15 @@ function at(program: string, places: Readonly<Record<string, string>>): string {
     return text.replaceAll(written, place);
   }, program);
 }
+
+/** Moved modules that run as a process or a thread when they are loaded. */
+const programs = [
+  'api/inventory-thread',
+  'control/store-thread',
+  'host/digest-process',
+  'host/reopen-process',
+  'worker/agent-child',
+];
 
 describe('an installed package', () => {
   let installed: InstalledPackage;
@@ -62,6 +73,49 @@ describe('an installed package', () => {
     expect(await installed.compile('paths', program)).toEqual([]);
     const { output } = await installed.run(['--no-warnings', 'paths.js']);
     expect(output).toBe('1 MigrationClient quorumshift\n');
+  });
+
+  test('forwards each moved module, with its types, from its path in earlier releases', async () => {
+    const moved = Object.entries<string>(
+      JSON.parse(await readFile('scripts/moved-modules.json', 'utf8')),
+    ).filter(([former]) => !programs.includes(former));
+    const lines = moved.map(
+      ([former, present], i) => `
+        import * as former${i} from 'quorumshift/dist/${former}.js';
+        import * as present${i} from 'quorumshift/dist/${present}.js';
+        compare<typeof present${i}>('${former}', former${i}, present${i});`,
+    );
+    const program = `
+      let equal = 0;
+      function compare<Module extends object>(path: string, former: Module, present: Module) {
+        for (const name in present) if (former[name] !== present[name]) throw new Error(path);
+        equal += 1;
+      }
+      ${lines.join('')}
+      console.log(equal);`;
+    expect(await installed.compile('moved', program)).toEqual([]);
+    expect(await installed.run(['moved.js'])).toEqual({ code: 0, output: `${moved.length}\n` });
+  });
+
+  test('runs a program that is started by its path in an earlier release', async () => {
+    const directory = join(installed.root, 'digested');
+    await mkdir(directory);
+    const fixture = resolve('test/fixtures/braft/basic-1.tar.gz');
+    await promisify(execFile)('tar', ['xzf', fixture, '-C', directory]);
+    const uris = JSON.stringify(defaultFamilies().expand(`local://${directory}`));
+    const former = join(installed.directory, 'dist', 'host', 'digest-process.js');
+    const { code, output } = await installed.run([former, uris]);
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/[0-9a-f]{64}/) });
+  });
+
+  test('finds its native addon, if the checkout has built one', async () => {
+    const program = `
+      import { nativeFile, nativePart } from 'quorumshift/dist/storage/native-part.js';
+      console.log(JSON.stringify([nativeFile('.node'), nativePart !== null]));`;
+    await writeFile(join(installed.root, 'native.js'), program);
+    const [file, isLoaded] = JSON.parse((await installed.run(['native.js'])).output);
+    expect(dirname(file)).toBe(join(installed.directory, 'dist', 'native'));
+    expect(isLoaded).toBe(nativePart !== null);
   });
 
   test('has the workflow code of earlier releases', async () => {

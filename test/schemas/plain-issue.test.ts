@@ -3,8 +3,8 @@ import { z } from 'zod';
 
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { inventorySchema } from '../../schemas/inventory.ts';
-import { inPlainWords } from '../../schemas/plain-issue.ts';
-import { checkYaml, problemText } from '../../schemas/yaml-file.ts';
+import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
 
 const schema = z.strictObject({
   version: z.literal(1),

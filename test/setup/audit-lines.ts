@@ -1,7 +1,7 @@
 /** An audit log as its commands show it: whole, and followed from its first line. */
 import { expect } from 'vitest';
 
-import type { AuditLine } from '../../control/audit-chain.ts';
+import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import { runCli } from '../cli/run-cli.ts';
 
 /** The lines of one subject, in their order; the whole trail is verified before. */

@@ -1,10 +1,12 @@
-/** The release whose runs and agents today's must work with, built from this repository's history. */
+/**
+ * The release whose runs and agents today's must work with, built from this repository's history.
+ */
 import { execFile } from 'node:child_process';
 import { access, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { productCache } from '../../worker/product-cache.ts';
+import { productCache } from '../../worker/dev/product-cache.ts';
 import { registryEnvironment } from './process-environment.ts';
 
 const commit = 'd4c7126';

@@ -7,8 +7,8 @@ import { createServer, type Server } from 'node:http';
 
 import type { TestProject } from 'vitest/node';
 
-import type { TemporalServer } from '../../worker/temporal-server.ts';
-import { ReadyProcesses } from '../e2e/ready-processes.ts';
+import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
+import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
 import { makeHungTests, type HungTests } from './hung-tests.ts';
 import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';

@@ -1,6 +1,6 @@
 /**
  * Finds, or installs, what the chosen test files need besides Node. A file names it itself, by
- * `missing('temporal')`: a run of `dist/test/binding` installs no Temporal server.
+ * `missing('temporal')`: a run of `dist/test/storage/binding` installs no Temporal server.
  */
 import { execFile } from 'node:child_process';
 import { access, readFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
-import { findTemporalBinary } from '../../worker/temporal-server-source.ts';
+import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import { areRequired, isOnPath, mayBeMissing, toolchains, type Toolchain } from './toolchain.ts';

@@ -10,7 +10,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
-import { productCache } from '../../worker/product-cache.ts';
+import { productCache } from '../../worker/dev/product-cache.ts';
 
 const requirements = resolve('test/api/schemathesis-requirements.txt');
 

@@ -1,5 +1,5 @@
 /** Puts what a rollout follows into the control plane’s store. */
-import { openControlStore } from '../../control/control-store.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 
 /** @returns its digest */

@@ -2,9 +2,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { freePort } from './free-ports.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
-import { startTemporalServer, type TemporalServer } from '../../worker/temporal-server.ts';
 
 /** Temporal's default, for tests with one try to catch a phase: each lasts some 100 ms. */
 export const unhurried = { 'history.transferProcessorMaxPollRPS': 20 };

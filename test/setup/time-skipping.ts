@@ -10,7 +10,7 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:f
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
-import { productCache } from '../../worker/product-cache.ts';
+import { productCache } from '../../worker/dev/product-cache.ts';
 
 const pom = resolve('test/setup/time-skipping/pom.xml');
 /** `<SHA-256>  <file name>`, a line for each jar. */

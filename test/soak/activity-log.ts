@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 
 import { isStepPhase, phases, type Phase } from '../../core/phases.ts';
-import type { LoggedActivity } from './simulated-agents.ts';
+import type { LoggedActivity } from './fleet/simulated-agents.ts';
 
 export interface LogFindings {
   /** Clusters under way at once, at most. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { checkCampaign } from './campaign-report.ts';
-import type { CampaignFindings, CampaignOptions } from './fleet-campaign.ts';
+import type { CampaignFindings, CampaignOptions } from './fleet/fleet-campaign.ts';
 
 const options: CampaignOptions = {
   bin: '',

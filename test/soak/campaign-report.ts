@@ -1,8 +1,8 @@
 /** What a campaign must have held, and what it says. */
 import assert from 'node:assert/strict';
 
-import type { CampaignFindings, CampaignOptions } from './fleet-campaign.ts';
 import { busySeconds } from './activity-log.ts';
+import type { CampaignFindings, CampaignOptions } from './fleet/fleet-campaign.ts';
 
 /** The server ends a workflow whose history has more. */
 const historyEvents = 51_200;

@@ -5,9 +5,9 @@
  */
 import { parseArgs } from 'node:util';
 
-import { findTemporalBinary } from '../../worker/temporal-server-source.ts';
+import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { checkCampaign, reportCampaign } from './campaign-report.ts';
-import { FleetCampaign } from './fleet-campaign.ts';
+import { FleetCampaign } from './fleet/fleet-campaign.ts';
 
 const { values } = parseArgs({
   options: {

@@ -8,7 +8,7 @@ import { basename } from 'node:path';
 
 import type { Direction, Phase } from '../../core/phases.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
-import type { RecordStore } from '../../storage/binding/record-store.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 
 export interface PhaseHold {
   readonly phase: Phase;

@@ -5,9 +5,9 @@
  */
 import { parseArgs } from 'node:util';
 
-import { findTemporalBinary } from '../../worker/temporal-server-source.ts';
+import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
+import { KillableFleet } from './fleet/killable-fleet.ts';
 import { runCampaign } from './kill-campaign.ts';
-import { KillableFleet } from './killable-fleet.ts';
 
 const { values } = parseArgs({
   options: {

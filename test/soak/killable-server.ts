@@ -2,9 +2,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { makeServerDirectory } from '../setup/test-server.ts';
-import { startTemporalServer, type TemporalServer } from '../../worker/temporal-server.ts';
 
 export class KillableServer {
   readonly address: string;

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 
 import { isLong } from '../setup/long.ts';
 import { missing } from '../setup/toolchain.ts';
-import { runHostCampaign } from './host-campaign.ts';
-import { runLiveCampaign } from './live-campaign.ts';
+import { runHostCampaign } from './live/host-campaign.ts';
+import { runLiveCampaign } from './live/live-campaign.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 /** More by QUORUMSHIFT_LONG=1. */

@@ -11,9 +11,9 @@
  */
 import { parseArgs } from 'node:util';
 
-import { findTemporalBinary } from '../../worker/temporal-server-source.ts';
-import { runHostCampaign } from './host-campaign.ts';
-import { runLiveCampaign } from './live-campaign.ts';
+import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
+import { runHostCampaign } from './live/host-campaign.ts';
+import { runLiveCampaign } from './live/live-campaign.ts';
 
 const { values } = parseArgs({
   options: {

@@ -9,13 +9,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { QuorumshiftError } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { verifyJournal } from '../../storage/binding/journal.ts';
-import { ownPaths } from '../../storage/binding/parking.ts';
-import type { RecordStore } from '../../storage/binding/record-store.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { verifyJournal } from '../../storage/binding/record/journal.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { batchOf, EntryType } from '../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
-import { nodeFileLayer } from '../../storage/node-file-layer.ts';
-import type { MigrationEnvironment } from '../e2e/migration-environment.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import type { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 
 const families = ['rocksdb', 'sqlite', 'local'] as const;
 

@@ -5,14 +5,14 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { ClusterClient, type ClusterReportSeen } from '../../client/cluster-client.ts';
+import { ClusterClient, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { seededRandom, type SeededRandom } from '../../storage/testing/seeded-random.ts';
 import type { ClusterStatus } from '../../workflows/messages.ts';
+import type { SimulatedFleet } from './fleet/simulated-fleet.ts';
+import { given, withClusters, type OperatorCampaign } from './fleet/steered-clusters.ts';
 import { RandomActions } from './random-actions.ts';
-import type { SimulatedFleet } from './simulated-fleet.ts';
-import { given, withClusters, type OperatorCampaign } from './steered-clusters.ts';
 
 const lookMs = 200;
 

@@ -1,8 +1,8 @@
 /** A replica for each phase of a migration, forward and back, to be held there at once. */
 import { phases, type Phase } from '../../core/phases.ts';
 import { isLong } from '../setup/long.ts';
+import { KillableFleet } from './fleet/killable-fleet.ts';
 import { holdPhase, type PhaseHold } from './hold-phase.ts';
-import { KillableFleet } from './killable-fleet.ts';
 import { MigratingReplica, type RunningMigration } from './migrating-replica.ts';
 import { forwardPhases, reversalPhases, rollbackPhases } from './walk-phases.ts';
 

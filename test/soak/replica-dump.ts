@@ -8,7 +8,7 @@ import type {
   WriteSnapshotRequest,
 } from '../../host/proto/gen/storage_host.ts';
 import { batchOf, canonicalBytes } from '../../storage/entry-batch.ts';
-import { byPathBytes } from '../../storage/snapshot-path.ts';
+import { byPathBytes } from '../../storage/snapshots/snapshot-path.ts';
 import {
   dumpEntry,
   dumpFile,
@@ -17,7 +17,7 @@ import {
   type StateDump,
 } from '../../storage/testing/state-dump.ts';
 import type { ModelMutation, ModelSnapshot } from '../../storage/testing/state-model.ts';
-import { readEntries, replica, stateOf } from '../host/host-session.ts';
+import { readEntries, replica, stateOf } from '../host/support/host-session.ts';
 
 export async function dumpReplica(client: StorageHostClient, member: string): Promise<StateDump> {
   const { firstIndex, lastIndex, metadata } = await stateOf(client, member);

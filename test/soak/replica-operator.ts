@@ -1,7 +1,7 @@
 /** Who moves a replica that a storage host serves: by commands that can be killed, or by calls. */
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
-import { AdminClient, type Asked } from '../../host/admin-client.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
+import { AdminClient, type Asked } from '../../host/protocol/admin-client.ts';
 import { OperatorCommand, type CommandResult } from './operator-command.ts';
 
 export type ReplicaCommand = 'mirror' | 'prove' | 'cutover' | 'finalize' | 'drop';

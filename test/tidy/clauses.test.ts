@@ -1,4 +1,6 @@
-/** The clauses of docs/internals/guarantees.md: whatever is cited is there, and each one has a test. */
+/**
+ * The clauses of docs/internals/guarantees.md: whatever is cited is there, and each one has a test.
+ */
 import { expect, test } from 'vitest';
 
 import { sourceFiles, type SourceFile } from './source-files.ts';

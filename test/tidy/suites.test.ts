@@ -9,8 +9,8 @@ import { filesOf, matches, type Suite } from '../setup/suites.ts';
 
 /** The gate runs at least one of the files of each kind. */
 const kinds = {
-  Go: /^go\//,
-  'C++': /^cpp\/(?!earlier-host)/,
+  Go: /^integrations\/go\//,
+  'C++': /^integrations\/cpp\/(?!earlier-host)/,
   crash: /crash\.test/,
   'power loss': /power-loss\.test/,
   soak: /^soak\/.*soak\.test/,
@@ -18,7 +18,7 @@ const kinds = {
   'API fuzzing': /^api\/schemathesis/,
   simulator: /^simulation\//,
   replay: /^e2e\/replay/,
-  upgrade: /^fleet\/upgrade/,
+  upgrade: /^e2e\/fleet\/upgrade/,
 };
 
 /** A third file at once (vitest.config.ts) uses what the others leave. */

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
-import { FleetEnvironment } from '../fleet/fleet-environment.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
+import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { missing } from '../setup/toolchain.ts';
 import { TestBrowser } from './browser.ts';
 

@@ -6,9 +6,9 @@ import type { Client } from '@temporalio/client';
 import { defineSearchAttributeKey } from '@temporalio/common';
 
 import { inParallel } from '../../client/in-parallel.ts';
-import type { SearchAttributeName } from '../../core/search-attributes.ts';
-import { connectClient } from '../../worker/temporal-connection.ts';
-import type { TemporalServer } from '../../worker/temporal-server.ts';
+import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
+import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { startTestServer } from '../setup/test-server.ts';
 
 const startedAtOnce = 32;

@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/control-store.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import type { Role } from '../../core/roles.ts';
-import { FleetEnvironment } from '../fleet/fleet-environment.ts';
+import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { missing } from '../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from './browser.ts';
 

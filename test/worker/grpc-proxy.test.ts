@@ -3,8 +3,8 @@ import { createServer, type AddressInfo } from 'node:net';
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { proxyVariableFor } from '../../worker/grpc-proxy.ts';
-import { connectClient } from '../../worker/temporal-connection.ts';
+import { proxyVariableFor } from '../../worker/temporal/grpc-proxy.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import type { MigrationMode, Phase } from '../../core/phases.ts';
 import type { BindingRecord, StepResult } from '../../schemas/binding-record.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
-import { firstRecord } from '../../storage/binding/first-record.ts';
-import { recoveryObstacles, recoverySteps } from '../../worker/recovery-plan.ts';
+import { firstRecord } from '../../storage/binding/record/first-record.ts';
+import { recoveryObstacles, recoverySteps } from '../../worker/recovery/recovery-plan.ts';
 
 const source = { log: 'local:///a/log', meta: 'local:///a/meta', snapshot: '' };
 const target = { log: 'rocksdb:///b', meta: 'rocksdb:///b', snapshot: '' };

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 
 import { expect, test } from 'vitest';
 
+import { sdkLogger } from '../../worker/temporal/temporal-runtime.ts';
 import { program } from '../cli/run-cli.ts';
-import { eventually } from '../e2e/eventually.ts';
+import { eventually } from '../e2e/support/eventually.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
-import { sdkLogger } from '../../worker/temporal-runtime.ts';
 
 test.skipIf(missing('temporal'))(
   'a control worker whose server is gone says so in lines that programs can read',

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 
 import { expect, onTestFinished, test } from 'vitest';
 
-import { connectClient } from '../../worker/temporal-connection.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { resolveTemporalServer } from '../../worker/temporal-server-source.ts';
-import { eventually } from '../e2e/migration-environment.ts';
+import { resolveTemporalServer } from '../../worker/dev/temporal-server-source.ts';
+import { eventually } from '../e2e/support/migration-environment.ts';
 import { freePort } from '../setup/free-ports.ts';
 
 const release = 'temporal version 1.5.1 (Server 1.29.1, UI 2.42.1)';

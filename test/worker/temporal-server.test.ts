@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { startTemporalServer, type TemporalServer } from '../../worker/temporal-server.ts';
+import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { missing } from '../setup/toolchain.ts';
 

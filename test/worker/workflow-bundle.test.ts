@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import type * as bundleModule from '../../worker/workflow-bundle.ts';
+import type * as bundleModule from '../../worker/control/workflow-bundle.ts';
 
 type Bundles = typeof bundleModule;
 
@@ -20,7 +20,7 @@ beforeAll(async () => {
   }
   await cp(resolve('package.json'), join(directory, 'package.json'));
   await symlink(resolve('node_modules'), join(directory, 'node_modules'));
-  const module = pathToFileURL(join(directory, 'dist', 'worker', 'workflow-bundle.js'));
+  const module = pathToFileURL(join(directory, 'dist', 'worker', 'control', 'workflow-bundle.js'));
   bundles = (await import(module.href)) as Bundles;
 });
 

@@ -4,8 +4,8 @@ import { beforeAll, expect, test } from 'vitest';
 
 import { quiet } from '../../core/log.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import { installRuntime } from '../../worker/temporal-runtime.ts';
-import { workflowBundle } from '../../worker/workflow-bundle.ts';
+import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
+import { installRuntime } from '../../worker/temporal/temporal-runtime.ts';
 
 let bundle: { readonly code: string };
 

@@ -1,7 +1,7 @@
 /** What the tests of decisions begin from: a cluster of three, and what others tell a workflow. */
 import type { BindingView } from '../../activities/contract.ts';
 import type { Phase } from '../../core/phases.ts';
-import type { RaftView } from '../../core/raft-view.ts';
+import type { RaftView } from '../../core/raft/raft-view.ts';
 import { clusterRolloutSchema } from '../../schemas/cluster-rollout.ts';
 import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
 import { ClusterState, progressOf } from '../../workflows/cluster/state.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
-import { MigrationEnvironment, statusOf } from '../e2e/migration-environment.ts';
+import { MigrationEnvironment, statusOf } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 

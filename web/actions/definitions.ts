@@ -1,7 +1,7 @@
 /** What may be requested of a migration or rollout: what it does, who may, and by which command. */
-import { losses, lossNames, type Loss } from '../../core/losses.ts';
+import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
-import { quoted } from '../../core/shell-word.ts';
+import { quoted } from '../../core/text/shell-word.ts';
 
 export type SubjectKind = 'replica' | 'cluster' | 'fleet' | 'schedule';
 

@@ -1,6 +1,6 @@
 /** The rollout of a cluster: its members in their order, who is next, and why it waits. */
-import { bytesText } from '../../core/amount-text.ts';
 import { phases } from '../../core/phases.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { timeText } from '../clock.ts';

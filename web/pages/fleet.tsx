@@ -1,5 +1,5 @@
 /** The rollout of a fleet: waves, budget, slots, windows, and the clusters under way. */
-import { bytesText, durationText } from '../../core/amount-text.ts';
+import { bytesText, durationText } from '../../core/text/amount-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';

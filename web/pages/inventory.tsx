@@ -1,7 +1,7 @@
 /** The present inventory, and how it differs from what the machines report. */
 import { useMemo, useState } from 'preact/hooks';
 
-import { instanceText } from '../../core/instance-text.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, change, newKey, Refusal, type Schemas } from '../api.ts';
 import { timeText } from '../clock.ts';

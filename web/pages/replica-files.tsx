@@ -1,7 +1,7 @@
 /** What a replica's machine keeps: proofs, reports of differences, and the journal. */
 import { useState } from 'preact/hooks';
 
-import { bytesText } from '../../core/amount-text.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, Refusal, type Schemas } from '../api.ts';
 import { timeText } from '../clock.ts';

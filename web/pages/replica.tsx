@@ -1,6 +1,6 @@
 /** The migration of a replica: its steps, its speed, its proof, and what may be done. */
-import { instanceAt, instanceText } from '../../core/instance-text.ts';
 import { isPhase } from '../../core/phases.ts';
+import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';

@@ -1,5 +1,5 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
-import { durationText } from '../../core/amount-text.ts';
+import { durationText } from '../../core/text/amount-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';

@@ -1,4 +1,4 @@
-import { bytesText, durationText } from '../../core/amount-text.ts';
+import { bytesText, durationText } from '../../core/text/amount-text.ts';
 import type { Schemas } from '../api.ts';
 
 /** Of the copy or comparison under way: how far it is, how fast, and how long it will take. */

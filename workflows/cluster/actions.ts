@@ -2,11 +2,11 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
-import { isSameRaftId } from '../../core/raft-id.ts';
+import { isSameRaftId } from '../../core/raft/raft-id.ts';
+import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { untilStored } from '../shared/audit-log.ts';
-import type { ActionTable } from '../shared/actions.ts';
 import { failureOf } from '../shared/failures.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/until-news.ts';
@@ -21,10 +21,10 @@ import {
   startLine,
 } from './audit-lines.ts';
 import { checkMembers, checkNext } from './check-members.ts';
+import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
 import { candidateOf, isGoingBack, isOpen, type Member } from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
-import { checkAgainMs } from './group-risk.ts';
 import { alarmMs } from './next-action.ts';
 import { preflight } from './preflight.ts';
 import { obeyEarly, type ClusterLog } from './requests.ts';

@@ -3,9 +3,9 @@
  * written again, by whichever run of the rollout, is there once. Pure.
  */
 import type { AuditEntry, ProofName } from '../../activities/contract.ts';
-import { canonicalJson } from '../../core/canonical-json.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
-import { rolloutText } from '../../core/rollout-text.ts';
+import { rolloutText } from '../../core/migration/rollout-input-text.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { Operation } from '../messages.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';

@@ -2,7 +2,7 @@
 import type { BindingView } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
-import type { GroupHealth, SeenMember } from '../../core/quorum.ts';
+import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';

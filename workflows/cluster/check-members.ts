@@ -1,5 +1,5 @@
 /** Checks the group of a rollout, and keeps in its state what that says of each member. */
-import { healthOf, orderOf, refusalsOf } from '../../core/quorum.ts';
+import { healthOf, orderOf, refusalsOf } from '../../core/raft/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
 import { withRules } from './rules.ts';

@@ -2,7 +2,7 @@
  * Whether the group can lose a member now (ROLL-3, I14). Asked right before each step that puts one
  * at risk, with a check of the group that is seconds old. Pure.
  */
-import { refusalsOf, successorOf } from '../../core/quorum.ts';
+import { refusalsOf, successorOf } from '../../core/raft/quorum.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';

@@ -1,5 +1,5 @@
 /** What a rollout asks of one member: the input of its migration, the same whenever it is made. */
-import { migrationInputText } from '../../core/migration-input-text.ts';
+import { migrationInputText } from '../../core/migration/migration-input-text.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { sha256Text } from '../shared/sha256-text.ts';

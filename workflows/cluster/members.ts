@@ -1,6 +1,6 @@
 /** How a rollout sees its members: each by the newest report of its migration. Pure. */
 import type { MigrationMode } from '../../core/phases.ts';
-import type { Candidate, MemberHealth } from '../../core/quorum.ts';
+import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
 

@@ -9,8 +9,8 @@ import {
 } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
-import type { migrateReplica } from '../replica/workflow.ts';
 import { coordinateSignal, memberOrderSignal } from '../messages.ts';
+import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { Children } from '../shared/children.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';

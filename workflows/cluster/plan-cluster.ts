@@ -1,15 +1,15 @@
 /** What a rollout would find: its order, what speaks against it now, each member's checks. */
 import type { Finding } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
-import { isMovedAlready } from '../../core/moved-already.ts';
-import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/quorum.ts';
-import { isWarning } from '../../core/warnings.ts';
+import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { isWarning } from '../../core/migration/warnings.ts';
+import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
 import { checkGroup } from './check-group.ts';
 import { memberInput, memberMigrationId } from './member-input.ts';
-import type { MemberSize } from '../messages.ts';
 
 export interface MemberPlan {
   readonly member: string;

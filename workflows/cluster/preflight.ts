@@ -1,11 +1,11 @@
 /** Before anything changes every member is reached, its state read, every check made (ROLL-2). */
 import { patched } from '@temporalio/workflow';
 
-import { isMovedAlready } from '../../core/moved-already.ts';
-import { memberAttemptOf } from './member-input.ts';
+import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
 import { checkAgainMs } from './group-risk.ts';
+import { memberAttemptOf } from './member-input.ts';
 import type { Member } from './members.ts';
 import { planMember } from './plan-cluster.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } from './state.ts';

@@ -1,6 +1,6 @@
 import { patched } from '@temporalio/workflow';
 
-import type { GroupHealth } from '../../core/quorum.ts';
+import type { GroupHealth } from '../../core/raft/quorum.ts';
 import type { ClusterState } from './state.ts';
 
 /** Called before whatever reads {@link ClusterState.hasOldRules}: a replay may have ended since. */

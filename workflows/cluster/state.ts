@@ -2,7 +2,7 @@
  * What a cluster's rollout knows: its members, what was requested, and what it was told of the
  * group. Plain JSON: a run that continues as new hands it over whole.
  */
-import type { GroupHealth, Refusal } from '../../core/quorum.ts';
+import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type {
   ClusterOrder,

@@ -10,9 +10,9 @@ import {
   type MigrateClusterResult,
   type RolloutOutcome,
 } from '../messages.ts';
+import { carryOut, waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog } from '../shared/audit-log.ts';
-import { carryOut, waitingSince } from '../shared/actions.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import type { ClusterAction } from './action.ts';

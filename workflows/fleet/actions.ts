@@ -3,8 +3,8 @@ import { patched } from '@temporalio/workflow';
 
 import type { ClusterResult } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
-import { untilStored } from '../shared/audit-log.ts';
 import type { ActionTable } from '../shared/actions.ts';
+import { untilStored } from '../shared/audit-log.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/until-news.ts';
 import { readWindow } from '../shared/windows.ts';
@@ -12,8 +12,8 @@ import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
 import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
-import type { ClusterRollouts } from './rollouts.ts';
 import { countEnded, endCluster } from './results.ts';
+import type { ClusterRollouts } from './rollouts.ts';
 import {
   clusterNamed,
   clustersAt,

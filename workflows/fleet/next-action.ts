@@ -7,7 +7,7 @@
  * steps as slots, windows, approvals and the failure budget allow (`toGoOn`), wave after wave,
  * until all have ended (`toEnd`).
  */
-import { Slots, whoBegins, type PlannedWave } from '../../core/fleet-plan.ts';
+import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';

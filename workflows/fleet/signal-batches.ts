@@ -8,7 +8,7 @@
  */
 import { condition, patched, proxyActivities, uuid4 } from '@temporalio/workflow';
 
-import type { SignalActivities, SignalToSend } from '../../activities/send-signals.ts';
+import type { SignalActivities, SignalToSend } from '../../activities/control/send-signals.ts';
 import { signalTo, type Deliver } from '../shared/outbox.ts';
 
 /** Sent at once. The first ones of a stop are for the clusters that are under way. */

@@ -3,7 +3,7 @@
  * and what was requested. Whatever has ended is in the control plane's store.
  */
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
-import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/fleet-plan.ts';
+import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type {
   Decision,
   FleetCounts,

@@ -14,9 +14,9 @@ import {
 
 import { fleetWorkflowId } from '../../core/ids.ts';
 import type { MigrateFleetRequest, MigrateFleetResult, RolloutOutcome } from '../messages.ts';
+import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog, untilStored } from '../shared/audit-log.ts';
-import { carryOut } from '../shared/actions.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';

@@ -17,8 +17,8 @@ import type {
   ReplicaPage,
 } from '../../activities/contract.ts';
 import { contractVersion, hostControlTaskQueue } from '../../core/ids.ts';
-import { failureOf } from '../shared/failures.ts';
 import { askAgent } from '../shared/agent-calls.ts';
+import { failureOf } from '../shared/failures.ts';
 
 /** An agent that is there answers in milliseconds. */
 const patienceMs = 5_000;

@@ -9,8 +9,8 @@ import {
 
 import { replicaText } from '../../core/ids.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
-import { untilOneIsBack } from '../shared/agent-return.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
+import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf, requirePassed } from '../shared/failures.ts';
 import { untilNews } from '../shared/until-news.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';

@@ -3,7 +3,7 @@ import { patched, setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
-import type { Loss } from '../../core/losses.ts';
+import type { Loss } from '../../core/migration/losses.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
   type CoordinateRequest,

@@ -3,7 +3,12 @@
  * calls before they have an effect. That is either the same machine after a reboot, which the
  * migration follows, or a clone, and then it waits until one agent is left.
  */
-import { agentsText, callsPerRound, rollCall, type AnsweringAgent } from '../../core/roll-call.ts';
+import {
+  agentsText,
+  callsPerRound,
+  rollCall,
+  type AnsweringAgent,
+} from '../../core/migration/clone-detection.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
 import type { ReplicaState } from './state.ts';
 

@@ -3,6 +3,7 @@
  * plain JSON: a run that continues as new hands it over whole. The class only gives first values.
  */
 import type { BindingView, Finding, ProofName } from '../../activities/contract.ts';
+import type { Loss } from '../../core/migration/losses.ts';
 import {
   forwardStart,
   isInTransition,
@@ -11,7 +12,6 @@ import {
   type Phase,
   type Position,
 } from '../../core/phases.ts';
-import type { Loss } from '../../core/losses.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {

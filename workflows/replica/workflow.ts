@@ -7,9 +7,9 @@ import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temp
 
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
+import { waitingSince } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { keepShown } from '../shared/attributes.ts';
-import { waitingSince } from '../shared/actions.ts';
 import { failureOf } from '../shared/failures.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { attempt } from './actions.ts';

@@ -12,9 +12,9 @@ import {
 } from '@temporalio/workflow';
 
 import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
-import { attributePairs } from '../shared/attributes.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts';
+import { attributePairs } from '../shared/attributes.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
 /** Between two looks at a rollout of the fleet that somebody else has started. */

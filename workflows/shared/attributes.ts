@@ -5,7 +5,7 @@
 import { defineSearchAttributeKey, type SearchAttributePair } from '@temporalio/common';
 import { upsertSearchAttributes } from '@temporalio/workflow';
 
-import type { SearchAttributeName } from '../../core/search-attributes.ts';
+import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
 import { keepSent } from './keep-sent.ts';
 
 /** Shorter states are passed over: each change is a write of the server's own database. */

@@ -7,12 +7,14 @@
  * records commands that a replay, which sees the events at the later time, does not issue.
  *
  * This interceptor fails such a query, which makes the SDK drop the cached run. The client asks
- * again (core/early-query.ts). It never fails a workflow task or a replay: two real tasks have
- * the same time too if the server's clock was set back, and that run must stay readable.
+ * again (core/temporal/early-query.ts). It never fails a workflow task or a replay: two real tasks
+ * have the same time too if the server's clock was set back, and that run must stay readable.
  */
 import type { WorkflowInterceptors } from '@temporalio/workflow';
 
-/** Must use nothing outside its own body: worker/released-workflows.ts copies it as text. */
+/**
+ * Must use nothing outside its own body: worker/control/released-workflows.ts copies it as text.
+ */
 export function interceptors(): WorkflowInterceptors {
   let last = { time: '', historyLength: 0, wasEarly: false };
   return {

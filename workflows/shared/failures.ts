@@ -9,7 +9,7 @@ import {
 import type { Finding } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { type ErrorCode, messageOf } from '../../core/errors.ts';
-import { choicesIn, type Loss } from '../../core/losses.ts';
+import { choicesIn, type Loss } from '../../core/migration/losses.ts';
 
 export interface Failure {
   readonly kind:

@@ -5,7 +5,7 @@
  * better what a workflow waits for.
  *
  * So in workflows an error without a message has no stack. All others keep theirs. This module is
- * loaded once for all runs (worker/workflow-bundle.ts).
+ * loaded once for all runs (worker/control/workflow-bundle.ts).
  */
 const withoutBareStacks: ErrorConstructor = new Proxy(Error, {
   construct(Plain, given: unknown[], Made): Error {

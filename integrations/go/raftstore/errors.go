@@ -46,7 +46,7 @@ func (e *Error) Error() string {
 // Unwrap gives the cause to errors.Is and errors.As.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Trailing metadata of a failed call (host/grpc-errors.ts).
+// Trailing metadata of a failed call (host/protocol/grpc-errors.ts).
 const (
 	codeKey      = "quorumshift-code"
 	retryableKey = "quorumshift-retryable"

@@ -12,26 +12,26 @@ import type {
   StateOnDisk,
 } from '../../contracts.ts';
 import { termAt } from '../../entry-batch.ts';
-import type { FileLayer } from '../../file-layer.ts';
-import { makeDirectories } from '../../files.ts';
+import { makeDirectories } from '../../files/durable-files.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
 import {
   manageInstance,
   type ManagedInstanceOptions,
   type StoreEngine,
 } from '../../managed-instance.ts';
 import { initialMeta } from '../../meta-rules.ts';
-import { equalRuns } from './equal-runs.ts';
-import { loadLog, requireWritable, type LoadedLog } from './load-log.ts';
-import { readIntent, withIntent, type LogIntent } from './log-intent.ts';
-import { readLog, type ReadableLog } from './log-reader.ts';
-import { LogWriter } from './log-writer.ts';
-import { loadMeta, MetaStore, type MetaAddress } from './meta-store.ts';
-import { isDirectory, occupiedPlaces } from './place-state.ts';
-import type { LocalPlaces } from './places.ts';
-import { logMetaName } from './segment-name.ts';
-import { unlistedWarning } from './snapshot-files.ts';
-import { findSnapshots, requireVisible } from './snapshot-place.ts';
-import { noSnapshots, SnapshotStore, unreadableSnapshot } from './snapshot-store.ts';
+import { logMetaName } from './format/segment-name.ts';
+import { equalRuns } from './log/equal-runs.ts';
+import { loadLog, requireWritable, type LoadedLog } from './log/load-log.ts';
+import { readIntent, withIntent, type LogIntent } from './log/log-intent.ts';
+import { readLog, type ReadableLog } from './log/log-reader.ts';
+import { LogWriter } from './log/log-writer.ts';
+import { loadMeta, MetaStore, type MetaAddress } from './metadata/meta-store.ts';
+import { isDirectory, occupiedPlaces } from './path-state.ts';
+import type { LocalPlaces } from './paths.ts';
+import { findSnapshots, requireVisible } from './snapshots/snapshot-directory.ts';
+import { unlistedWarning } from './snapshots/snapshot-files.ts';
+import { noSnapshots, SnapshotStore, unreadableSnapshot } from './snapshots/snapshot-store.ts';
 import { rewriteFile, syncFile, syncTree } from './sync-tree.ts';
 
 export interface OpenLocalOptions {

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
+import { votedForProblem } from '../../braft-payloads/peer-id.ts';
 import type {
   Family,
   FamilyLimits,
@@ -14,16 +15,22 @@ import type {
   OpenMode,
   StagingInstance,
 } from '../../contracts.ts';
-import type { FileLayer } from '../../file-layer.ts';
-import { makeDirectories } from '../../files.ts';
-import { lockInstance } from '../../instance-lock.ts';
-import { readStagingMarker, refuseStaging, writeStagingMarker } from '../../staging-marker.ts';
+import { makeDirectories } from '../../files/durable-files.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import { lockInstance } from '../../files/instance-lock.ts';
+import {
+  readStagingMarker,
+  refuseStaging,
+  writeStagingMarker,
+} from '../../files/staging-marker.ts';
 import { openForWriting, openReadOnly, stateOnDisk, type OpenLocalOptions } from './engine.ts';
-import { encodeLogMeta } from './messages.ts';
-import { votedForProblem } from '../../braft-payloads/peer-id.ts';
-import { checkSegmentsAhead } from './load-log.ts';
-import { MergedMeta, readMergedMeta } from './merged-meta.ts';
-import { clearPlaces, isDirectory, occupiedPlaces } from './place-state.ts';
+import { encodeLogMeta } from './format/messages.ts';
+import { writeProtobufFile } from './format/protobuf-file.ts';
+import { logMetaName, parseLogName } from './format/segment-name.ts';
+import { checkSegmentsAhead } from './log/load-log.ts';
+import { defaultMaxSegmentBytes } from './log/segment-run.ts';
+import { MergedMeta, readMergedMeta } from './metadata/merged-meta.ts';
+import { clearPlaces, isDirectory, occupiedPlaces } from './path-state.ts';
 import {
   expandLocal,
   instancePlaces,
@@ -33,11 +40,8 @@ import {
   mixedScheme,
   relocateLocal,
   type LocalPlaces,
-} from './places.ts';
-import { writeProtobufFile } from './protobuf-file.ts';
-import { logMetaName, parseLogName } from './segment-name.ts';
-import { defaultMaxSegmentBytes } from './segment-run.ts';
-import { localPathProblem, snapshotIndex } from './snapshot-place.ts';
+} from './paths.ts';
+import { localPathProblem, snapshotIndex } from './snapshots/snapshot-directory.ts';
 import { hasPublishedMeta, LocalStaging } from './staging.ts';
 
 const familyName = 'local';

@@ -17,32 +17,32 @@ import type {
   StagingProgress,
 } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
-import type { FileLayer } from '../../file-layer.ts';
-import { removeTree } from '../../files.ts';
-import { checkLimits, checkVote } from '../../mutation-plan.ts';
-import { removeStagingMarker, writeStagingMarker } from '../../staging-marker.ts';
-import { metaAddress, type OpenLocalOptions } from './engine.ts';
-import { encodeLogMeta } from './messages.ts';
-import {
-  auxiliaryMetaName,
-  isStoredAs,
-  loadMeta,
-  MetaStore,
-  type MetaAddress,
-} from './meta-store.ts';
-import { raftMetaPath } from './places.ts';
-import { writeProtobufFile } from './protobuf-file.ts';
 import {
   metaFromJson,
   metaToJson,
   readSealed,
   writeSealed,
   type MetaJson,
-} from '../../sealed-json.ts';
-import { logMetaName } from './segment-name.ts';
-import { snapshotIndex, temporaryName } from './snapshot-place.ts';
-import { noSnapshots, SnapshotStore } from './snapshot-store.ts';
-import { StagedLog } from './staged-log.ts';
+} from '../../files/checksummed-json.ts';
+import { removeTree } from '../../files/durable-files.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import { removeStagingMarker, writeStagingMarker } from '../../files/staging-marker.ts';
+import { checkLimits, checkVote } from '../../mutation-plan.ts';
+import { metaAddress, type OpenLocalOptions } from './engine.ts';
+import { encodeLogMeta } from './format/messages.ts';
+import { writeProtobufFile } from './format/protobuf-file.ts';
+import { logMetaName } from './format/segment-name.ts';
+import { StagedLog } from './log/staged-log.ts';
+import {
+  auxiliaryMetaName,
+  isStoredAs,
+  loadMeta,
+  MetaStore,
+  type MetaAddress,
+} from './metadata/meta-store.ts';
+import { raftMetaPath } from './paths.ts';
+import { snapshotIndex, temporaryName } from './snapshots/snapshot-directory.ts';
+import { noSnapshots, SnapshotStore } from './snapshots/snapshot-store.ts';
 
 /** Metadata that waits for publishing, where it goes to a LevelDB shared with other groups. */
 const stagedMetaName = 'quorumshift-staged-meta';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 
-import type { FileLayer } from '../../file-layer.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
 
 /** Bytes of one step of {@link rewriteFile}. */
 const rewriteBytes = 1024 * 1024;

@@ -3,11 +3,16 @@
  * together. Deterministic, and without any file system (FAM-8).
  */
 import type { DurableState } from '../../contracts.ts';
-import { canonicalBytes, offsetAt, type EntryBatch } from '../../entry-batch.ts';
+import {
+  canonicalBytes,
+  clipBatch,
+  offsetAt,
+  splitBatch,
+  type EntryBatch,
+} from '../../entry-batch.ts';
 import type { StoreEngine } from '../../managed-instance.ts';
 import { initialMeta } from '../../meta-rules.ts';
 import type { MutationPlan } from '../../mutation-plan.ts';
-import { clipBatch, splitBatch } from '../../split-batch.ts';
 import {
   foundInMemory,
   MemorySnapshotWriter,

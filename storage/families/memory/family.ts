@@ -11,9 +11,9 @@ import type {
   OpenMode,
   StagingInstance,
 } from '../../contracts.ts';
-import { parseUri } from '../../instance-uris.ts';
 import { manageInstance } from '../../managed-instance.ts';
-import { snapshotPathFault } from '../../snapshot-path.ts';
+import { snapshotPathFault } from '../../snapshots/snapshot-path.ts';
+import { parseUri } from '../../uris/instance-uris.ts';
 import { emptyContent, memoryEngine, stateOf, type MemoryContent } from './engine.ts';
 import type { TaggedSnapshots } from './snapshots.ts';
 import { MemoryStaging, type MemoryCheckpoint } from './staging.ts';

@@ -10,7 +10,7 @@ import type {
   SnapshotReader,
   SnapshotWriter,
 } from '../../contracts.ts';
-import { byPathBytes, SnapshotPaths } from '../../snapshot-path.ts';
+import { byPathBytes, SnapshotPaths } from '../../snapshots/snapshot-path.ts';
 
 /** Readers give pieces of at most this many bytes, as the contract says. */
 const pieceBytes = 1024 * 1024;

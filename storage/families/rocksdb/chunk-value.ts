@@ -10,10 +10,10 @@
  * RocksDB makes and checks checksums of every byte several times, and writes it twice.
  */
 
-import { bulkCrc32c } from '../../crc32c.ts';
+import { buffersSpent } from '../../bulk/buffer-collection.ts';
+import { bulkCrc32c } from '../../bulk/crc32c.ts';
+import { doneWith, isCompressible, pack, unpack } from '../../bulk/lz4.ts';
 import type { NewChunk } from '../../engines/chunk-store.ts';
-import { doneWith, isCompressible, pack, unpack } from '../../lz4.ts';
-import { buffersSpent } from '../../spent-buffers.ts';
 
 const ValueKind = { PLAIN: 2, LZ4: 3, PLAIN_UNSEALED: 0, LZ4_UNSEALED: 1 } as const;
 

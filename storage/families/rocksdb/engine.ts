@@ -26,10 +26,8 @@ import type RocksDb from '@salto-io/rocksdb';
 import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
 import { fail, messageOf } from '../../../core/errors.ts';
-import { prefetch } from '../../prefetch.ts';
-import { nodeFileLayer } from '../../node-file-layer.ts';
-import { shareNativeHeaps } from '../../native-heap.ts';
-import { buffersSpent } from '../../spent-buffers.ts';
+import { buffersSpent } from '../../bulk/buffer-collection.ts';
+import { prefetch } from '../../bulk/prefetch.ts';
 import type {
   ChunkStore,
   StoredChunk,
@@ -37,6 +35,8 @@ import type {
   StoreWrite,
 } from '../../engines/chunk-store.ts';
 import { recordNames } from '../../engines/engine-records.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
+import { shareNativeHeaps } from '../../os/malloc-limit.ts';
 import { BulkValues, contentOf, plainValue, type ChunkValue } from './chunk-value.ts';
 import { withoutFailedEdit } from './failed-edit.ts';
 import { offerFastChecksum } from './fast-checksum.ts';

@@ -8,7 +8,7 @@ import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { nodeFileLayer as files } from '../../node-file-layer.ts';
+import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
 import { namedManifest } from './lost-manifest.ts';
 import { walkLog } from './record-log.ts';
 

@@ -1,7 +1,7 @@
 /** `rocksdb:///directory`: one RocksDB per instance (engine-family.ts has the layout). */
 import type { Family } from '../../contracts.ts';
 import { engineFamily } from '../../engines/engine-family.ts';
-import { snapshotPathFault } from '../../snapshot-path.ts';
+import { snapshotPathFault } from '../../snapshots/snapshot-path.ts';
 
 export const rocksdbFamily: Family = engineFamily({
   name: 'rocksdb',

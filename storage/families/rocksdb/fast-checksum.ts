@@ -8,7 +8,7 @@
 import koffi from 'koffi';
 
 import { messageOf } from '../../../core/errors.ts';
-import { nativeFile, nativePart } from '../../native-part.ts';
+import { nativeFile, nativePart } from '../../bulk/native-addon.ts';
 
 /** koffi unloads a library that nothing refers to. Null: it could not be loaded. */
 let library: object | null | undefined;

@@ -6,8 +6,8 @@
  */
 import { join } from 'node:path';
 
-import { readWhole, writeDurably } from '../../files.ts';
-import { nodeFileLayer as files } from '../../node-file-layer.ts';
+import { readWhole, writeDurably } from '../../files/durable-files.ts';
+import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
 
 /** CURRENT is one name and a newline. */
 const maxCurrentBytes = 1024;

@@ -18,10 +18,10 @@
 import { basename } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
-import { isOneBitApart } from '../../crc32c.ts';
-import type { FileHandle } from '../../file-layer.ts';
-import { crc32c } from '../../native-packages.ts';
-import { nodeFileLayer } from '../../node-file-layer.ts';
+import { isOneBitApart } from '../../bulk/crc32c.ts';
+import { crc32c } from '../../bulk/native-packages.ts';
+import type { FileHandle } from '../../files/file-layer.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
 
 const blockBytes = 32 * 1024;
 const headerBytes = 7;

@@ -1,7 +1,7 @@
 /** Searches RocksDB's own logs for damage before RocksDB opens them and drops what follows. */
 import { join } from 'node:path';
 
-import { nodeFileLayer } from '../../node-file-layer.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { namedManifest } from './lost-manifest.ts';
 import { damagedLog, walkLog } from './record-log.ts';
 

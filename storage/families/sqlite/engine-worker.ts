@@ -18,11 +18,11 @@ import { parentPort } from 'node:worker_threads';
 
 import type Database from 'libsql';
 
-import { crc32 } from '../../native-packages.ts';
-import { descriptorsOf } from '../../own-descriptors.ts';
-import { buffersSpent, collectEverything } from '../../spent-buffers.ts';
-import { connect } from '../../sqlite-connection.ts';
 import { assert, InvariantError, messageOf } from '../../../core/errors.ts';
+import { buffersSpent, collectEverything } from '../../bulk/buffer-collection.ts';
+import { crc32 } from '../../bulk/native-packages.ts';
+import { connect } from '../../engines/sqlite-connection.ts';
+import { descriptorsOf } from '../../os/open-descriptors.ts';
 import type { Calls, DatabaseOptions, PackedChunks, Reply, Request } from './engine-messages.ts';
 
 /**

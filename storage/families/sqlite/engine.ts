@@ -5,10 +5,7 @@
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { isErrno } from '../../files.ts';
-import { nodeFileLayer } from '../../node-file-layer.ts';
-import { buffersSpent } from '../../spent-buffers.ts';
-import { SyncBehind } from '../../sync-behind.ts';
+import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import type {
   ChunkStore,
   NewChunk,
@@ -17,6 +14,9 @@ import type {
   StoreWrite,
 } from '../../engines/chunk-store.ts';
 import { isBeginning } from '../../engines/large-entries.ts';
+import { SyncBehind } from '../../files/background-sync.ts';
+import { isErrno } from '../../files/durable-files.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { DatabaseThread } from './database-thread.ts';
 import type { PackedChunks } from './engine-messages.ts';
 import { requireIntactLog } from './write-ahead-log.ts';

@@ -1,7 +1,7 @@
 /** `sqlite:///directory`: one SQLite database per instance (engine-family.ts has the layout). */
 import type { Family } from '../../contracts.ts';
 import { engineFamily } from '../../engines/engine-family.ts';
-import { snapshotPathFault } from '../../snapshot-path.ts';
+import { snapshotPathFault } from '../../snapshots/snapshot-path.ts';
 
 export const sqliteFamily: Family = engineFamily({
   name: 'sqlite',

@@ -1,6 +1,7 @@
 /**
- * The checksum of SQLite's write-ahead log (https://sqlite.org/fileformat2.html#checksum_algorithm):
- * two sums over pairs of 32-bit words, each continued with the other.
+ * The checksum of SQLite's write-ahead log
+ * (https://sqlite.org/fileformat2.html#checksum_algorithm): two sums over pairs of 32-bit words,
+ * each continued with the other.
  */
 export interface WalChecksum {
   readonly first: number;

@@ -12,9 +12,9 @@
  * which no crash leaves.
  */
 import { fail } from '../../../core/errors.ts';
-import type { FileHandle } from '../../file-layer.ts';
-import { isErrno } from '../../files.ts';
-import { nodeFileLayer } from '../../node-file-layer.ts';
+import { isErrno } from '../../files/durable-files.ts';
+import type { FileHandle } from '../../files/file-layer.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import {
   isOneBitApart,
   isSameChecksum,

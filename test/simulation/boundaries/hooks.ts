@@ -1,7 +1,7 @@
 /** The operator's commands, without child processes: the simulated machine carries them out. */
-import type { HookResult, HookRun } from '../../../activities/hook-runner.ts';
+import type { HookResult, HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { fail } from '../../../core/errors.ts';
-import type { FileLayer } from '../../../storage/file-layer.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 
 /** @returns how the command has failed; null for exit code 0 */
 export type Shell = (run: HookRun) => Promise<string | null>;

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
 
-import type { FileLayer } from '../../../storage/file-layer.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { hostProcess } from './host-process.ts';
 
 /** As `replace-host-modules.ts` rewrites it. */

@@ -1,9 +1,9 @@
 /** What the storage host asks about processes: its descriptors, their files, its event loop. */
 import type { FamilyRegistry } from '../../../storage/family-registry.ts';
-import type { FileLayer } from '../../../storage/file-layer.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { World } from '../world.ts';
 
-export { describeHolders } from '../../../storage/binding/open-files.ts';
+export { describeHolders } from '../../../storage/binding/fences/open-files.ts';
 
 export interface HostProcess {
   readonly families: FamilyRegistry;

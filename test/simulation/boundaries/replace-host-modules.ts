@@ -8,12 +8,16 @@ const host = new URL('../../../host/', import.meta.url).href;
 
 /** By the importer within `host/`, and what it imports. */
 const replacements: readonly { from: RegExp; imported: RegExp; by: string }[] = [
-  { from: /^(storage-host|admin-client|proto\/)/, imported: /^@grpc\/grpc-js$/, by: 'grpc' },
+  {
+    from: /^(storage-host|protocol\/admin-client|proto\/)/,
+    imported: /^@grpc\/grpc-js$/,
+    by: 'grpc',
+  },
   { from: /^storage-host/, imported: /^node:(net|fs\/promises)$|client-listener/, by: 'sockets' },
-  { from: /^(reopen|restart)-check/, imported: /^node:child_process$/, by: 'host-children' },
-  { from: /^replaced-files/, imported: /^node:fs$/, by: 'host-process' },
-  { from: /^own-snapshots/, imported: /\/open-files\.js$/, by: 'host-process' },
-  { from: /^host-activity/, imported: /^node:perf_hooks$/, by: 'host-process' },
+  { from: /\/(reopen|restart)-check/, imported: /^node:child_process$/, by: 'host-children' },
+  { from: /\/replaced-files/, imported: /^node:fs$/, by: 'host-process' },
+  { from: /\/external-snapshots/, imported: /\/open-files\.js$/, by: 'host-process' },
+  { from: /\/host-activity/, imported: /^node:perf_hooks$/, by: 'host-process' },
 ];
 
 export const resolve: ResolveHook = (specifier, context, next) => {
@@ -31,9 +35,9 @@ export const load: LoadHook = async (url, context, next) => {
 };
 
 const rewritten = new Map([
-  [`${host}admin-client.js`, withoutLateImports],
-  [`${host}digest-process.js`, asFunction],
-  [`${host}reopen-process.js`, asFunction],
+  [`${host}protocol/admin-client.js`, withoutLateImports],
+  [`${host}disk-checks/digest-process.js`, asFunction],
+  [`${host}disk-checks/reopen-process.js`, asFunction],
 ]);
 
 /** Each `import()` would wait for this loader's thread, in real time. */

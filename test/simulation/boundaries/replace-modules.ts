@@ -27,7 +27,7 @@ export const resolve: ResolveHook = (specifier, context, next) => {
 };
 
 /** Modules that load another one on demand while a simulation runs. */
-const loadsLate = /\/storage\/(binding\/record-store|snapshot-tree)\.js$/;
+const loadsLate = /\/storage\/.*\/(record-store|snapshot-tree)\.js$/;
 
 /** Each `import()` waits for this loader's thread, in real time. So these become static imports. */
 export const load: LoadHook = async (url, context, next) => {

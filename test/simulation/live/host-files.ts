@@ -1,5 +1,10 @@
 /** The storage host's view of the disks, with what the kernel knows of its open files. */
-import type { FileHandle, FileLayer, FileOpenMode, OpenHow } from '../../../storage/file-layer.ts';
+import type {
+  FileHandle,
+  FileLayer,
+  FileOpenMode,
+  OpenHow,
+} from '../../../storage/files/file-layer.ts';
 import type { Disks } from '../machine/disks.ts';
 import { ProcessFiles, type Watch } from '../machine/process-files.ts';
 

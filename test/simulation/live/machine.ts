@@ -4,11 +4,11 @@ import * as agent from '../../../activities/create-activities.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { hostControlTaskQueue, hostTaskQueue } from '../../../core/ids.ts';
 import { quiet, type Log } from '../../../core/log.ts';
-import { AdminClient } from '../../../host/admin-client.ts';
+import { AdminClient } from '../../../host/protocol/admin-client.ts';
 import { StorageHost } from '../../../host/storage-host.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import { hostConfigSchema, type HostConfig } from '../../../schemas/host-config.ts';
-import type { FileLayer } from '../../../storage/file-layer.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { shells, type Shell } from '../boundaries/hooks.ts';
 import { programs, type Program } from '../boundaries/host-children.ts';
 import { hostProcesses } from '../boundaries/host-process.ts';
@@ -23,7 +23,7 @@ import type { World } from '../world.ts';
 import { HostFiles } from './host-files.ts';
 
 for (const name of ['digest-process.js', 'reopen-process.js']) {
-  programs.set(name, (await import(`../../../host/${name}`)) as Program);
+  programs.set(name, (await import(`../../../host/disk-checks/${name}`)) as Program);
 }
 
 export interface LiveObserver extends Pick<MachineObserver, 'beforeTask' | 'afterTask' | 'watch'> {

@@ -2,7 +2,7 @@
  * What the storage host has acknowledged, and what the product may therefore do. It knows the
  * disks, the node's writes and the faults. It reads no record and uses no rule of the product.
  */
-import { readWhole } from '../../../storage/files.ts';
+import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { Disks } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { tokensAt, tokensIn } from '../machine/raft-node.ts';
@@ -10,7 +10,9 @@ import type { World } from '../world.ts';
 
 export type DataDisk = 'old' | 'new';
 
-/** docs/operate/storage-host.md: a copy that lacks only the last second of entries is not detected. */
+/**
+ * docs/operate/storage-host.md: a copy that lacks only the last second of entries is not detected.
+ */
 const noticedAfterMs = 2_000;
 
 export class LiveModel {

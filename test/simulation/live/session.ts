@@ -1,8 +1,8 @@
 /** One session of a Raft process with the storage host, by the host's protocol. */
 import type { ChannelCredentials } from '@grpc/grpc-js';
 
-import { protocolMajor } from '../../../host/messages.ts';
 import * as wire from '../../../host/proto/gen/storage_host.ts';
+import { protocolMajor } from '../../../host/protocol/messages.ts';
 import { entryAt, parseCanonicalRun } from '../../../storage/entry-batch.ts';
 import { tokensIn } from '../machine/raft-node.ts';
 import { clientSocket, replica } from './machine.ts';

@@ -4,8 +4,8 @@
  */
 import { dirname } from 'node:path';
 
-import type { FileLayer } from '../../../storage/file-layer.ts';
-import { makeDirectories, readWhole, writeDurably } from '../../../storage/files.ts';
+import { makeDirectories, readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import type { World } from '../world.ts';
 

@@ -6,11 +6,11 @@ import {
   createControlActivities,
   createHostActivities,
 } from '../../../activities/create-activities.ts';
-import type { HookRun } from '../../../activities/hook-runner.ts';
+import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { hostControlTaskQueue, hostTaskQueue } from '../../../core/ids.ts';
 import { quiet } from '../../../core/log.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
-import type { FileHolder } from '../../../storage/binding/open-files.ts';
+import type { FileHolder } from '../../../storage/binding/fences/open-files.ts';
 import { shells } from '../boundaries/hooks.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';

@@ -5,7 +5,7 @@ import type {
   FileOpenMode,
   OpenHow,
   PathLock,
-} from '../../../storage/file-layer.ts';
+} from '../../../storage/files/file-layer.ts';
 import type { Disk, Disks } from './disks.ts';
 
 export interface Change {

@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 
-import type { HookRun } from '../../../activities/hook-runner.ts';
+import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import type { Disk, DiskName, Tree } from '../machine/disks.ts';
 import type { Machine } from '../machine/machine.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';

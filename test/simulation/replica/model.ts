@@ -2,8 +2,8 @@
  * What the node has acknowledged, and what the product may therefore do. It knows the disks, the
  * node's writes and the operator's words. It reads no record and uses no rule of the product.
  */
-import type { Loss, Side } from '../../../core/losses.ts';
-import { readWhole } from '../../../storage/files.ts';
+import type { Loss, Side } from '../../../core/migration/losses.ts';
+import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { DiskName, Disks, Tree } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { pathsOf, tokensAt, tokensIn, type Acknowledged } from '../machine/raft-node.ts';

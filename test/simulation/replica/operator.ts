@@ -6,7 +6,7 @@ import { ApplicationFailure } from '@temporalio/common';
 
 import { messageOf } from '../../../core/errors.ts';
 import { replicaWorkflowId } from '../../../core/ids.ts';
-import type { Loss } from '../../../core/losses.ts';
+import type { Loss } from '../../../core/migration/losses.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { MigrationStatus, Waiting } from '../../../workflows/messages.ts';

@@ -10,7 +10,7 @@ import {
   createControlActivities,
   createHostActivities,
 } from '../../../activities/create-activities.ts';
-import type { HookRun } from '../../../activities/hook-runner.ts';
+import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { hostControlTaskQueue, hostTaskQueue, type ReplicaName } from '../../../core/ids.ts';
 import { quiet } from '../../../core/log.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';

@@ -4,9 +4,9 @@ import type { Client } from '@temporalio/client';
 import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@temporalio/common';
 
 import type { ClusterResult } from '../../../activities/contract.ts';
-import { createSignalActivities } from '../../../activities/send-signals.ts';
-import { createStoreActivities } from '../../../activities/store-activities.ts';
-import type { ControlStore } from '../../../control/control-store.ts';
+import { createSignalActivities } from '../../../activities/control/send-signals.ts';
+import { createStoreActivities } from '../../../activities/control/store-activities.ts';
+import type { ControlStore } from '../../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';

@@ -1,5 +1,5 @@
 /** A Raft group of three voters, as their adapters and hooks see it. */
-import type { MemberAdapter } from '../../../activities/raft-adapters/member-adapter.ts';
+import type { MemberAdapter } from '../../../activities/members/adapters/member-adapter.ts';
 import type { World } from '../world.ts';
 
 export const memberNames = ['n1', 'n2', 'n3'] as const;

@@ -1,0 +1,50 @@
+/** Preflight: the bytes and the inodes that the file systems of a target have left. */
+import { statfs } from 'node:fs/promises';
+
+import type { MigrationInput } from '../../schemas/migration.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { existingParent } from '../../storage/binding/locations/access-checks.ts';
+import type { AgentContext } from '../agent-context.ts';
+import type { Check } from './findings.ts';
+import { fileCount } from './state-size.ts';
+
+/** For the directories, fences, stamps, temporary files and engine files of any target. */
+export const spareInodes = 32;
+
+/** No family cuts a log into smaller files than braft's segments. */
+const bytesPerLogFile = 8 * 1024 * 1024;
+
+/** @param options.bytes the size of the state */
+export async function checkSpace(
+  { files, families, config }: AgentContext,
+  { input, bytes, check }: { input: MigrationInput; bytes: number; check: Check },
+): Promise<void> {
+  const parents = () =>
+    Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
+  const needed = bytes + config.reserveBytes;
+  await check('free space', `at least ${needed} bytes`, async () =>
+    requireFreeBytes(await parents(), needed),
+  );
+  await check('free inodes', 'one for each file of the copy', async () => {
+    // Every family stores each file of a snapshot as a file.
+    const copied = await fileCount(files, ownPaths(families, input.source));
+    const inodes = copied + Math.ceil(bytes / bytesPerLogFile) + spareInodes;
+    return requireFreeInodes(await parents(), inodes);
+  });
+}
+
+/** @returns what the fullest of the directories' file systems has, in words */
+export async function requireFreeBytes(paths: readonly string[], needed: number): Promise<string> {
+  const found = await Promise.all(paths.map((path) => statfs(path)));
+  const free = Math.min(...found.map(({ bavail, bsize }) => bavail * bsize));
+  if (free < needed) throw new Error(`${free} bytes`);
+  return `${free} bytes`;
+}
+
+/** As {@link requireFreeBytes}. A file system without a limit, such as btrfs, reports 0 in all. */
+export async function requireFreeInodes(paths: readonly string[], needed: number): Promise<string> {
+  const found = await Promise.all(paths.map((path) => statfs(path)));
+  const free = Math.min(...found.map(({ files, ffree }) => (files === 0 ? Infinity : ffree)));
+  if (free < needed) throw new Error(`${free} inodes are free, and about ${needed} are needed`);
+  return free === Infinity ? 'no limit' : `${free} inodes`;
+}

@@ -1,0 +1,68 @@
+/** Finds what would refuse every migration of this machine. */
+import { opendir } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
+import type { AgentContext } from '../agent-context.ts';
+import type { Finding } from '../contract.ts';
+import { gatherFindings, type Check } from './findings.ts';
+import { requireFreeBytes, requireFreeInodes, spareInodes } from './free-space.ts';
+import { requireRunnable } from './hook-checks.ts';
+
+/** So many entries are looked through for a file, by which the look for open ones is tried. */
+const searchedEntries = 1_000;
+
+export async function checkMachine(context: AgentContext): Promise<readonly Finding[]> {
+  const { findings, check } = gatherFindings();
+  const { roots, hooks, replicas } = context.config;
+  for (const root of roots) await checkRoot(context, root, check);
+  await check('hooks runnable', 'commands that the agent can run', async () => {
+    const own = Object.entries(replicas).flatMap(([replica, { hooks: of }]) =>
+      Object.entries(of ?? {}).map(([name, hook]) => [`${name} of ${replica}`, hook] as const),
+    );
+    await requireRunnable([...Object.entries(hooks), ...own]);
+    return 'all are';
+  });
+  return findings;
+}
+
+async function checkRoot(context: AgentContext, root: string, check: Check): Promise<void> {
+  const { files, findHolders, config } = context;
+  const isThere = await check(`root ${root}`, 'a directory', async () => {
+    if ((await files.stat(root))?.kind !== 'directory') throw new Error('there is none');
+    return 'is there';
+  });
+  if (!isThere) return;
+  await check(`atomic exchange in ${root}`, 'renameat2 RENAME_EXCHANGE works', async () => {
+    await probeExchange(files, root);
+    return 'it does';
+  });
+  await check(`free space in ${root}`, `at least ${config.reserveBytes} bytes`, () =>
+    requireFreeBytes([root], config.reserveBytes),
+  );
+  await check(`free inodes in ${root}`, `at least ${spareInodes}`, () =>
+    requireFreeInodes([root], spareInodes),
+  );
+  await check(`may look for open files in ${root}`, 'of every process', async () => {
+    const file = await anyFile(root);
+    if (file === null) return 'there are none yet';
+    await findHolders([file], { mayNotLook: config.mayNotLook, inUse: true });
+    return 'it may';
+  });
+}
+
+/** The first one that a short search finds. */
+async function anyFile(root: string): Promise<string | null> {
+  const waiting = [root];
+  let left = searchedEntries;
+  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+    for await (const entry of await opendir(next)) {
+      const path = join(next, entry.name);
+      if (entry.isFile()) return path;
+      if (entry.isDirectory()) waiting.push(path);
+      left -= 1;
+      if (left === 0) return null;
+    }
+  }
+  return null;
+}

@@ -1,0 +1,233 @@
+/** Checks everything before anything changes, and reports all findings at once (ROLL-2). */
+import { hasCode } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import {
+  requireFenceable,
+  requireNoLink,
+  requireNoMountPoints,
+  requireSeparate,
+} from '../../storage/binding/fences/fence-obstacles.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
+import { checkCarried, existingParent } from '../../storage/binding/locations/access-checks.ts';
+import { instanceAccess } from '../../storage/binding/locations/instance-access.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import { readFence } from '../../storage/files/fence-text.ts';
+import { ownerProblem } from '../../storage/files/node-file-access.ts';
+import { openNamed } from '../../storage/uris/open-checked-family.ts';
+import { requireUnambiguous, spacedTwin } from '../../storage/uris/spaced-paths.ts';
+import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.ts';
+import type { PreflightAnswer } from '../contract.ts';
+import { hooksOf } from '../hooks/hook-step.ts';
+import { modeOf, requireHostedSnapshots, requireServed } from '../steps/live/storage-host-calls.ts';
+import { gatherFindings, type Check } from './findings.ts';
+import { checkSpace } from './free-space.ts';
+import { checkHooks, checkSchemes } from './hook-checks.ts';
+import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
+import { checkReplacement } from './replacement-checks.ts';
+import { checkState } from './state-checks.ts';
+import { fileBytes, stateBytes } from './state-size.ts';
+
+export async function preflight(
+  context: AgentContext,
+  request: PreflightRequest,
+): Promise<PreflightAnswer> {
+  checkAddressee(context, request);
+  const { input } = request;
+  const { files, families } = context;
+  const mode = await modeOf(context, input);
+  const nothing = { entries: '0', bytes: 0, mode };
+  const { findings, check } = gatherFindings();
+  await checkHooks(context, { replica: input.replica, mode }, check);
+  if (mode === 'binary') {
+    const size = await checkReplacement(context, request, check);
+    return { findings, mode, ...size };
+  }
+  if (mode === 'stopped') await checkSchemes(context, input, check);
+  const known = await check('paths allowed', `under ${context.config.roots.join(', ')}`, () =>
+    checkRoots(context, [input.source, input.target]).then(() => 'all are'),
+  );
+  if (!known) return { findings, ...nothing };
+  const durable = await check('places durable', 'directories that outlive every process', () =>
+    requirePlaces(context, input),
+  );
+  if (!durable) return { findings, ...nothing };
+  if (!(await checkPrimary(context, request, check))) return { findings, ...nothing };
+  for (const uris of [input.source, input.target]) await checkSpelling(context, uris, check);
+  const sources = ownPaths(families, input.source);
+  const targets = ownPaths(families, input.target);
+  await check('places separate', 'none inside another, no links, no mount points', async () => {
+    for (const path of [...sources, ...targets]) await requireNoLink(files, path);
+    await requireSeparate(files, [...sources, ...targets]);
+    for (const path of sources) await requireFenceable(files, path);
+    await requireNoMountPoints([...sources, ...targets]);
+    return `${sources.length + targets.length} places`;
+  });
+  await check('atomic exchange', 'renameat2 RENAME_EXCHANGE works', async () => {
+    const parents = new Set(
+      await Promise.all([...sources, ...targets].map((path) => existingParent(files, path))),
+    );
+    for (const parent of parents) await probeExchange(files, parent);
+    return `${parents.size} directories`;
+  });
+  await check('target empty', 'nothing there', async () => {
+    const family = families.familyOf(input.target);
+    const found =
+      family.targetProblem?.(input.target) ?? (await family.occupied(input.target, { files }));
+    if (found !== null) throw new Error(found);
+    await requireOwnFences(context, input, targets);
+    return 'empty';
+  });
+  await checkRecord(context, request, check);
+  await checkAcls(context, input, check);
+  if (mode === 'live') {
+    let entries = 0n;
+    const limit = 'it serves the replica, and holds no mirror';
+    const serves = await check('storage host', limit, async () => {
+      const { primary, firstIndex, lastIndex, withProcess } = await requireServed(context, input);
+      if (withProcess) return 'its process has it, and gives it when the migration begins';
+      entries = lastIndex - firstIndex + 1n;
+      return `${primary?.family}, entries ${firstIndex}..${lastIndex}`;
+    });
+    if (serves) {
+      await check('snapshots in the host', 'all that its log follows', () =>
+        requireHostedSnapshots(context, input),
+      );
+    }
+    const bytes = serves ? await fileBytes(files, sources) : 0;
+    await checkSpace(context, { input, bytes, check });
+    return { findings, mode, entries: String(entries), bytes };
+  }
+  await check('owner kept', 'the target can belong to the user of the source', async () => {
+    const access = await instanceAccess(context, input.source);
+    const problem = access && ownerProblem(access);
+    if (problem !== null) throw new Error(problem);
+    return access === null ? 'nothing is there' : `user ${access.uid}, group ${access.gid}`;
+  });
+  await check('may look for open files', 'of every process, or the kernel tells', async () => {
+    const { mayNotLook } = context.config;
+    const holders = await context.findHolders(sources, { mayNotLook, inUse: true });
+    return `${holders.length} open files now (the stop hook must end them)`;
+  });
+  return { findings, mode, ...(await checkSource(context, input, check)) };
+}
+
+/** Refuses an instance in memory: it would end with the agent, and the replica would lose it. */
+async function requirePlaces({ families }: AgentContext, input: MigrationInput): Promise<string> {
+  for (const uris of [input.source, input.target]) {
+    const family = families.familyOf(uris);
+    if (family.places(uris).length > 0) continue;
+    throw new Error(`"${uris.log}" is ${family.name}: nothing is on disk`);
+  }
+  return 'both are on disk';
+}
+
+/**
+ * A fence of somebody else's at a place of the target: an instance lies, or will lie, behind it.
+ */
+async function requireOwnFences(
+  { files }: AgentContext,
+  input: MigrationInput,
+  paths: readonly string[],
+): Promise<void> {
+  for (const path of paths) {
+    const fence = await readFence(files, path);
+    if (fence === null || fence.replica === replicaText(input.replica)) continue;
+    throw new Error(`${path} is reserved by migration ${fence.migration} of ${fence.replica}`);
+  }
+}
+
+async function checkSource(
+  context: AgentContext,
+  input: MigrationInput,
+  check: Check,
+): Promise<{ entries: string; bytes: number }> {
+  const { files, families } = context;
+  let source: Instance | undefined;
+  let isRunning = false;
+  const limit = 'opens read-only, unlocked, or a stop hook ends who holds it';
+  await check('source readable', limit, async () => {
+    try {
+      source = await openNamed(families, input.source, { files });
+    } catch (error) {
+      isRunning =
+        hasCode(error, 'instance.locked') && hooksOf(context, input.replica).stop !== 'none';
+      if (!isRunning || !hasCode(error, 'instance.locked')) throw error;
+      return `held by ${error.details['holder'] ?? '?'}: the stop hook must end it`;
+    }
+    const { firstIndex, lastIndex } = source.state();
+    return `${source.family}, entries ${firstIndex}..${lastIndex}`;
+  });
+  if (isRunning) return checkRunning(context, input, check);
+  if (source === undefined) return { entries: '0', bytes: 0 };
+  const instance = source;
+  try {
+    const { firstIndex, lastIndex } = instance.state();
+    const entries = String(lastIndex - firstIndex + 1n);
+    const target = families.familyOf(input.target);
+    const isSound = await check(
+      'state consistent',
+      `what a node starts on, and ${target.name} holds`,
+      () => checkState(instance, [families.familyOf(input.source), target]),
+    );
+    // A state that a node would refuse may not be readable.
+    const bytes = isSound
+      ? await stateBytes(instance)
+      : await fileBytes(files, ownPaths(families, input.source));
+    await checkSpace(context, { input, bytes, check });
+    return { entries, bytes };
+  } finally {
+    await instance.close();
+  }
+}
+
+/** A running replica has started on its state. The copy checks whether it fits the target. */
+async function checkRunning(
+  context: AgentContext,
+  input: MigrationInput,
+  check: Check,
+): Promise<{ entries: string; bytes: number }> {
+  const { files, families } = context;
+  const bytes = await fileBytes(files, ownPaths(families, input.source));
+  await checkSpace(context, { input, bytes, check });
+  return { entries: '0', bytes };
+}
+
+/** Live migrations too: the storage host gives the mirror the access of the primary. */
+async function checkAcls(
+  context: AgentContext,
+  input: MigrationInput,
+  check: Check,
+): Promise<void> {
+  await check(
+    'ACLs kept',
+    'the target can have the ACLs and attributes of the source',
+    async () => {
+      const { source, target } = input;
+      const access = await instanceAccess(context, source);
+      const warnings = await checkCarried(context, { source, target, access });
+      if (warnings.length === 0) return access?.named === undefined ? 'it has none' : 'they are';
+      const remedy = 'if a program needs it, set it on the target after the migration';
+      return { warning: warnings.join('; ').slice(0, 500), remedy };
+    },
+  );
+}
+
+/** Adds a finding only for an instance whose path may have been meant with white space. */
+async function checkSpelling(
+  { files, families }: AgentContext,
+  uris: InstanceUris,
+  check: Check,
+): Promise<void> {
+  const family = families.familyOf(uris);
+  const twin = await spacedTwin({ family, files }, uris);
+  if (twin === null) return;
+  await check('path unambiguous', 'no directory that differs only by white space', async () => {
+    requireUnambiguous(family, uris);
+    return {
+      warning: `"${twin.read}" is used and not "${twin.typed}", because braft drops white space`,
+      remedy: `if you mean "${twin.typed}", rename it or reach it by a path without white space`,
+    };
+  });
+}

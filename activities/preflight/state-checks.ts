@@ -1,0 +1,52 @@
+/**
+ * Checks in one pass over the log whether a node could start on a state, and whether it fits the
+ * limits of the families.
+ */
+import type { Family, Instance } from '../../storage/contracts.ts';
+import { checkLimits } from '../../storage/mutation-plan.ts';
+import { StateJudge } from '../../storage/state-judge.ts';
+
+type Limited = Pick<Family, 'name' | 'limits'>;
+
+/**
+ * Answers what was seen. Rejects with the first state that a node would refuse or silently repair
+ * by losing something (I5), or that one of the families cannot hold (FAM-10).
+ */
+export async function checkState(
+  instance: Instance,
+  families: readonly Limited[],
+): Promise<string> {
+  const judge = StateJudge.of(instance);
+  refuse(judge);
+  const { firstIndex, lastIndex, snapshot } = instance.state();
+  for await (const batch of instance.read(firstIndex, lastIndex)) {
+    for (const { name, limits } of families) checkLimits({ family: name, limits }, batch);
+    judge.entries(batch);
+  }
+  judge.end(snapshot);
+  refuse(judge);
+  await checkNames(instance, families);
+  const found = `last term ${judge.lastTerm}, snapshot ${snapshot?.lastIncludedIndex ?? 'none'}`;
+  return [found, ...instance.warnings].join('; ');
+}
+
+function refuse({ problems }: StateJudge): void {
+  if (problems.length > 0) throw new Error(problems.join('; '));
+}
+
+async function checkNames(instance: Instance, families: readonly Limited[]): Promise<void> {
+  const { votedFor } = instance.state().meta;
+  const snapshot = await instance.snapshots.latest();
+  try {
+    for (const { name, limits } of families) {
+      const vote = votedFor && limits.votedFor(votedFor);
+      if (vote !== null) throw new Error(`${name} cannot hold the vote: ${vote}`);
+      for (const { path } of snapshot?.files ?? []) {
+        const problem = limits.path(path);
+        if (problem !== null) throw new Error(`${name} cannot hold file "${path}": ${problem}`);
+      }
+    }
+  } finally {
+    await snapshot?.close();
+  }
+}

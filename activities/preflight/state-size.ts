@@ -1,0 +1,64 @@
+/** How large a state is, for estimates and progress. */
+import { join } from 'node:path';
+
+import type { Instance } from '../../storage/contracts.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
+import type { FileLayer, FileStat } from '../../storage/files/file-layer.ts';
+
+/** Entries are sampled up to this many bytes from the front of the log. */
+const sampleBytes = 1024 * 1024;
+
+/**
+ * Canonical bytes of log and snapshot: exact for files, estimated for entries from a sample.
+ * @param from the first entry that counts; all do where it is absent
+ */
+export async function stateBytes(instance: Instance, from?: bigint): Promise<number> {
+  const { firstIndex, lastIndex } = instance.state();
+  const entries = Number(lastIndex - (from ?? firstIndex) + 1n);
+  let bytes = 0;
+  for await (const batch of instance.read(firstIndex, lastIndex, { maxBytes: sampleBytes })) {
+    const sampled = (batch.offsets.at(-1) ?? 0) - (batch.offsets[0] ?? 0);
+    bytes += (sampled / batch.count) * entries;
+    break;
+  }
+  const snapshot = await instance.snapshots.latest();
+  for (const file of snapshot?.files ?? []) bytes += file.bytes;
+  await snapshot?.close();
+  return Math.round(bytes);
+}
+
+/**
+ * Bytes of all files at `paths` and below: the estimate for an instance that cannot be read now.
+ */
+export async function fileBytes(files: FileLayer, paths: readonly string[]): Promise<number> {
+  let bytes = 0;
+  for await (const stat of statsBelow(files, paths)) if (stat.kind === 'file') bytes += stat.bytes;
+  return bytes;
+}
+
+/** How many files and directories are at `paths` and below. */
+export async function fileCount(files: FileLayer, paths: readonly string[]): Promise<number> {
+  let count = 0;
+  for await (const _ of statsBelow(files, paths)) count += 1;
+  return count;
+}
+
+async function* statsBelow(files: FileLayer, paths: readonly string[]): AsyncGenerator<FileStat> {
+  for (const path of paths) {
+    const stat = await files.stat(path);
+    if (stat !== null) yield stat;
+    if (stat?.kind !== 'directory') continue;
+    const below = (await listOrGone(files, path)).map((name) => join(path, name));
+    yield* statsBelow(files, below);
+  }
+}
+
+/** A running replica removes directories meanwhile. */
+async function listOrGone(files: FileLayer, path: string): Promise<string[]> {
+  try {
+    return await files.list(path);
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return [];
+    throw error;
+  }
+}

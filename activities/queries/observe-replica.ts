@@ -1,0 +1,74 @@
+/** What people who watch a replica ask its machine: its journal, and how fast it writes. */
+import { fail, hasCode } from '../../core/errors.ts';
+import { contractVersion, replicaText, type ReplicaName } from '../../core/ids.ts';
+import { AdminClient } from '../../host/protocol/admin-client.ts';
+import { replicaNameSchema } from '../../schemas/migration.ts';
+import {
+  journalSummary,
+  type JournalSummary,
+} from '../../storage/binding/record/journal-summary.ts';
+import { readJournal } from '../../storage/binding/record/journal.ts';
+import { replicaDirectory } from '../../storage/binding/record/replica-directory.ts';
+import type { AgentContext } from '../agent-context.ts';
+import type {
+  JournalPage,
+  LatencyRequest,
+  ListJournalRequest,
+  ReplicaLatency,
+} from '../contract.ts';
+
+/** With {@link mostCharacters} each, a page stays below 10 kB. */
+const mostLines = 30;
+
+/** Of what a line says; a hook's failure may be long. */
+const mostCharacters = 200;
+
+/** The newest first. @throws `agent.contract-version`, `data.corrupt` */
+export async function listJournal(
+  { config, files }: AgentContext,
+  request: ListJournalRequest,
+): Promise<JournalPage> {
+  const { journal } = replicaDirectory(config.stateDir, replicaOf(request));
+  const lines = await readJournal(files, journal);
+  const end = request.before === null ? lines.length : Math.min(request.before - 1, lines.length);
+  const from = Math.max(0, end - mostLines);
+  const page = lines.slice(from, end).map((line) => shortened(journalSummary(line)));
+  return { lines: page.toReversed(), next: from === 0 ? null : from + 1 };
+}
+
+/** @throws `agent.contract-version`, `host.unreachable` */
+export async function readLatency(
+  { config }: AgentContext,
+  request: LatencyRequest,
+): Promise<ReplicaLatency | null> {
+  const name = replicaText(replicaOf(request));
+  try {
+    const socket = config.hostAdminSocket;
+    const status = await AdminClient.use({ socket }, (client) => client.show(name));
+    if (status.refusal !== '') return null;
+    const { appendP50Ms, appendP99Ms, mirrorLagP99Ms, entriesPerSecond } = status;
+    return { appendP50Ms, appendP99Ms, mirrorLagP99Ms, entriesPerSecond };
+  } catch (error) {
+    // A machine may have none.
+    if (hasCode(error, 'host.unreachable') || hasCode(error, 'session.unknown-replica'))
+      return null;
+    throw error;
+  }
+}
+
+/** It becomes part of a path. */
+function replicaOf(request: {
+  readonly contractVersion: number;
+  readonly replica: ReplicaName;
+}): ReplicaName {
+  if (request.contractVersion === contractVersion) return replicaNameSchema.parse(request.replica);
+  const actual = request.contractVersion;
+  throw fail('agent.contract-version', { supported: contractVersion, actual });
+}
+
+function shortened(line: JournalSummary): JournalSummary {
+  const { what } = line;
+  return what.length <= mostCharacters
+    ? line
+    : { ...line, what: `${what.slice(0, mostCharacters)} …` };
+}

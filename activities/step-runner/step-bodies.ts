@@ -1,0 +1,101 @@
+/** What each phase does; the only list of it. */
+import { assert } from '../../core/errors.ts';
+import type { MigrationMode, StepPhase } from '../../core/phases.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { hookStep } from '../hooks/hook-step.ts';
+import { admit } from '../steps/admit.ts';
+import {
+  ifPrimaryIsSound,
+  unlessCopyIsDamaged,
+  whileCopyingBack,
+} from '../steps/checks/copy-back-checks.ts';
+import {
+  afterReadingSource,
+  ifSourceIsThere,
+  ifSourceIsWhole,
+} from '../steps/checks/source-checks.ts';
+import { ifNothingIsLost, thenRecordState } from '../steps/checks/upgrade-checks.ts';
+import { copy } from '../steps/copy.ts';
+import { digestAgain } from '../steps/digest-again.ts';
+import { discard, thenDeleteTarget } from '../steps/discard.ts';
+import { fence, fenceTarget } from '../steps/fence.ts';
+import { finalize } from '../steps/finalize.ts';
+import { forwardDigest, forwardRestore } from '../steps/forward-digest-and-restore.ts';
+import { thenDeleteMirror } from '../steps/live/live-removal.ts';
+import {
+  beginMirror,
+  cutBack,
+  cutOver,
+  dropMirror,
+  finalizeLive,
+  validateInSoak,
+  validatePair,
+  validateWayBack,
+} from '../steps/live/live-steps.ts';
+import { lookAtSource, lookAtTarget } from '../steps/look-for-open-files.ts';
+import { publish } from '../steps/publish.ts';
+import { repoint } from '../steps/repoint.ts';
+import { rollbackDigest } from '../steps/rollback-digest.ts';
+import { swap, swapBack } from '../steps/swap.ts';
+import { unfence } from '../steps/unfence.ts';
+import { validate } from '../steps/validate.ts';
+import type { StepBody } from './step.ts';
+
+const stop = hookStep('stop', 'source');
+const startBack = hookStep('start', 'source');
+const start = hookStep('start', 'target');
+const probeBack = hookStep('probe', 'source');
+
+export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
+  stop: byMode({ stopped: stop, binary: thenRecordState(stop) }),
+  fence,
+  'stop-again': stop,
+  look: lookAtSource,
+  mirror: beginMirror,
+  copy: whileCopyingBack(copy),
+  publish: whileCopyingBack(publish),
+  validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
+  'digest-again': whileCopyingBack(digestAgain),
+  swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
+  repoint: repoint('target'),
+  admit: ifPrimaryIsSound(admit),
+  replace: hookStep('replace', 'target'),
+  start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) }),
+  probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
+  'soak-validate': validateInSoak,
+  finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
+  'rollback-stop': hookStep('stop', 'target'),
+  'rollback-fence': fenceTarget,
+  'rollback-stop-again': hookStep('stop', 'target'),
+  'rollback-look': lookAtTarget,
+  'rollback-validate': validateWayBack,
+  'rollback-digest': rollbackDigest,
+  'rollback-swap': byMode({ live: cutBack, stopped: swapBack }),
+  discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
+  'repoint-back': repoint('source'),
+  unfence: ifSourceIsWhole(unfence),
+  'replace-back': hookStep('replace', 'source'),
+  'start-back': byMode({ stopped: ifSourceIsThere(startBack), binary: ifNothingIsLost(startBack) }),
+  'probe-back': byMode({
+    live: thenDeleteMirror(probeBack),
+    stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),
+    binary: probeBack,
+  }),
+  'forward-digest': forwardDigest,
+  'forward-restore': forwardRestore,
+};
+
+/** A phase without a body in a mode is not in that mode's table. */
+function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): StepBody {
+  return (step) => {
+    const { mode } = step.guard.migration;
+    const body = bodies[mode];
+    assert(body !== undefined, `a ${mode} migration has no phase ${step.phase}`);
+    return body(step);
+  };
+}
+
+/** The storage stayed where it is: the source is the target. */
+async function nothingToRetire(): Promise<StepEnding> {
+  return { outcome: 'done', info: { retired: 'nothing' } };
+}

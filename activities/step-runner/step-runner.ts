@@ -1,0 +1,136 @@
+/**
+ * Runs one attempt of a step, in the same way for every phase: checks that it is meant for this
+ * agent, raises its fencing token, does the work, and records the result.
+ */
+import { assert, hasCode } from '../../core/errors.ts';
+import { mayBegin, nextPhase, phases, type StepPhase } from '../../core/phases.ts';
+import { parkedUris } from '../../storage/binding/fences/parking.ts';
+import { removeMarkers } from '../../storage/binding/locations/location-marker.ts';
+import {
+  beginStep,
+  type StepDecision,
+  type StepEnding,
+} from '../../storage/binding/migration/step-guard.ts';
+import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import {
+  checkAddressee,
+  checkRoots,
+  claimOf,
+  recordStore,
+  viewOf,
+  type AgentContext,
+  type Attempt,
+} from '../agent-context.ts';
+import { logged } from '../agent-log.ts';
+import type { StepAnswer, StepRequest } from '../contract.ts';
+import { noteAttempt } from '../orphaned-attempts.ts';
+import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
+import { stepBodies } from './step-bodies.ts';
+import { inspect, markLocations, requireLocations } from './step-locations.ts';
+import type { Step, StepBody } from './step.ts';
+
+export type { Step, StepBody } from './step.ts';
+
+/**
+ * @throws `record.superseded` for a late attempt, `agent.*` for a wrong addressee, and whatever the
+ *   body throws: the attempt may then be repeated
+ */
+export async function runStep(
+  context: AgentContext,
+  call: { phase: StepPhase; request: StepRequest; attempt: Attempt; body: StepBody },
+): Promise<StepAnswer> {
+  const { phase, request, attempt, body } = call;
+  checkAddressee(context, request);
+  const store = recordStore(context, request);
+  const standing = phase === 'finalize' ? (await store.read())?.migration : null;
+  if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
+    await requireFinalizable(context, standing);
+  }
+  const decision = decisionOf(phase, request);
+  const begun = await beginStep(store, {
+    ...claimOf(request, attempt),
+    phase,
+    ...(decision && { decision }),
+  });
+  if ('done' in begun) return answer(store, request, begun.done);
+  const { guard } = begun;
+  // Under the lock: a late attempt must not replace its successor's note.
+  await guard.effect(() => noteAttempt(context.files, store.directory, attempt.taskToken));
+  await checkRoots(context, [guard.migration.source.uris, guard.migration.target.uris]);
+  const step = { phase, context, request, store, guard, attempt };
+  const ending = await withLocations(step, body).catch(async (error: unknown) => {
+    // A late attempt may fail because its successor has moved the places. The step has not failed.
+    await guard.effect(async () => {});
+    throw error;
+  });
+  return answer(store, request, await guard.finish(ending));
+}
+
+/** Runs `body` if the disks that it needs are there (CUT-13), and the record fits them. */
+async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
+  await requireCurrentRecord(step);
+  await markLocations(step);
+  await requireLocations(step);
+  const ending = await body(step);
+  const isLast = nextPhase(step.guard.migration, ending.outcome) === 'ended';
+  if (isLast) await step.guard.effect(() => removeMarkers(inspect(step)));
+  return ending;
+}
+
+/**
+ * A state directory may be restored while its workflow runs (CUT-2). A storage host checks the
+ * stamps of a live replica itself. @throws `record.stamp-newer`
+ */
+async function requireCurrentRecord({
+  context,
+  guard: { record, migration },
+}: Step): Promise<void> {
+  if (migration.mode !== 'stopped') return;
+  const { source, sourceTag, target, targetTag } = migration;
+  const named = [
+    source.uris,
+    target.uris,
+    parkedUris(context.families, source.uris, sourceTag),
+    parkedUris(context.families, target.uris, targetTag),
+  ];
+  await requireNotNewer({ ...context, replica: record.replica, record, named }).catch(
+    (error: unknown) => {
+      // A stamp that cannot be read is a matter of the checks of that copy.
+      if (hasCode(error, 'record.stamp-newer')) throw error;
+    },
+  );
+}
+
+/** What an operator has decided is in the journal before it has an effect (I18). */
+function decisionOf(phase: StepPhase, { approved, decidedBy }: StepRequest): StepDecision | null {
+  if (decidedBy === undefined) return null;
+  return { by: decidedBy, ...(phase === 'swap' && approved) };
+}
+
+/** The result with the record as it is now. */
+export async function answer(
+  store: RecordStore,
+  request: StepRequest,
+  result: StepAnswer['result'],
+): Promise<StepAnswer> {
+  const record = await store.read();
+  assert(record !== null, 'a step ends with a record');
+  return { result, view: viewOf(record, request.migrationId) };
+}
+
+export function loggedStep(
+  context: AgentContext,
+  { phase, request, attempt }: { phase: StepPhase; request: StepRequest; attempt: Attempt },
+): Promise<StepAnswer> {
+  const isLong = phases[phase].kind === 'bulk';
+  return logged(
+    context.log,
+    { ...request, what: phase, isLong, attempt },
+    () => runStep(context, { phase, request, attempt, body: stepBodies[phase] }),
+    ({ result: { outcome, next } }) => ({
+      says: next === 'ended' ? `${outcome}, the last` : `${outcome}, next ${next}`,
+      parts: { outcome, next },
+    }),
+  );
+}

@@ -1,0 +1,18 @@
+/** One attempt of a step, as its body sees it. `step-runner.ts` makes it. */
+import type { StepPhase } from '../../core/phases.ts';
+import type { StepEnding, StepGuard } from '../../storage/binding/migration/step-guard.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import type { AgentContext, Attempt } from '../agent-context.ts';
+import type { StepRequest } from '../contract.ts';
+
+export interface Step {
+  readonly phase: StepPhase;
+  readonly context: AgentContext;
+  readonly request: StepRequest;
+  readonly store: RecordStore;
+  readonly guard: StepGuard;
+  readonly attempt: Attempt;
+}
+
+/** Does the phase's work through `step.guard`; what it returns ends the step. */
+export type StepBody = (step: Step) => Promise<StepEnding>;

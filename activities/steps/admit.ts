@@ -1,0 +1,52 @@
+/** Admits the published target to its places: from here a process may open it (CUT-7). */
+import { lookAt } from '../../storage/binding/fences/fence-file.ts';
+import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
+import { parkedName } from '../../storage/binding/fences/path-fence.ts';
+import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
+import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
+import { replicaAccess } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { inspectionOf } from './checks/copy-findings.ts';
+import { unfenceInstance } from './fence.ts';
+
+export const admit: StepBody = async (step) => {
+  const { target, targetTag } = step.guard.migration;
+  const { generation } = step.guard.record;
+  await stampTarget(step);
+  await giveTarget(step);
+  await unfenceInstance(step, target.uris, targetTag);
+  return {
+    outcome: 'done',
+    info: { admitted: target.uris.log, from: targetTag, generation },
+    change: (record, migration) => ({
+      ...record,
+      primary: { ...record.primary, parkedTag: null },
+      migration: { ...migration, target: { ...migration.target, parkedTag: null } },
+    }),
+  };
+};
+
+/**
+ * Gives the files to the owner of the replica, before a process can find them. The engines made
+ * them as the agent's user. This touches only the parked name, which no other migration uses, so a
+ * late attempt changes nothing.
+ */
+async function giveTarget({ context, guard }: Step): Promise<void> {
+  const { target, targetTag } = guard.migration;
+  const access = await replicaAccess(inspectionOf(context, guard.migration));
+  await giveInstance(context, parkedUris(context.families, target.uris, targetTag), access);
+}
+
+/** The new primary carries its generation before any process can find it at its path (CUT-2). */
+async function stampTarget(step: Step): Promise<void> {
+  const { files, families } = step.context;
+  const { record, migration } = step.guard;
+  const [path] = ownPaths(families, migration.target.uris);
+  if (path === undefined) return;
+  await step.guard.effect(async () => {
+    const isAdmitted = (await lookAt(files, path)).kind === 'directory';
+    const directory = isAdmitted ? path : parkedName(path, migration.targetTag);
+    const { replica, generation } = record;
+    await writeStamp(files, directory, { replica, generation });
+  });
+}

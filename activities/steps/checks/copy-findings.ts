@@ -1,0 +1,145 @@
+/** Compares a copy of a stopped replica with what its migration has recorded of it (CUT-12). */
+import { join } from 'node:path';
+
+import { replicaText } from '../../../core/ids.ts';
+import { sides, type Side } from '../../../core/migration/losses.ts';
+import type { MigrationState } from '../../../schemas/binding-record.ts';
+import { ownPaths, parkedUris } from '../../../storage/binding/fences/parking.ts';
+import {
+  missingLocations,
+  type MigrationSite,
+} from '../../../storage/binding/locations/location-marker.ts';
+import {
+  firstValidation,
+  recordedOutline,
+  resultsOf,
+} from '../../../storage/binding/migration/migration-history.ts';
+import {
+  outlineText,
+  regression,
+  type StateOutline,
+} from '../../../storage/binding/migration/state-outline.ts';
+import { stampOf } from '../../../storage/binding/record/generation-stamp.ts';
+import { replicaDirectory } from '../../../storage/binding/record/replica-directory.ts';
+import { readProof } from '../../../storage/equivalence/proof.ts';
+import { readFence } from '../../../storage/files/fence-text.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
+
+/** A migration, and the agent that looks at it. */
+export interface Inspection extends MigrationSite {
+  readonly context: AgentContext;
+}
+
+export function inspectionOf(context: AgentContext, migration: MigrationState): Inspection {
+  const { files, families, config } = context;
+  return { context, files, families, stateDir: config.stateDir, migration };
+}
+
+/** The copy at the paths that the migration's input names for this side, in either direction. */
+export function copyOf(migration: MigrationState, side: Side): TaggedCopy {
+  const isRecordSource = (side === 'source') === (migration.direction === 'forward');
+  return isRecordSource
+    ? { uris: migration.source.uris, tag: migration.sourceTag }
+    : { uris: migration.target.uris, tag: migration.targetTag };
+}
+
+/** Names the locations of this side that are not recognised; null if all are. */
+export async function locationDoubt(site: MigrationSite, side: Side): Promise<string | null> {
+  const missing = await missingLocations(site, copyOf(site.migration, side).uris);
+  if (missing.length === 0) return null;
+  return `The ${side}'s disk at ${missing.join(', ')} is not mounted, or was wiped or replaced`;
+}
+
+/** Null if the copy has the stamp that it got when it was last admitted, or never got one. */
+export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
+  const { families, migration } = site;
+  const { uris, tag } = copyOf(migration, side);
+  const admitted = resultsOf(migration, 'admit').findLast(({ info }) => {
+    return info['admitted'] === uris.log && (info['from'] ?? tag) === tag;
+  });
+  if (admitted === undefined || ownPaths(families, uris).length === 0) return null;
+  for (const at of [uris, parkedUris(families, uris, tag)]) {
+    const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
+    if (stamp?.replica !== replicaText(migration.input.replica)) continue;
+    if (stamp.generation >= Number(admitted.info['generation'] ?? 0)) return null;
+  }
+  return `The ${side} at ${uris.log} has lost its stamp: it may have been wiped, or restored from a backup`;
+}
+
+/**
+ * The least that this side has to hold; null if nothing was recorded. An earlier release recorded
+ * only the range of its copy, and the term in its proof.
+ */
+export async function expectedOutline(
+  site: MigrationSite,
+  side: Side,
+): Promise<StateOutline | null> {
+  const recorded = recordedOutline(site.migration, side);
+  const [copied] = resultsOf(site.migration, 'copy');
+  if (recorded !== null || copied === undefined) return recorded;
+  const firstIndex = BigInt(copied.info['firstIndex'] ?? 1);
+  const lastIndex = BigInt(copied.info['lastIndex'] ?? 0);
+  const term = await provenTerm(site);
+  // No entry's term exceeds the current term.
+  const lastTerm = term ?? 2n ** 63n;
+  const snapshotIndex = firstIndex - 1n;
+  return { firstIndex, lastIndex, lastTerm, snapshotIndex, term: term ?? 0n, vote: null };
+}
+
+async function provenTerm({ files, stateDir, migration }: MigrationSite): Promise<bigint | null> {
+  const file = firstValidation(migration)?.info['file'];
+  if (typeof file !== 'string') return null;
+  const { proofs } = replicaDirectory(stateDir, migration.input.replica);
+  const proof = await readProof(files, join(proofs, file)).catch(() => null);
+  return proof && BigInt(proof.cut.term);
+}
+
+/** What a short read shows that a copy has lost; null if nothing, or if a node is using it. */
+export async function stateDoubt(
+  inspection: Inspection,
+  { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },
+): Promise<string | null> {
+  const { context, families, migration } = inspection;
+  const copy = copyOf(migration, side);
+  const paths = ownPaths(families, copy.uris);
+  if (paths.length === 0) return null;
+  if (!(await isFenced(inspection, side))) {
+    // braft takes no lock, and its files change while they are read.
+    const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
+    if (holders.length > 0) return null;
+  }
+  const reading = await readOutline(context, copy);
+  if ('damage' in reading) return reading.isInUse === true ? null : readingText(side, reading);
+  const lost = expected && regression(reading.outline, expected);
+  return lost === null ? null : `The ${side} has gone backwards: ${lost}`;
+}
+
+/** Whether a fence keeps a node from starting on this side. */
+export async function isFenced(site: MigrationSite, side: Side): Promise<boolean> {
+  for (const path of ownPaths(site.families, copyOf(site.migration, side).uris)) {
+    if ((await readFence(site.files, path)) !== null) return true;
+  }
+  return false;
+}
+
+export function readingText(side: Side, reading: Reading<Outlined>): string {
+  if ('outline' in reading) return `The ${side} holds ${outlineText(reading.outline)}`;
+  if (reading.isInUse === true) return `The ${side} is in use by a process`;
+  return `The ${side} cannot be read: ${reading.damage}`;
+}
+
+/** Both states as a short read shows them, for an operator who has to choose. */
+export async function bothStates(inspection: Inspection): Promise<string[]> {
+  const states: string[] = [];
+  for (const side of sides) {
+    const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
+    const isGone = 'damage' in reading && (await locationDoubt(inspection, side)) !== null;
+    states.push(
+      isGone && reading.isInUse !== true
+        ? `The ${side} cannot be read without its disk`
+        : readingText(side, reading),
+    );
+  }
+  return states;
+}

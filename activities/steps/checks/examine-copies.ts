@@ -1,0 +1,114 @@
+/** Reads the fenced source and target of a rollback completely, and says how fit each one is. */
+import { hasCode } from '../../../core/errors.ts';
+import type { Side } from '../../../core/migration/losses.ts';
+import type { CopyFinding } from '../../../core/migration/rollback-verdict.ts';
+import {
+  firstValidation,
+  recordedOutline,
+} from '../../../storage/binding/migration/migration-history.ts';
+import {
+  isAhead,
+  outlineToJson,
+  regression,
+  type StateOutline,
+} from '../../../storage/binding/migration/state-outline.ts';
+import { inspect } from '../../step-runner/step-locations.ts';
+import type { Step } from '../../step-runner/step.ts';
+import {
+  copyOf,
+  expectedOutline,
+  locationDoubt,
+  readingText,
+  stampDoubt,
+} from './copy-findings.ts';
+import { asDamage, readAll, type Digested } from './read-copy.ts';
+
+export interface Examined extends CopyFinding {
+  /** Null if it cannot be read. */
+  readonly digest: string | null;
+  readonly outline: StateOutline | null;
+  /** For an operator: what is wrong with it, and what it holds. */
+  readonly found: readonly string[];
+}
+
+export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Examined>>> {
+  const source = await examineSource(step);
+  // A source that equals the proof tells more than the proof of an earlier release does.
+  const proven = source.fit === 'proven' ? source.outline : null;
+  const expected =
+    recordedOutline(step.guard.migration, 'target') ??
+    proven ??
+    (await expectedOutline(inspect(step), 'target'));
+  const stamp = await stampDoubt(inspect(step), 'target');
+  const target = await examine(step, 'target', (read) => {
+    return stamp ?? judgeTarget(read, { expected, digest: provenDigest(step) });
+  });
+  return { source, target };
+}
+
+export async function examineSource(step: Step): Promise<Examined> {
+  const expected = await expectedOutline(inspect(step), 'source');
+  return examine(step, 'source', (read) =>
+    judgeSource(read, { expected, digest: provenDigest(step) }),
+  );
+}
+
+/** Anything else is a doubt, in words. */
+type Judgement = 'proven' | 'ahead' | (string & {});
+
+interface Expectation {
+  readonly expected: StateOutline | null;
+  /** Of the proof; null if the target was never validated. */
+  readonly digest: string | null;
+}
+
+function judgeSource({ digest, outline }: Digested, wanted: Expectation): Judgement {
+  const { expected } = wanted;
+  if (digest.root === wanted.digest) return 'proven';
+  if (expected === null) return wanted.digest === null ? 'proven' : differs;
+  const lost = regression(outline, expected);
+  if (lost !== null) return `The source has gone backwards: ${lost}`;
+  if (isAhead(outline, expected)) return 'ahead';
+  const isAsCopied = wanted.digest === null && outlineToJson(outline) === outlineToJson(expected);
+  return isAsCopied ? 'proven' : differs;
+}
+
+const differs = 'The source differs from the proof, although no node has written to it';
+
+/** A node may change a target in ways that its outline does not show, such as auxiliary data. */
+function judgeTarget({ digest, outline }: Digested, wanted: Expectation): Judgement {
+  if (wanted.digest === null) return 'The target was never validated';
+  const lost = wanted.expected && regression(outline, wanted.expected);
+  if (lost !== null) return `The target has gone backwards: ${lost}`;
+  return digest.root === wanted.digest ? 'proven' : 'ahead';
+}
+
+function provenDigest({ guard }: Step): string | null {
+  const digest = firstValidation(guard.migration)?.info['proof'];
+  return typeof digest === 'string' ? digest : null;
+}
+
+async function examine(
+  step: Step,
+  side: Side,
+  judge: (read: Digested) => Judgement,
+): Promise<Examined> {
+  const missing = await locationDoubt(inspect(step), side);
+  const reading = await readAll(step, copyOf(step.guard.migration, side)).catch(
+    (error: unknown) => {
+      // A node that has begun anew on a wiped disk holds it.
+      if (hasCode(error, 'instance.locked')) return asDamage(error);
+      throw error;
+    },
+  );
+  const isMissing = missing !== null;
+  const holds = readingText(side, reading);
+  if ('damage' in reading) {
+    return { fit: 'lost', isMissing, digest: null, outline: null, found: [missing ?? holds] };
+  }
+  const read = { isMissing, digest: reading.digest.root, outline: reading.outline };
+  const judgement = missing ?? judge(reading);
+  if (judgement === 'proven') return { ...read, fit: 'proven', found: [holds] };
+  if (judgement === 'ahead') return { ...read, fit: 'ahead', found: [holds] };
+  return { ...read, fit: 'doubtful', found: [judgement, holds] };
+}

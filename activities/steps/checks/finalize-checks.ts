@@ -1,0 +1,54 @@
+/**
+ * What finalize relies on (CUT-11, CUT-13). It is checked before the record says `finalize`, while
+ * a rollback is still possible, and again by each later attempt.
+ */
+import { fail } from '../../../core/errors.ts';
+import type { MigrationState } from '../../../schemas/binding-record.ts';
+import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
+import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { hasAccepted } from '../../../storage/binding/migration/migration-history.ts';
+import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import { requireLocation, requireOrAsk } from '../../step-runner/step-locations.ts';
+import {
+  bothStates,
+  inspectionOf,
+  locationDoubt,
+  stampDoubt,
+  type Inspection,
+} from './copy-findings.ts';
+
+/** @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice` */
+export async function requireFinalizable(
+  context: AgentContext,
+  migration: MigrationState,
+): Promise<void> {
+  // There the source is the target: a storage host may hold it, or have moved it since.
+  if (migration.mode === 'binary') return;
+  const inspection = inspectionOf(context, migration);
+  // Moving the source aside destroys nothing, so a finalize that has begun may end.
+  const needsTarget = migration.phase !== 'finalize' || migration.input.policy.deleteSource;
+  if (needsTarget) await requireTarget(inspection);
+  await requireOrAsk(inspection, 'source');
+}
+
+async function requireTarget(inspection: Inspection): Promise<void> {
+  const { files, families, migration } = inspection;
+  const { uris } = migration.target;
+  for (const path of ownPaths(families, uris)) {
+    const found = await lookAt(files, path);
+    if (found.kind === 'directory') continue;
+    await requireLocation(inspection, 'target');
+    throw fail('fence.unexpected', { path, actual: describe(found) });
+  }
+  if ((await families.familyOf(uris).occupied(uris, { files })) === null) {
+    await requireLocation(inspection, 'target');
+    throw fail('instance.missing', { instance: uris.log, actual: 'its directories are empty' });
+  }
+  const doubt =
+    (await locationDoubt(inspection, 'target')) ?? (await stampDoubt(inspection, 'target'));
+  if (doubt === null || hasAccepted(migration, 'target-behind')) return;
+  const states = migration.mode === 'stopped' ? await bothStates(inspection) : [];
+  const { replica } = migration.input;
+  throw needsChoice({ replica, found: [doubt, ...states], choices: ['target-behind'] });
+}

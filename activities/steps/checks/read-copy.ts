@@ -1,0 +1,98 @@
+/** Reads a copy of the replica that may be damaged or gone. Its damage is an answer, no error. */
+import { hasCode, InvariantError, messageOf } from '../../../core/errors.ts';
+import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
+import { outlineOf, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
+import type { Instance, InstanceUris } from '../../../storage/contracts.ts';
+import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
+import { systemFailure } from '../../../storage/files/system-errors.ts';
+import type { StateDigest } from '../../../storage/image/state-section.ts';
+import { StateJudge } from '../../../storage/state-judge.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import { stateBytes } from '../../preflight/state-size.ts';
+import { underControl } from '../../step-runner/bulk-work.ts';
+import type { Step } from '../../step-runner/step.ts';
+
+export type Reading<Found> = Found | Damaged;
+
+interface Damaged {
+  readonly damage: string;
+  /** It may be whole, but a node has locked it. */
+  readonly isInUse?: boolean;
+}
+
+export interface Outlined {
+  readonly outline: StateOutline;
+}
+
+export interface Digested extends Outlined {
+  readonly digest: StateDigest;
+}
+
+/** An instance, and the tag under which it is parked or will be. */
+export interface TaggedCopy {
+  readonly uris: InstanceUris;
+  readonly tag: string;
+}
+
+/** Opens it and its snapshot, and reads its last entry. */
+export async function readOutline(
+  context: AgentContext,
+  copy: TaggedCopy,
+): Promise<Reading<Outlined>> {
+  return withCopy(context, copy, async (instance) => {
+    const { problems } = StateJudge.of(instance);
+    if (problems.length > 0) return { damage: problems.join('; ') };
+    await (await instance.snapshots.latest())?.close();
+    return { outline: await outlineOf(instance) };
+  }).catch(asDamage);
+}
+
+/**
+ * Reads all of it. A state that a node would refuse counts as damaged.
+ * @throws `instance.locked`, and the reason of a cancelled attempt
+ */
+export async function readAll(step: Step, copy: TaggedCopy): Promise<Reading<Digested>> {
+  try {
+    return await withCopy(step.context, copy, async (instance) => {
+      const judge = StateJudge.of(instance);
+      const totals = { bytesTotal: await stateBytes(instance) };
+      const digest = await underControl(step, totals, (options) =>
+        digestInstance(instance, { ...options, judge }),
+      );
+      if (judge.problems.length > 0) return { damage: judge.problems.join('; ') };
+      return { digest, outline: await outlineOf(instance) };
+    });
+  } catch (error) {
+    if (step.attempt.signal.aborted || hasCode(error, 'instance.locked')) throw error;
+    return asDamage(error);
+  }
+}
+
+export function asDamage(thrown: unknown): Damaged {
+  const error = systemFailure(thrown) ?? thrown;
+  if (error instanceof InvariantError || hasCode(error, 'io.too-many-open-files')) throw thrown;
+  return { damage: messageOf(error), isInUse: hasCode(error, 'instance.locked') };
+}
+
+/** A step that was interrupted may have left some directories parked, and others at their paths. */
+async function withCopy<T>(
+  { files, families }: AgentContext,
+  { uris, tag }: TaggedCopy,
+  use: (instance: Instance) => Promise<T>,
+): Promise<T> {
+  const found = new Map<string, string>();
+  for (const path of ownPaths(families, uris)) {
+    const parked = parkedName(path, tag);
+    const isParked = (await files.stat(parked))?.kind === 'directory';
+    const isAtPath = !isParked && (await files.stat(path))?.kind === 'directory';
+    found.set(path, isAtPath ? path : parked);
+  }
+  const now = families.familyOf(uris).relocate(uris, (path) => found.get(path) ?? path);
+  const instance = await families.open(now, 'read-only', { files, readsAll: true });
+  try {
+    return await use(instance);
+  } finally {
+    await instance.close();
+  }
+}

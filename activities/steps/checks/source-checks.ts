@@ -1,0 +1,76 @@
+/**
+ * The steps by which a stopped replica returns to its source. Each looks at the source first. If
+ * that is damaged or gone, the step ends as `lost`, and `rollback-digest` decides anew (CUT-11).
+ */
+import { hasCode } from '../../../core/errors.ts';
+import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
+import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
+import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
+import { expectedOutline, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
+import { examineSource } from './examine-copies.ts';
+
+/** Runs `body` if the source has been read completely, by this step or by `rollback-digest`. */
+export function afterReadingSource(body: StepBody): StepBody {
+  return async (step) => {
+    const { results } = step.guard.migration;
+    const isRead = results.some(({ did }) => did === 'rollback-digest');
+    if (isRead) return body(step);
+    // Even a part of a copy is better than none.
+    if (!wasCopied(step)) return ifSourceIsWhole(body)(step);
+    const { fit, found } = await examineSource(step);
+    return fit === 'proven' || fit === 'ahead' ? body(step) : sourceLost(step, found.join('. '));
+  };
+}
+
+/** Runs `body` if a short read shows that the parked source has lost nothing. */
+export function ifSourceIsWhole(body: StepBody): StepBody {
+  return guardedBy(body, async (step) => {
+    return (await locationDoubt(inspect(step), 'source')) ?? damageOfSource(step);
+  });
+}
+
+/** Runs `body` unless a node would start at the source's paths on less than was recorded. */
+export function ifSourceIsThere(body: StepBody): StepBody {
+  return guardedBy(body, async (step) => {
+    if (!wasCopied(step)) return emptySourceDoubt(inspect(step));
+    const missing = await locationDoubt(inspect(step), 'source');
+    if (missing !== null) return missing;
+    const isBack = !(await isFenced(inspect(step), 'source'));
+    return isBack ? damageOfSource(step) : 'The source is not at its paths';
+  });
+}
+
+/** Looks before `body`, and again if it fails. */
+function guardedBy(body: StepBody, look: (step: Step) => Promise<string | null>): StepBody {
+  return async (step) => {
+    const doubt = await look(step);
+    if (doubt !== null) return sourceLost(step, doubt);
+    return body(step).catch(async (error: unknown) => {
+      if (hasCode(error, 'fence.unexpected') && wasCopied(step))
+        return sourceLost(step, error.message);
+      const cause = hasCode(error, 'hook.failed') ? await look(step) : null;
+      if (cause === null) throw error;
+      return sourceLost(step, cause);
+    });
+  };
+}
+
+async function damageOfSource(step: Step): Promise<string | null> {
+  const inspection = inspect(step);
+  const expected = await expectedOutline(inspection, 'source');
+  return expected && stateDoubt(inspection, { side: 'source', expected });
+}
+
+/** @throws `location.missing`, `migration.no-copy` if the migration has made no other copy */
+async function sourceLost(step: Step, reason: string): Promise<StepEnding> {
+  if (wasCopied(step)) return { outcome: 'lost', info: { reason: reason.slice(0, 500) } };
+  await requireLocation(inspect(step), 'source');
+  throw needsChoice({ replica: step.guard.record.replica, found: [reason], choices: [] });
+}
+
+/** Whether the migration has read the whole source once, and knows what it held. */
+function wasCopied({ guard }: Step): boolean {
+  return resultsOf(guard.migration, 'copy').length > 0;
+}

@@ -1,0 +1,53 @@
+/** Checks a stopped replica's new primary before a node may start on it (CUT-12, CUT-13). */
+import { fail } from '../../../core/errors.ts';
+import { replicaText } from '../../../core/ids.ts';
+import type { StepInfo } from '../../../schemas/binding-record.ts';
+import { hasAccepted, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
+import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
+import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
+import { inspect, markSide, requireLocation } from '../../step-runner/step-locations.ts';
+import type { Step } from '../../step-runner/step.ts';
+import {
+  bothStates,
+  copyOf,
+  expectedOutline,
+  locationDoubt,
+  stampDoubt,
+  stateDoubt,
+} from './copy-findings.ts';
+import { readOutline } from './read-copy.ts';
+
+/**
+ * What the instance that is being admitted or started has lost; null if nothing. That is the target
+ * or, in a copy back, the fresh instance at the source's paths. Both must hold the target's state.
+ */
+export async function primaryDoubt(step: Step): Promise<string | null> {
+  const inspection = inspect(step);
+  const side = step.guard.migration.direction === 'back' ? 'source' : 'target';
+  const doubt = (await locationDoubt(inspection, side)) ?? (await stampDoubt(inspection, side));
+  if (doubt !== null) return doubt;
+  return stateDoubt(inspection, { side, expected: await expectedOutline(inspection, 'target') });
+}
+
+/**
+ * @returns what the step's result has to record: the state that an operator has accepted
+ * @throws `location.missing`, `target.damaged`; `migration.needs-choice` if a node has run on the
+ *   target and it can be read
+ */
+export async function requireSoundTarget(step: Step): Promise<StepInfo> {
+  const { record, migration } = step.guard;
+  const inspection = inspect(step);
+  const doubt = await primaryDoubt(step);
+  if (doubt === null) return {};
+  const reading = await readOutline(step.context, copyOf(migration, 'target'));
+  if (step.phase === 'admit' && wasAdmitted(migration) && 'outline' in reading) {
+    if (hasAccepted(migration, 'target-behind')) {
+      await markSide(step, 'target');
+      return { targetState: outlineToJson(reading.outline) };
+    }
+    const found = [doubt, ...(await bothStates(inspection))];
+    throw needsChoice({ replica: record.replica, found, choices: ['target-behind'] });
+  }
+  await requireLocation(inspection, 'target');
+  throw fail('target.damaged', { replica: replicaText(record.replica), found: doubt });
+}

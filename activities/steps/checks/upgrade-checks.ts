@@ -1,0 +1,43 @@
+/**
+ * Keeps a program upgrade from starting its node on less than the node had when it was stopped
+ * (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
+ */
+import {
+  hasAccepted,
+  recordedOutline,
+} from '../../../storage/binding/migration/migration-history.ts';
+import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
+import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
+import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
+import { copyOf, stateDoubt } from './copy-findings.ts';
+import { readOutline } from './read-copy.ts';
+
+/** For the stop: records the state, unless a storage host has it. */
+export function thenRecordState(stop: StepBody): StepBody {
+  return async (step) => {
+    const ending = await stop(step);
+    return { ...ending, info: { ...ending.info, ...(await presentState(step)) } };
+  };
+}
+
+/** @throws `location.missing`, `migration.no-copy`, `migration.needs-choice` */
+export function ifNothingIsLost(start: StepBody): StepBody {
+  return async (step) => {
+    const { record, migration } = step.guard;
+    const { replica } = record;
+    const inspection = inspect(step);
+    await requireLocation(inspection, 'source');
+    const empty = await emptySourceDoubt(inspection);
+    if (empty !== null) throw needsChoice({ replica, found: [empty], choices: [] });
+    const expected = recordedOutline(migration, 'source');
+    const doubt = expected && (await stateDoubt(inspection, { side: 'source', expected }));
+    if (doubt === null || hasAccepted(migration, 'source-behind')) return start(step);
+    throw needsChoice({ replica, found: [doubt], choices: ['source-behind'] });
+  };
+}
+
+async function presentState({ context, guard }: Step): Promise<{ sourceState?: string }> {
+  const reading = await readOutline(context, copyOf(guard.migration, 'source'));
+  return 'outline' in reading ? { sourceState: outlineToJson(reading.outline) } : {};
+}

@@ -1,0 +1,111 @@
+/**
+ * Copies the parked source into the staging place of the target, without an image between. It
+ * continues the work of a killed attempt from its last checkpoint. A staging place is locked by one
+ * attempt. If a stalled attempt holds the lock, this one begins a new place (BOOT-4).
+ */
+import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { parkedUris, urisNow } from '../../storage/binding/fences/parking.ts';
+import { instanceAccess, makePlaces } from '../../storage/binding/locations/instance-access.ts';
+import { outlineOf, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
+import type { Instance, StagingInstance } from '../../storage/contracts.ts';
+import { copyState } from '../../storage/image/copy-state.ts';
+import { checkState } from '../preflight/state-checks.ts';
+import { stateBytes } from '../preflight/state-size.ts';
+import { underControl } from '../step-runner/bulk-work.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { withdraw } from './discard.ts';
+import { pointFences } from './fence.ts';
+
+export const copy: StepBody = async (step) => {
+  const { files, families } = step.context;
+  const source = await families.open(urisNow(families, step.guard.migration.source), 'read-only', {
+    files,
+    readsAll: true,
+  });
+  try {
+    await checkSource(step, source);
+    // What the replica had there before it was migrated is older than what moves back now.
+    const { direction, target } = step.guard.migration;
+    if (direction === 'back') await withdraw(step, target.uris);
+    const { staging, tag } = await stageTarget(step);
+    try {
+      // An interrupted copy goes on where it was: what is left is what this attempt moves.
+      const { progress } = staging;
+      const bytesTotal = await stateBytes(source, progress ? progress.lastIndex + 1n : undefined);
+      await underControl(step, { bytesTotal }, (options) => copyState(source, staging, options));
+    } finally {
+      await staging.close();
+    }
+    const outline = await outlineOf(source);
+    const range = { firstIndex: String(outline.firstIndex), lastIndex: String(outline.lastIndex) };
+    const read = direction === 'back' ? 'targetState' : 'sourceState';
+    return {
+      outcome: 'done',
+      info: { ...range, place: tag, [read]: outlineToJson(outline) },
+    };
+  } finally {
+    await source.close();
+  }
+};
+
+/**
+ * Checks, before anything is copied, what preflight could not see because the replica was running.
+ * @throws `preflight.failed`: an operator decides, and may roll back
+ */
+async function checkSource(step: Step, source: Instance): Promise<void> {
+  const { input, target } = step.guard.migration;
+  const { families } = step.context;
+  try {
+    await checkState(source, [families.familyOf(source.uris), families.familyOf(target.uris)]);
+  } catch (cause) {
+    if (cause instanceof QuorumshiftError) throw cause;
+    const summary = messageOf(cause);
+    throw fail('preflight.failed', { replica: replicaText(input.replica), summary }, { cause });
+  }
+}
+
+/** The target's staging place; a new one when a late attempt still holds it. */
+async function stageTarget(step: Step): Promise<{ staging: StagingInstance; tag: string }> {
+  const { guard } = step;
+  const { targetTag, target } = guard.migration;
+  // A killed attempt may have named this place in the record, and not yet in the fences.
+  await pointFences(step, target.uris, targetTag);
+  const staging = await tryStage(step, targetTag);
+  if (staging !== 'locked') return { staging, tag: targetTag };
+  const { lease, step: number, attempt } = guard.record.token;
+  const tag = `${guard.migration.id}-target-${lease}_${number}_${attempt}`;
+  const why = 'a late attempt held its lock';
+  await guard.note(
+    {
+      targetTag: tag,
+      target: { ...target, parkedTag: tag },
+      leftAside: [
+        ...guard.migration.leftAside,
+        { kind: 'staging', uris: target.uris, tag: targetTag, why },
+      ],
+    },
+    { event: 'new-staging-place', by: guard.migration.claim, details: { left: targetTag, why } },
+  );
+  await pointFences(step, target.uris, tag);
+  const fresh = await tryStage(step, tag);
+  if (fresh === 'locked') throw new Error(`a staging place made now is locked: ${tag}`);
+  return { staging: fresh, tag };
+}
+
+async function tryStage(step: Step, tag: string): Promise<StagingInstance | 'locked'> {
+  const { files, families } = step.context;
+  const { source, target } = step.guard.migration;
+  const uris = parkedUris(families, target.uris, tag);
+  const access = await instanceAccess(step.context, urisNow(families, source));
+  try {
+    // Making the place is a change of names: only the newest attempt may.
+    return await step.guard.effect(async () => {
+      await makePlaces(step.context, uris, access);
+      return families.stage(uris, { files });
+    });
+  } catch (error) {
+    if (hasCode(error, 'instance.locked')) return 'locked';
+    throw error;
+  }
+}

@@ -1,0 +1,52 @@
+/** Reads the whole parked source once more, right before the cutover (CUT-7). */
+import type { InstanceRef } from '../../schemas/binding-record.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import { stateBytes } from '../preflight/state-size.ts';
+import { underControl } from '../step-runner/bulk-work.ts';
+import { withFreshTarget } from '../step-runner/fresh-target.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { completeCopy } from './checks/copy-back-checks.ts';
+import { readAll } from './checks/read-copy.ts';
+
+export const digestAgain: StepBody = async (step) => {
+  const { migration } = step.guard;
+  const read = await readAll(step, { uris: migration.source.uris, tag: migration.sourceTag });
+  const digest = 'digest' in read ? read.digest.root : null;
+  if (digest === migration.proof?.digest) return { outcome: 'done', info: { digest } };
+  const damage = 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
+  const reason = `the source changed after it was validated${damage}`;
+  if ((await completeCopy(step)) !== null) {
+    return { outcome: 'done', info: { digest, reason: `${reason}; the copy back is complete` } };
+  }
+  return {
+    outcome: 'different',
+    info: { digest, proof: migration.proof?.digest ?? null, reason },
+    change: (record, state) => ({
+      ...record,
+      migration: {
+        ...(state.direction === 'back' ? withFreshTarget(record, state) : state),
+        proof: null,
+        rollback: state.rollback ?? { by: 'quorumshift', reason, at: step.store.now() },
+      },
+    }),
+  };
+};
+
+/** The digest of what is read back from the instance now, wherever it lies. */
+export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {
+  const { files, families } = step.context;
+  const instance = await families.open(urisNow(families, ref), 'read-only', {
+    files,
+    readsAll: true,
+  });
+  try {
+    const bytesTotal = await stateBytes(instance);
+    const digest = await underControl(step, { bytesTotal }, (options) =>
+      digestInstance(instance, options),
+    );
+    return digest.root;
+  } finally {
+    await instance.close();
+  }
+}

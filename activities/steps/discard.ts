@@ -1,0 +1,152 @@
+/**
+ * Discards the target and every staging place of this migration; their fences stay (CUT-7). A
+ * target that a node has run on stays parked until the node has passed its probe on the source
+ * (CUT-11).
+ */
+import { hasCode } from '../../core/errors.ts';
+import type { LeftAside } from '../../schemas/binding-record.ts';
+import { removeDraft, removeFence } from '../../storage/binding/fences/fence-file.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import {
+  moveToTrash,
+  parkedName,
+  removeTrash,
+  trashName,
+} from '../../storage/binding/fences/path-fence.ts';
+import {
+  holdsAnything,
+  missingLocations,
+} from '../../storage/binding/locations/location-marker.ts';
+import { resultsOf, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
+import { regression } from '../../storage/binding/migration/state-outline.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import { readFence } from '../../storage/files/fence-text.ts';
+import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { copyOf, expectedOutline, locationDoubt } from './checks/copy-findings.ts';
+import { readOutline } from './checks/read-copy.ts';
+import { ifSourceIsThere } from './checks/source-checks.ts';
+
+export const discard: StepBody = async (step) => {
+  const { migration } = step.guard;
+  const { targetTag } = migration;
+  const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info['equal'];
+  // The operator has given it up, or the source was in doubt: it may hold what the source lacks.
+  if (isEqual === false && (await mayHoldTarget(step)))
+    return keepTarget(step, 'the rollback did not find it equal to the source');
+  if (wasAdmitted(migration)) return discardStaging(step, { parked: targetTag });
+  return deleteTarget(step);
+};
+
+/** Deletes a target that `discard` has only parked, once `probe` has passed on the source. */
+export function thenDeleteTarget(probe: StepBody): StepBody {
+  return async (step) => {
+    const probed = await probe(step);
+    const isParked = resultsOf(step.guard.migration, 'discard').at(-1)?.info['parked'];
+    if (probed.outcome !== 'done' || isParked === undefined) return probed;
+    // The probe may have taken an hour.
+    const deleted = await ifSourceIsThere(deleteUnlessBehind)(step);
+    return { ...deleted, info: { ...probed.info, ...deleted.info } };
+  };
+}
+
+/** A node that a supervisor has started on an emptied source passes its probe too. */
+async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
+  const reading = await readOutline(step.context, copyOf(step.guard.migration, 'source'));
+  const expected = await expectedOutline(inspect(step), 'source');
+  const lost = 'outline' in reading && expected ? regression(reading.outline, expected) : null;
+  if (lost === null) return deleteTarget(step);
+  return keepTarget(step, `the source has gone backwards since it was unfenced: ${lost}`);
+}
+
+async function deleteTarget(step: Step): Promise<StepEnding> {
+  const { target, targetTag, results } = step.guard.migration;
+  const inspection = inspect(step);
+  const missing = (await hasReachedTarget(inspection))
+    ? await locationDoubt(inspection, 'target')
+    : null;
+  if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
+  // Before publishing, what lies at a shared place is not this migration's.
+  if (results.some(({ did }) => did === 'publish')) {
+    try {
+      await withdraw(step, target.uris);
+    } catch (error) {
+      // After its probe the node runs, and may have the shared store open for its other groups.
+      if (step.phase !== 'probe-back' || !hasCode(error, 'instance.locked')) throw error;
+      return keepTarget(step, 'a process has its shared store open, so nothing was deleted');
+    }
+  }
+  await discardPlace(step, target.uris, targetTag);
+  return discardStaging(step, { discarded: targetTag });
+}
+
+/** False if an earlier pass of this rollback has deleted it. */
+async function mayHoldTarget(step: Step): Promise<boolean> {
+  const { files, families } = step.context;
+  const { target, targetTag, results } = step.guard.migration;
+  // Its disk may come back, although the empty mount point has been marked and fenced.
+  if (results.some(({ info }) => info['accepted'] === 'target-lost')) return true;
+  if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
+  const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
+  return holdsAnything(files, parked);
+}
+
+async function keepTarget(step: Step, reason: string): Promise<StepEnding> {
+  const { target, targetTag: tag } = step.guard.migration;
+  const why = `the target: ${reason}`;
+  const kept: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  return discardStaging(step, { kept: tag, reason: why }, [kept]);
+}
+
+/**
+ * Discards the staging places that late attempts were left to, but for those on a disk that is
+ * missing; ends the step.
+ * @param kept what else the step leaves
+ */
+export async function discardStaging(
+  step: Step,
+  info: StepEnding['info'],
+  kept: readonly LeftAside[] = [],
+): Promise<StepEnding> {
+  const left: LeftAside[] = [];
+  for (const aside of step.guard.migration.leftAside) {
+    const { kind, uris, tag } = aside;
+    const isThere =
+      kind === 'staging' && (await missingLocations(inspect(step), uris)).length === 0;
+    if (isThere) await discardPlace(step, uris, tag);
+    else if (!kept.some((one) => one.tag === tag)) left.push(aside);
+  }
+  return {
+    outcome: 'done',
+    info,
+    change: (record, migration) => ({
+      ...record,
+      migration: { ...migration, leftAside: [...left, ...kept] },
+    }),
+  };
+}
+
+/** Takes away what an instance wrote at places that it shares with others. */
+export async function withdraw({ guard, context }: Step, uris: InstanceUris): Promise<void> {
+  const { files, families } = context;
+  await guard.effect(async () => families.familyOf(uris).withdraw?.(uris, { files }));
+}
+
+/** Removes a parked instance or staging place. Does nothing if it is done already. */
+export async function discardPlace(step: Step, uris: InstanceUris, tag: string): Promise<void> {
+  const { files, families } = step.context;
+  for (const path of ownPaths(families, uris)) {
+    const parked = parkedName(path, tag);
+    const trash = trashName(parked, 'discarded');
+    // What an attempt left that was killed between the two.
+    await removeTrash(files, trash);
+    await step.guard.effect(async () => {
+      await removeDraft(files, parked);
+      // Prepared by a fencing that never ended, and not yet at its path.
+      if ((await readFence(files, parked)) !== null) await removeFence(files, parked);
+      else await moveToTrash(files, { parked, trash });
+    });
+    await removeTrash(files, trash);
+  }
+}

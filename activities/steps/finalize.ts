@@ -1,0 +1,67 @@
+/**
+ * Finalizes (CUT-8). The record says `finalize` since this step began, so no rollback is possible
+ * and only the target is valid. Then the source is moved aside, or deleted on request. The fences
+ * at its places stay, so that nothing starts empty there.
+ */
+import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import {
+  moveToTrash,
+  parkedName,
+  removeTrash,
+  trashName,
+} from '../../storage/binding/fences/path-fence.ts';
+import { readFence, type Fence } from '../../storage/files/fence-text.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { locationDoubt } from './checks/copy-findings.ts';
+import { discardStaging } from './discard.ts';
+
+export const finalize: StepBody = async (step) => {
+  const { source, sourceTag: tag, input } = step.guard.migration;
+  const missing = await locationDoubt(inspect(step), 'source');
+  if (missing !== null) {
+    await requireOrAsk(inspect(step), 'source');
+    const why = `${missing}, so nothing was moved or deleted there`;
+    const left = { kind: 'instance', uris: source.uris, tag, why } as const;
+    return discardStaging(step, { source: 'not found', reason: why }, [left]);
+  }
+  const retired: string[] = [];
+  for (const path of ownPaths(step.context.families, source.uris)) {
+    const aside = await retire(step, path);
+    if (aside !== null) retired.push(aside);
+  }
+  if (retired.length === 0) return discardStaging(step, { source: 'not found' });
+  const { deleteSource } = input.policy;
+  return discardStaging(step, { source: deleteSource ? 'deleted' : retired.join(', ') });
+};
+
+/** @returns where this or an earlier attempt has moved the directory; null if there was none */
+async function retire(step: Step, path: string): Promise<string | null> {
+  const { files } = step.context;
+  const { sourceTag, id, input } = step.guard.migration;
+  const { deleteSource } = input.policy;
+  const parked = parkedName(path, sourceTag);
+  const aside = deleteSource ? trashName(parked, id) : `${path}.quorumshift-retired-${id}`;
+  const wasThere = await step.guard.effect(async () => {
+    await moveToTrash(files, { parked, trash: aside });
+    const isMoved = (await lookAt(files, aside)).kind === 'directory';
+    if (!isMoved) await tellWhere(files, path, { holds: 'nothing', parked });
+    else if (deleteSource) await tellWhere(files, path, { holds: 'deleted', parked });
+    else await tellWhere(files, path, { holds: 'directory', parked: aside });
+    return isMoved || (await readFence(files, path))?.holds === 'deleted';
+  });
+  if (deleteSource) await removeTrash(files, aside);
+  return wasThere ? aside : null;
+}
+
+/** Makes the fence at `path` say what has become of the data; one of no data says so already. */
+async function tellWhere(
+  files: FileLayer,
+  path: string,
+  now: Pick<Fence, 'holds' | 'parked'>,
+): Promise<void> {
+  const fence = await readFence(files, path);
+  if (fence?.holds === 'directory') await writeFence(files, path, { ...fence, ...now });
+}

@@ -1,0 +1,78 @@
+/**
+ * Cancels a rollback that copies the state back, before its own cutover. The target lies whole
+ * behind its fences. If nothing has changed there since, the replica stays on it.
+ *
+ * The copy is discarded. The source from before the cutover is kept until finalize, as before the
+ * rollback. The record then has no proof, so a later rollback copies the state back anew.
+ */
+import { assert } from '../../core/errors.ts';
+import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
+import { withFreshTarget } from '../step-runner/fresh-target.ts';
+import { inspect } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import {
+  fencedDigest,
+  giveUp,
+  ranOnDoubt,
+  sourceAside,
+  turnedForward,
+} from './checks/copy-back-checks.ts';
+import { copyOf, locationDoubt } from './checks/copy-findings.ts';
+import { readAll } from './checks/read-copy.ts';
+import { discardPlace, discardStaging, withdraw } from './discard.ts';
+import { pointBack } from './fence.ts';
+
+/** In such a rollback the record's source is the migration's target, on which the replica ran. */
+export const forwardDigest: StepBody = async (step) => {
+  const { migration } = step.guard;
+  const fenced = fencedDigest(migration);
+  const read = await readAll(step, copyOf(migration, 'target'));
+  const digest = 'digest' in read ? read.digest.root : null;
+  if (digest !== null && digest === fenced) return { outcome: 'done', info: { digest } };
+  const reason = 'the target changed after it was fenced: the reversal goes on';
+  return {
+    outcome: 'different',
+    info: { digest, fenced, reason },
+    change: (record, state) => ({ ...record, migration: withFreshTarget(record, state) }),
+  };
+};
+
+export const forwardRestore: StepBody = async (step) => {
+  const { target, targetTag: tag } = step.guard.migration;
+  const doubt = await ranOnDoubt(step);
+  if (doubt !== null) return giveUp(step, doubt);
+  const missing = await locationDoubt(inspect(step), 'source');
+  const why = `a copy back that was cancelled. ${missing ?? ''}, so nothing was deleted there`;
+  const left: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  if (missing === null) await discardCopy(step);
+  const ending = await (missing === null
+    ? discardStaging(step, { discarded: tag })
+    : discardStaging(step, { kept: tag, reason: why }, [left]));
+  return {
+    ...ending,
+    change: (record, state) => {
+      const after = ending.change?.(record, state) ?? record;
+      assert(after.migration !== null, 'what was discarded is its migration’s');
+      return {
+        ...after,
+        generation: record.generation + 1,
+        migration: { ...turnedForward(after.migration), rollback: null },
+      };
+    },
+  };
+};
+
+async function discardCopy(step: Step): Promise<void> {
+  const { migration } = step.guard;
+  const kept = sourceAside(migration);
+  await pointBack(step, kept.uris, kept.tag);
+  // Copying has taken away what the source had at shared places; before that it is the source's.
+  const copied = sinceFenced(migration).some(({ did }) => did === 'copy');
+  if (copied) await withdraw(step, migration.target.uris);
+  await discardPlace(step, migration.target.uris, migration.targetTag);
+}
+
+/** The results of the reversal under way, with that of the target's digest first. */
+function sinceFenced({ results }: MigrationState): MigrationState['results'] {
+  return results.slice(results.findLastIndex(({ did }) => did === 'rollback-digest'));
+}

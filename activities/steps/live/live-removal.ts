@@ -1,0 +1,84 @@
+/**
+ * The steps of a live migration that give up one side. The storage host checks the primary before
+ * each (CUT-11). These steps check the other side's disk, and report only what was done (CUT-13).
+ */
+import type { Side } from '../../../core/migration/losses.ts';
+import { lastMissing } from '../../../storage/binding/locations/former-mirror.ts';
+import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { inspect, markSide, requireOrAsk } from '../../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
+import { locationDoubt } from '../checks/copy-findings.ts';
+import { askHost } from './storage-host-calls.ts';
+
+/**
+ * Removes the present mirror, which is the target, also after a rollback. A target that was the
+ * primary is only parked: {@link thenDeleteMirror} deletes it.
+ */
+export const dropMirror: StepBody = async (step) => {
+  const { mirror, former } = step.guard.record;
+  const target = mirror ?? former;
+  if (target === null)
+    return { outcome: 'done', info: await unlessMissing(step, { dropped: 'nothing' }) };
+  const lost = await isGivenUp(step, 'target');
+  if (!target.wasPrimary) {
+    await askHost(step, (client, asked) => client.drop({ ...asked, lost }));
+    const dropped = target.ref.uris.log;
+    return { outcome: 'done', info: await unlessMissing(step, { dropped }) };
+  }
+  const parked = await askHost(step, (client, asked) =>
+    client.finalize({ ...asked, deletes: false, parks: true, lost }),
+  );
+  return { outcome: 'done', info: { parked: parked.join(', ') || 'nothing' } };
+};
+
+/** Deletes the target that was parked, once `probe` has passed on the source. */
+export function thenDeleteMirror(probe: StepBody): StepBody {
+  return async (step) => {
+    const probed = await probe(step);
+    const { former } = step.guard.record;
+    if (former === null) return probed;
+    const lost = await isGivenUp(step, 'target');
+    await askHost(step, async (client, asked) => {
+      // Whatever is at a location that is not recognised may belong to somebody else.
+      if (lost && former.wasPrimary) await client.finalize({ ...asked, deletes: false, lost });
+      else await client.drop({ ...asked, lost });
+    });
+    const info = await unlessMissing(step, { dropped: lost ? 'nothing' : former.ref.uris.log });
+    return { ...probed, info: { ...probed.info, ...info } };
+  };
+}
+
+/** The host ends dual write, durably, and then moves the source aside (CUT-8). */
+export const finalizeLive: StepBody = async (step) => {
+  const lost = await isGivenUp(step, 'source');
+  const deletes = step.guard.migration.input.policy.deleteSource && !lost;
+  const retired = await askHost(step, (client, asked) =>
+    client.finalize({ ...asked, deletes, lost }),
+  );
+  const source = deletes ? 'deleted' : retired.join(', ');
+  return { outcome: 'done', info: await unlessMissing(step, { source }) };
+};
+
+/**
+ * Before a rollback writes at the source's paths. On the operator's word, whatever is mounted there
+ * becomes the source's disk.
+ */
+export async function requireSourceDisk(step: Step): Promise<void> {
+  if (await isGivenUp(step, 'source')) await markSide(step, 'source');
+}
+
+/**
+ * Whether the side's disk is missing, and the operator has accepted that.
+ * @throws `migration.needs-choice` if the operator has not
+ */
+async function isGivenUp(step: Step, side: Side): Promise<boolean> {
+  const inspection = inspect(step);
+  if ((await locationDoubt(inspection, side)) === null) return false;
+  await requireOrAsk(inspection, side);
+  return true;
+}
+
+async function unlessMissing(step: Step, info: StepEnding['info']): Promise<StepEnding['info']> {
+  const missing = await lastMissing(step.store, step.guard.migration.id);
+  return missing.length === 0 ? info : { reason: `nothing was found at ${missing.join(', ')}` };
+}

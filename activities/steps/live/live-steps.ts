@@ -1,0 +1,198 @@
+/**
+ * The steps of a live migration. Each one is a call to the storage host, which carries it out and
+ * writes every change of primary or mirror into the record. A step reads the record first and does
+ * only what is missing.
+ *
+ * The call carries the fencing token of the step. The host checks it in the section that changes
+ * the record, so a late attempt changes nothing there either (OPS-5).
+ */
+import { join } from 'node:path';
+
+import { hasCode, messageOf } from '../../../core/errors.ts';
+import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
+import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
+import { isSame } from '../../../storage/binding/fences/parking.ts';
+import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { readProof } from '../../../storage/equivalence/proof.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
+import { checkProof } from '../swap.ts';
+import { requireSourceDisk } from './live-removal.ts';
+import { askForBulk, askHost, unlessLost } from './storage-host-calls.ts';
+
+export { dropMirror, finalizeLive } from './live-removal.ts';
+
+/** A cut that was rewritten while it was read is read again; a leader changes now and then. */
+const cutsBeforeGivingUp = 10;
+
+/** Makes the mirror and begins dual write, after removing what a failed mirror left. */
+export const beginMirror: StepBody = async (step) => {
+  const { record, migration } = step.guard;
+  if (migration.direction === 'back') await requireSourceDisk(step);
+  if (record.mirror === null && record.former !== null) {
+    await askHost(step, (client, asked) => client.drop(asked));
+  }
+  const { uris } = migration.target;
+  await askForBulk(step, (client, asked, onProgress) =>
+    client.mirror({ ...asked, target: uris, bytesPerSecond: null }, onProgress),
+  );
+  return { outcome: 'done', info: { mirror: uris.log } };
+};
+
+/** Both sides of the pair are read back and compared while it is written. */
+export const validatePair: StepBody = (step) =>
+  unlessLost(step, async () => {
+    try {
+      return proven(await prove(step, proofAge(step)));
+    } catch (error) {
+      const isBack = step.guard.migration.direction === 'back';
+      const isUnfit = isBack ? isMirrorFault(error) : hasCode(error, 'state.different');
+      if (!isUnfit && !hasCode(error, 'snapshot.kept-elsewhere')) throw error;
+      const reason = `validation failed: ${messageOf(error)}`;
+      if (isBack) {
+        await requireSourceDisk(step);
+        await askHost(step, (client, asked) => client.drop(asked));
+        return { outcome: 'different', info: { reason } };
+      }
+      return { outcome: 'different', info: { reason }, change: withRollback(step, reason) };
+    }
+  });
+
+/**
+ * Reads both sides completely before a rollback after the cutover (CUT-11). If the source has
+ * failed or differs, it is moved aside, and the state is copied back to a fresh instance at its
+ * paths. If the target has lost something, the host refuses, and names the way on.
+ */
+export const validateWayBack: StepBody = async (step) => {
+  const ending = await unlessLost(step, async () => {
+    try {
+      // After a proof that was overtaken, only the changes are read again.
+      const isRead = step.guard.migration.results.at(-1)?.outcome === 'stale';
+      return proven(await prove(step, isRead ? proofAge(step) : 0));
+    } catch (error) {
+      if (!isMirrorFault(error)) throw error;
+      return { outcome: 'different', info: { reason: messageOf(error) } };
+    }
+  });
+  if (ending.outcome === 'done') return ending;
+  await requireSourceDisk(step);
+  const aside = await askHost(step, (client, asked) =>
+    client.finalize({ ...asked, deletes: false }),
+  );
+  const info = { ...ending.info, aside: aside.join(', ') };
+  return { outcome: ending.outcome, info, change: turnedBack };
+};
+
+/** Checks during the soak that the source is still there and equal. Changes nothing. */
+export const validateInSoak: StepBody = (step) =>
+  unlessLost(step, async () => {
+    try {
+      const { outcome, info } = proven(await prove(step, null));
+      return { outcome, info };
+    } catch (error) {
+      if (!hasCode(error, 'state.different')) throw error;
+      return { outcome: 'different', info: { reason: error.message } };
+    }
+  });
+
+/** The cutover, also that of a rollback. @throws `proof.stale` without approval of this proof */
+export const cutOver: StepBody = (step) => cutOverTo(step, step.guard.migration.target);
+
+/** Cuts over to the source, which stayed the mirror. */
+export const cutBack: StepBody = (step) => cutOverTo(step, step.guard.migration.source);
+
+async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<StepEnding> {
+  const { record, migration } = step.guard;
+  const info = { primary: to.uris.log };
+  // An earlier attempt was killed after it.
+  if (isSame(record.primary, to)) return { outcome: 'done', info };
+  return unlessLost(step, async () => {
+    const { proof } = migration;
+    const stale = {
+      outcome: 'stale',
+      info: { reason: 'the proof covers too little by now' },
+    } as const;
+    if (proof?.generation !== record.generation) return stale;
+    if (await isTooOld(step, proof.file)) return stale;
+    if (step.phase === 'swap') checkProof(step);
+    try {
+      const { pauseMs } = await askHost(step, (client, asked) =>
+        client.cutOver({ ...asked, digest: proof.digest }),
+      );
+      return { outcome: 'done', info: { ...info, pauseMs } };
+    } catch (error) {
+      if (hasCode(error, 'proof.stale')) return stale;
+      throw error;
+    }
+  });
+}
+
+/**
+ * The host reads the primary before it reports one of these. If it refuses the whole replica for
+ * such a reason, it refuses to give the mirror up too.
+ */
+function isMirrorFault(error: unknown): boolean {
+  const codes = ['state.different', 'data.corrupt', 'snapshot.file-missing', 'io.failed'] as const;
+  return codes.some((code) => hasCode(error, code));
+}
+
+/** Whether the policy asks for a newer proof than the one on record. */
+async function isTooOld(step: Step, file: string): Promise<boolean> {
+  const { context, store } = step;
+  const proofMaxAgeSeconds = proofAge(step);
+  if (proofMaxAgeSeconds === null) return false;
+  const proof = await readProof(store.files, join(store.directory.proofs, file));
+  const madeMs = Date.parse(proof?.createdAt ?? '');
+  return !(context.now().getTime() - madeMs <= proofMaxAgeSeconds * 1000);
+}
+
+/** How old may be what a cutover rests on; null where the policy does not say. */
+function proofAge({ guard }: Step): number | null {
+  return guard.migration.input.policy.proofMaxAgeSeconds;
+}
+
+/** @param readWithinSeconds as in the admin protocol; null: as the host is configured */
+async function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
+  for (let cut = 1; ; cut += 1) {
+    try {
+      return await askForBulk(step, (client, asked, onProgress) =>
+        client.prove({ ...asked, readWithinSeconds }, onProgress),
+      );
+    } catch (error) {
+      if (!hasCode(error, 'image.source-changed') || cut === cutsBeforeGivingUp) throw error;
+    }
+  }
+}
+
+function proven({ digest, file, firstIndex, lastIndex, generation }: Proof): StepEnding {
+  const proof = { digest, file, generation: Number(generation) };
+  return {
+    outcome: 'done',
+    info: { proof: digest, file, firstIndex: String(firstIndex), lastIndex: String(lastIndex) },
+    change: (record, migration) => ({ ...record, migration: { ...migration, proof } }),
+  };
+}
+
+function withRollback(step: Step, reason: string): NonNullable<StepEnding['change']> {
+  const rollback = { by: 'quorumshift', reason, at: step.store.now() };
+  return (record, migration) => ({
+    ...record,
+    migration: { ...migration, rollback: migration.rollback ?? rollback },
+  });
+}
+
+/** Source and target change places: from now on the state moves back. */
+function turnedBack(record: BindingRecord, migration: MigrationState): BindingRecord {
+  const { source, target, sourceTag, targetTag } = migration;
+  return {
+    ...record,
+    migration: {
+      ...migration,
+      direction: 'back',
+      source: target,
+      target: source,
+      sourceTag: targetTag,
+      targetTag: sourceTag,
+      proof: null,
+    },
+  };
+}

@@ -1,0 +1,136 @@
+/** Calls of a live migration's steps to the machine's storage host, over its admin socket. */
+import { fail, hasCode } from '../../../core/errors.ts';
+import { replicaText } from '../../../core/ids.ts';
+import type { MigrationMode } from '../../../core/phases.ts';
+import type { Progress, ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
+import { AdminClient, type Asked } from '../../../host/protocol/admin-client.ts';
+import type { MigrationInput } from '../../../schemas/migration.ts';
+import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { missingEntries } from '../../../storage/state-judge.ts';
+import { recordStore, type AgentContext } from '../../agent-context.ts';
+import { underControl } from '../../step-runner/bulk-work.ts';
+import type { Step } from '../../step-runner/step.ts';
+
+/**
+ * Live is the default if a storage host has ever served the replica: its `lock` file shows that. So
+ * a host that is away for a moment does not turn the migration into a stopped one.
+ */
+export async function modeOf(context: AgentContext, input: MigrationInput): Promise<MigrationMode> {
+  if (input.mode !== null) return input.mode;
+  const { files, directory } = recordStore(context, input);
+  return (await files.stat(directory.lock)) === null ? 'stopped' : 'live';
+}
+
+/**
+ * The host serves the replica from the source, without a mirror beside a target of this migration.
+ * @throws `host.unreachable`, `session.unknown-replica`, and an Error that says what is otherwise
+ */
+export async function requireServed(
+  context: AgentContext,
+  input: MigrationInput,
+): Promise<ReplicaStatus> {
+  const { hostAdminSocket: socket } = context.config;
+  const status = await AdminClient.use({ socket }, (client) =>
+    client.show(replicaText(input.replica)),
+  );
+  const { refusal, mirror, former, withProcess } = status;
+  // It gives the replica when the migration begins.
+  if (withProcess) return status;
+  if (refusal !== '') throw new Error(`it refuses the replica: ${refusal}`);
+  if (mirror !== undefined && mirror.logUri !== input.target.log) {
+    throw new Error(`${mirror.logUri} is its mirror: "replica drop" gives it up`);
+  }
+  if (former !== undefined) throw new Error(`${former.logUri} was left: "replica drop" deletes it`);
+  return status;
+}
+
+/** How often a snapshot that is being published may look like one of somebody else's. */
+const looksAtSnapshots = 3;
+
+/**
+ * The host has the snapshot that the log follows, and no other process writes its own there.
+ * @throws `snapshot.kept-elsewhere`
+ */
+export async function requireHostedSnapshots(
+  context: AgentContext,
+  input: MigrationInput,
+): Promise<string> {
+  const { files, families } = context;
+  const replica = replicaText(input.replica);
+  for (let look = 1; ; look += 1) {
+    const { firstIndex, snapshotIndex, withProcess } = await requireServed(context, input);
+    if (withProcess) return 'its process has them, and gives them';
+    const cut = { firstIndex, term: 0n, snapshotIndex };
+    const missing = input.source.snapshot === '' ? null : missingEntries(cut);
+    const newer = await families
+      .familyOf(input.source)
+      .newerSnapshot?.(input.source, snapshotIndex, { files });
+    const found = newer ? [`another process has written ${newer}`] : missing;
+    if (found === null) return snapshotIndex === 0n ? 'none' : `to ${snapshotIndex}`;
+    if (look < looksAtSnapshots) continue;
+    const actual = found.join('; ');
+    throw fail('snapshot.kept-elsewhere', { action: 'migrate', replica, actual });
+  }
+}
+
+/**
+ * Asks under the step's own token: a late attempt changes nothing there either (OPS-5).
+ * @throws `host.unreachable`, `record.superseded`, and what the call throws
+ */
+export function askHost<Result>(
+  step: Step,
+  work: (client: AdminClient, asked: Asked) => Promise<Result>,
+): Promise<Result> {
+  const { context, request, attempt, phase } = step;
+  const { migrationId, lease, step: number } = request;
+  const claim = { migrationId, phase, lease, step: number, attempt: attempt.attempt };
+  const caller = { by: `migration ${migrationId}`, claim };
+  const { hostAdminSocket: socket } = context.config;
+  return AdminClient.use({ socket, signal: attempt.signal }, (client) =>
+    work(client, { replica: replicaText(request.replica), caller }),
+  );
+}
+
+/** Copies and comparisons of the host, which follows the control file by itself. */
+export function askForBulk<Result>(
+  step: Step,
+  work: (
+    client: AdminClient,
+    asked: Asked,
+    onProgress: (progress: Progress) => void,
+  ) => Promise<Result>,
+): Promise<Result> {
+  const totals = { bytesTotal: 0 };
+  return underControl(step, totals, ({ onProgress }) =>
+    askHost(step, (client, asked) =>
+      work(client, asked, ({ phase, ...counts }) => {
+        const entriesDone = Number(counts.entriesDone);
+        const entriesTotal = Number(counts.entriesTotal);
+        const bytesDone = Number(counts.bytesDone);
+        totals.bytesTotal = entriesDone > 0 ? (bytesDone * entriesTotal) / entriesDone : 0;
+        const known = phase === 'log' || phase === 'snapshot' ? phase : 'done';
+        onProgress?.({ phase: known, entriesDone, entriesTotal, bytesDone });
+      }),
+    ),
+  );
+}
+
+/** Whether dual write is over: the host has detached a mirror that failed (DUAL-8). */
+export async function hasLostMirror({ store }: Step): Promise<boolean> {
+  return (await store.read())?.mirror?.stage !== 'dual';
+}
+
+/** Runs `work`. If it fails because the mirror was detached meanwhile, the step has not failed. */
+export async function unlessLost(step: Step, work: () => Promise<StepEnding>): Promise<StepEnding> {
+  if (await hasLostMirror(step)) return lostEnding();
+  try {
+    return await work();
+  } catch (error) {
+    if (hasCode(error, 'record.superseded') || !(await hasLostMirror(step))) throw error;
+    return lostEnding();
+  }
+}
+
+function lostEnding(): StepEnding {
+  return { outcome: 'lost', info: { reason: 'the mirror failed and was left' } };
+}

@@ -1,0 +1,30 @@
+/**
+ * Searches, after the second stop, for processes that still have files of a parked instance open.
+ * They stop the migration (CUT-7).
+ */
+import type { Side } from '../../core/migration/losses.ts';
+import { describeHolders } from '../../storage/binding/fences/open-files.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { parkedName } from '../../storage/binding/fences/path-fence.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { copyOf } from './checks/copy-findings.ts';
+
+/** In characters: a result is a line for people, and stays in the workflow's history. */
+const longestText = 2000;
+
+export const lookAtSource: StepBody = (step) => look(step, ['source']);
+
+/** And at the source: a rollback may have had to fence that anew. */
+export const lookAtTarget: StepBody = (step) => look(step, ['target', 'source']);
+
+async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
+  const paths = at.flatMap((side) => {
+    const { uris, tag } = copyOf(step.guard.migration, side);
+    return ownPaths(step.context.families, uris).map((path) => parkedName(path, tag));
+  });
+  const { mayNotLook } = step.context.config;
+  const holders = await step.context.findHolders(paths, { mayNotLook });
+  const outcome = holders.length === 0 ? 'done' : 'held';
+  return { outcome, info: { holders: describeHolders(holders).slice(0, longestText), mayNotLook } };
+}

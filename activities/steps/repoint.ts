@@ -1,0 +1,63 @@
+/**
+ * Repoints a stopped replica. If the disk that it leaves was wiped, restored or not mounted at a
+ * reboot, no fence stood there, and the node may be running on it. A start would leave that process
+ * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14). If it has written
+ * on top of the proven state, the migration does not leave that behind (CUT-12).
+ */
+import { fail } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { Side } from '../../core/migration/losses.ts';
+import { lookAt } from '../../storage/binding/fences/fence-file.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import { isAhead, outlineText } from '../../storage/binding/migration/state-outline.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { hookStep } from '../hooks/hook-step.ts';
+import { inspect } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { giveUp } from './checks/copy-back-checks.ts';
+import { expectedOutline } from './checks/copy-findings.ts';
+import { readOutline } from './checks/read-copy.ts';
+
+/** @param to as the record names the sides */
+export function repoint(to: Side): StepBody {
+  const from = to === 'source' ? 'target' : 'source';
+  return async (step) => {
+    const ending = await hookStep('repoint', to)(step);
+    if (!(await isOpen(step, from))) return ending;
+    await hookStep('stop', from)(step);
+    const written = await writtenSince(step, from);
+    if (written !== null) return turnBack(step, written);
+    const reason = `stopped once more, because ${step.guard.migration[from].uris.log} is not fenced`;
+    return { ...ending, info: { ...ending.info, reason } };
+  };
+}
+
+async function isOpen({ context, guard: { migration } }: Step, side: Side): Promise<boolean> {
+  if (resultsOf(migration, 'fence').length === 0) return false;
+  for (const path of ownPaths(context.families, migration[side].uris)) {
+    if ((await unlessFailing(() => lookAt(context.files, path)))?.kind === 'directory') return true;
+  }
+  return false;
+}
+
+async function writtenSince(step: Step, side: Side): Promise<string | null> {
+  const { migration } = step.guard;
+  const copy = { uris: migration[side].uris, tag: migration[`${side}Tag`] };
+  const reading = await readOutline(step.context, copy);
+  const expected = await expectedOutline(
+    inspect(step),
+    step.phase === 'repoint' ? 'target' : 'source',
+  );
+  if ('damage' in reading || expected === null || !isAhead(reading.outline, expected)) return null;
+  return `The node has written to ${copy.uris.log}, which holds ${outlineText(reading.outline)}`;
+}
+
+/** @throws `target.damaged` on the way forward, where an operator decides on the rollback */
+function turnBack(step: Step, reason: string): StepEnding {
+  const { record, migration } = step.guard;
+  if (migration.direction === 'back') return giveUp(step, reason);
+  if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
+  throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
+}

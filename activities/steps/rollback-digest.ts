@@ -1,0 +1,102 @@
+/**
+ * Decides which copy a stopped replica returns to (CUT-6, CUT-11, CUT-12). It reads both fenced
+ * copies, and carries out the verdict of `core/migration/rollback-verdict.ts`. Every other step of
+ * a rollback that finds a copy damaged or gone leads back here.
+ */
+import { lossNames, type Side } from '../../core/migration/losses.ts';
+import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
+import { isSame, urisNow } from '../../storage/binding/fences/parking.ts';
+import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
+import { needsChoice } from '../../storage/binding/migration/needs-choice.ts';
+import { outlineToJson } from '../../storage/binding/migration/state-outline.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { stampOf } from '../../storage/binding/record/generation-stamp.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { mayHaveRun } from './checks/copy-back-checks.ts';
+import { examineBoth, type Examined } from './checks/examine-copies.ts';
+import { pointFences } from './fence.ts';
+import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
+
+const notFenced: StepEnding = {
+  outcome: 'stale',
+  info: { reason: 'a path of the source or target is not fenced' },
+};
+
+/** @throws `migration.needs-choice`, `migration.no-copy` */
+export const rollbackDigest: StepBody = async (step) => {
+  const { record, migration } = step.guard;
+  if (!(await areBothFenced(step))) return notFenced;
+  const { source, target } = await examineBoth(step);
+  const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
+  const last = await ranOn(step);
+  const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
+  if (verdict.do === 'ask') {
+    const found = [...target.found, ...source.found, ...(last === 'source' ? [mayHaveRun] : [])];
+    throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
+  }
+  if (verdict.do === 'copy-back') {
+    return hasFailedOnTarget(migration) ? notFenced : copyBack(step, { source, target });
+  }
+  return {
+    outcome: 'done',
+    info: {
+      digest: target.digest,
+      equal: source.fit === 'proven' && target.fit === 'proven',
+      ...(source.outline && { sourceState: outlineToJson(source.outline) }),
+    },
+  };
+};
+
+async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
+  if (isSame(record.primary, migration.target)) {
+    // The stamp tells of an admission that a restored record has forgotten.
+    const uris = urisNow(context.families, migration.target);
+    const stamp = await stampOf({ ...context, uris }).catch(() => null);
+    return wasAdmitted(migration) || stamp !== null ? 'target' : null;
+  }
+  const { results } = migration;
+  if (results.findLast(({ outcome }) => outcome === 'lost')?.did === 'repoint-back')
+    return 'target';
+  return results.some(({ did }) => did === 'unfence') ? 'source' : null;
+}
+
+/** Source and target change roles. The old source stays parked, whatever is left of it. */
+async function copyBack(
+  step: Step,
+  { source, target }: Readonly<Record<Side, Examined>>,
+): Promise<StepEnding> {
+  const { record, migration } = step.guard;
+  const tag = `${migration.id}-reversal-${record.token.lease}_${record.token.step}`;
+  const { uris } = migration.source;
+  await pointFences(step, uris, tag);
+  const isSound = source.fit === 'proven';
+  const why = isSound
+    ? 'the source from before the cutover: it lacks what was written since'
+    : 'the source from before the migration: it is damaged, gone, or differs from the proof';
+  const primary = { ...migration.target, parkedTag: migration.targetTag };
+  return {
+    outcome: 'different',
+    info: {
+      digest: target.digest,
+      equal: false,
+      reversalInto: uris.log,
+      ...(target.outline && { targetState: outlineToJson(target.outline) }),
+      ...(!isSound && { reason: source.found.join('. ').slice(0, 500) }),
+    },
+    change: (current, state) => ({
+      ...current,
+      generation: current.generation + 1,
+      primary,
+      migration: {
+        ...state,
+        direction: 'back',
+        source: primary,
+        sourceTag: state.targetTag,
+        target: { uris, parkedTag: tag },
+        targetTag: tag,
+        proof: null,
+        leftAside: [...state.leftAside, { kind: 'instance', uris, tag: state.sourceTag, why }],
+      },
+    }),
+  };
+}

@@ -1,0 +1,130 @@
+/**
+ * Fences both copies before a rollback reads them (CUT-6, CUT-7). The disks may have changed under
+ * the migration: a fence may have been deleted, hidden by a mount, or replaced by directories from
+ * a backup. Nothing is deleted here, and a directory at a path is parked.
+ */
+import { dirname } from 'node:path';
+
+import { replicaText } from '../../core/ids.ts';
+import { sides, type Side } from '../../core/migration/losses.ts';
+import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
+import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
+import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
+import {
+  fencePath,
+  parkedName,
+  type FencedPath,
+  type FenceOwner,
+} from '../../storage/binding/fences/path-fence.ts';
+import { makeFor } from '../../storage/binding/locations/instance-access.ts';
+import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import {
+  hasAccepted,
+  hasDecidedOn,
+  resultsOf,
+} from '../../storage/binding/migration/migration-history.ts';
+import { readFence } from '../../storage/files/fence-text.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { inspect, markSide, replicaAccess } from '../step-runner/step-locations.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { copyOf, locationDoubt } from './checks/copy-findings.ts';
+
+export const rollbackFence: StepBody = async (step) => {
+  const aside: LeftAside[] = [];
+  let isFenced = true;
+  for (const side of sides.toReversed()) {
+    if (!(await mayWriteAt(step, side))) continue;
+    // A dead disk must not keep the node from returning to its source.
+    const isGivenUp = side === 'target' && hasAccepted(step.guard.migration, 'target-lost');
+    const fenceIt = () => fenceSide(step, side);
+    const found = await (isGivenUp ? unlessFailing(fenceIt) : fenceIt());
+    isFenced &&= found !== null;
+    aside.push(...(found ?? []));
+  }
+  const { sourceTag, targetTag } = step.guard.migration;
+  return {
+    outcome: 'done',
+    info: { parkedUnder: isFenced ? targetTag : null },
+    change: (record, migration) => {
+      const source = { ...migration.source, parkedTag: sourceTag };
+      const target = { ...migration.target, parkedTag: targetTag };
+      return {
+        ...record,
+        primary: isSame(record.primary, target) ? target : source,
+        migration: { ...migration, source, target, leftAside: [...migration.leftAside, ...aside] },
+      };
+    },
+  };
+};
+
+/** Whether {@link rollbackFence} has nothing left to do. */
+export async function areBothFenced(step: Step): Promise<boolean> {
+  const { files, families } = step.context;
+  const { migration } = step.guard;
+  for (const side of sides) {
+    if ((side === 'target' && hasFailedOnTarget(migration)) || !(await mayWriteAt(step, side)))
+      continue;
+    const { uris, tag } = copyOf(migration, side);
+    for (const path of ownPaths(families, uris)) {
+      const fence = await unlessFailing(() => readFence(files, path));
+      if (fence?.parked !== parkedName(path, tag)) return false;
+    }
+  }
+  return true;
+}
+
+/** Whether {@link rollbackFence} could not write to the disk of a target that is given up. */
+export function hasFailedOnTarget(migration: MigrationState): boolean {
+  return resultsOf(migration, 'rollback-fence').at(-1)?.info['parkedUnder'] === null;
+}
+
+/** At a location that is not recognised, only on the operator's word (CUT-13). */
+async function mayWriteAt(step: Step, side: Side): Promise<boolean> {
+  const isThere = (await locationDoubt(inspect(step), side)) === null;
+  return isThere || hasDecidedOn(step.guard.migration, side);
+}
+
+/**
+ * Durable when resolved, and repeatable.
+ * @returns the directories that were at the paths of a copy that is parked
+ * @throws `fence.unexpected` for a file that is not this replica's fence
+ */
+export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
+  const { files, families } = step.context;
+  const { record, migration } = step.guard;
+  const { uris, tag } = copyOf(migration, side);
+  const owner = { replica: replicaText(record.replica), migration: migration.id };
+  const foundTag = `${migration.id}-found-${record.token.lease}_${record.token.step}`;
+  const access = await replicaAccess(inspect(step));
+  // The node runs on what is at an admitted target's paths, so that is never moved out of the way.
+  const isAdmitted = side === 'target' && migration.target.parkedTag === null;
+  if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
+  let isAside = false;
+  for (const path of ownPaths(families, uris)) {
+    const place = { path, parked: parkedName(path, tag) };
+    const found = parkedName(path, foundTag);
+    await step.guard.effect(async () => {
+      await makeFor(files, dirname(path), access);
+      await standFence(files, { place, owner, aside: isAdmitted ? place.parked : found });
+      isAside ||= (await lookAt(files, found)).kind === 'directory';
+    });
+  }
+  const why = `directories that were found at the paths of the parked ${side}`;
+  return isAside ? [{ kind: 'instance', uris, tag: foundTag, why }] : [];
+}
+
+async function standFence(
+  files: FileLayer,
+  { place, owner, aside }: { place: FencedPath; owner: FenceOwner; aside: string },
+): Promise<void> {
+  const { path, parked } = place;
+  const at = await lookAt(files, path);
+  const isParked = (await lookAt(files, parked)).kind === 'directory';
+  const isOwn = at.kind === 'fence' && at.fence.replica === owner.replica;
+  if (at.kind === 'directory' && isParked) await fencePath(files, { path, parked: aside }, owner);
+  else if (!isOwn && !(at.kind === 'absent' && isParked)) return fencePath(files, place, owner);
+  const isRight = isOwn && at.fence.migration === owner.migration && at.fence.parked === parked;
+  if (isRight) await files.syncDirectory(dirname(path));
+  else
+    await writeFence(files, path, { ...owner, parked, holds: isParked ? 'directory' : 'nothing' });
+}

@@ -1,0 +1,131 @@
+/**
+ * Validates the published target: reads both instances back and compares them (EQ-3). If they are
+ * equal, a proof file is made durable before the record names it. If they differ, a report is kept,
+ * and the same write of the record says that the migration rolls back.
+ */
+import { join } from 'node:path';
+
+import { exitCodes } from '../../core/error-registry.ts';
+import { QuorumshiftError } from '../../core/errors.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { compareInstances } from '../../storage/equivalence/compare.ts';
+import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
+import { stateBytes } from '../preflight/state-size.ts';
+import { underControl } from '../step-runner/bulk-work.ts';
+import { withFreshTarget } from '../step-runner/fresh-target.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+import { completeCopy } from './checks/copy-back-checks.ts';
+
+export const validate: StepBody = async (step) => {
+  const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison);
+  step.attempt.signal.throwIfAborted();
+  // In a copy back, the fault may be in the instance that was copied from.
+  const complete = await completeCopy(step);
+  if (complete !== null) return prove(step, { a: complete.digest, b: complete.digest });
+  if ('equal' in comparison) return reportDifference(step, comparison.report);
+  const { error } = comparison;
+  if (!(error instanceof QuorumshiftError) || error.definition.exitCode !== exitCodes.corrupt) {
+    throw error;
+  }
+  // What cannot be read back is not equal. The rollback finds out which side is damaged.
+  return rollBack(step, { report: null }, `validation failed: ${error.message}`);
+};
+
+/** @throws the codes of unreadable state, among others */
+async function compareBoth(step: Step): Promise<Comparison> {
+  const { files, families } = step.context;
+  const { source, target } = step.guard.migration;
+  const a = await families.open(urisNow(families, source), 'read-only', { files, readsAll: true });
+  try {
+    const b = await families.open(urisNow(families, target), 'read-only', {
+      files,
+      readsAll: true,
+    });
+    try {
+      const bytesTotal = 2 * (await stateBytes(a));
+      return await underControl(step, { bytesTotal }, (options) => compareInstances(a, b, options));
+    } finally {
+      await b.close();
+    }
+  } finally {
+    await a.close();
+  }
+}
+
+type Comparison = Awaited<ReturnType<typeof compareInstances>>;
+
+async function prove(
+  step: Step,
+  comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'>,
+): Promise<StepEnding> {
+  const { record, migration } = step.guard;
+  const { generation } = record;
+  const file = `${migration.id}-${generation}-${record.token.lease}_${record.token.step}.json`;
+  const proof = makeProof({
+    migrationId: migration.id,
+    generation,
+    source: { uris: migration.source.uris, digest: comparison.a },
+    target: { uris: migration.target.uris, digest: comparison.b },
+    createdAt: step.store.now(),
+  });
+  const path = join(step.store.directory.proofs, file);
+  await step.guard.effect(async () => {
+    await removeUnfinished(step);
+    await writeProof(step.context.files, path, proof);
+  });
+  const digest = comparison.a.root;
+  return {
+    outcome: 'done',
+    info: { proof: digest, file },
+    change: (current, state) => ({
+      ...current,
+      migration: { ...state, proof: { file, digest, generation } },
+    }),
+  };
+}
+
+async function reportDifference(
+  step: Step,
+  report: Extract<Comparison, { equal: false }>['report'],
+): Promise<StepEnding> {
+  const { record, migration } = step.guard;
+  const file = `${migration.id}-${record.generation}-difference.json`;
+  const path = join(step.store.directory.proofs, file);
+  await step.guard.effect(async () => {
+    await removeUnfinished(step);
+    await writeReport(step.context.files, path, report);
+  });
+  return rollBack(step, { report: file }, `validation failed: ${report.summary}`);
+}
+
+/**
+ * What killed attempts left of writing here: each attempt's file has a name of its own, which no
+ * other would overwrite. Under the lock nobody is writing.
+ */
+async function removeUnfinished({ context, store }: Step): Promise<void> {
+  const { proofs } = store.directory;
+  for (const name of await context.files.list(proofs)) {
+    if (name.endsWith('.tmp')) await context.files.removeFile(join(proofs, name));
+  }
+}
+
+/** In characters: the reason is in the record, the journal and the workflow's result. */
+const longestReason = 1000;
+
+/** Ends the step with the decision to roll back or, during a rollback, to copy again. */
+function rollBack(step: Step, info: StepEnding['info'], said: string): StepEnding {
+  const reason = said.slice(0, longestReason);
+  return {
+    outcome: 'different',
+    info: { ...info, reason },
+    change: (current, state) => ({
+      ...current,
+      migration: {
+        ...(state.direction === 'back' ? withFreshTarget(current, state) : state),
+        rollback: state.rollback ?? { by: 'quorumshift', reason, at: step.store.now() },
+      },
+    }),
+  };
+}

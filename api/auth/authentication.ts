@@ -1,0 +1,102 @@
+/**
+ * Authenticates requests and checks their role. Each route names the lowest role that may use it,
+ * or is public. A route without a role accepts nobody, and a test finds it.
+ */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+
+import { roles, type Role } from '../../control/store/token-table.ts';
+import { fail } from '../../core/errors.ts';
+import type { ProxyConfig } from '../../schemas/control-config.ts';
+import type { Principal, RouteRole } from './principal.ts';
+import { proxiedPrincipal } from './proxied-principal.ts';
+import { requireOwnOrigin } from './same-origin.ts';
+
+export interface Tokens {
+  verify(secret: string): Promise<Pick<Principal, 'id' | 'name' | 'role'> | null>;
+}
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    readonly role?: RouteRole;
+  }
+  interface FastifyRequest {
+    principal: Principal | null;
+  }
+}
+
+/** For `authentication: off`: on the loopback interface only, and everybody may do everything. */
+const anyone: Principal = {
+  id: 'none',
+  name: 'unauthenticated',
+  role: 'admin',
+  secret: null,
+  by: 'none',
+};
+
+/** Longer than any token. */
+const secretPattern = /^Bearer ([A-Za-z0-9_-]{1,200})$/i;
+
+export class Authentication {
+  readonly #tokens: Tokens | null;
+  readonly #proxy: ProxyConfig | null;
+
+  /** @param tokens null: whoever reaches the server may do everything */
+  constructor(tokens: Tokens | null, proxy: ProxyConfig | null = null) {
+    this.#tokens = tokens;
+    this.#proxy = proxy;
+  }
+
+  /** Notes who asks; refuses nobody yet, so that the rate is limited first. */
+  readonly identify = async (request: FastifyRequest): Promise<void> => {
+    request.principal = await this.#principalOf(request);
+  };
+
+  /** @throws `auth.refused`, `auth.role`, `auth.origin` */
+  readonly authorize = async (request: FastifyRequest, _reply: FastifyReply): Promise<void> => {
+    const { role: required } = request.routeOptions.config;
+    if (required === 'public') return;
+    const { principal } = request;
+    if (principal === null) throw fail('auth.refused', {});
+    requireOwnOrigin(request, principal, this.#proxy);
+    if (required !== undefined && allows(principal.role, required)) return;
+    throw fail('auth.role', {
+      action: `${request.method} ${request.routeOptions.url ?? request.url}`,
+      required: required ?? 'none',
+      actual: principal.role,
+    });
+  };
+
+  /** Whether the token still counts: for streams, which outlive their requests' checks. */
+  async stillAllowed({ secret }: Principal): Promise<boolean> {
+    if (this.#tokens === null || secret === null) return true;
+    return (await this.#tokens.verify(secret)) !== null;
+  }
+
+  async #principalOf(request: FastifyRequest): Promise<Principal | null> {
+    if (this.#tokens === null) return anyone;
+    const header = request.headers.authorization;
+    if (header === undefined) return proxiedPrincipal(request, this.#proxy);
+    const secret = secretPattern.exec(header)?.[1];
+    if (secret === undefined) return null;
+    const found = await this.#tokens.verify(secret);
+    if (found === null) return null;
+    const { id, name, role } = found;
+    return { id, name, role, secret, by: 'token' };
+  }
+}
+
+export function allows(given: Role, required: Role): boolean {
+  return roles.indexOf(given) >= roles.indexOf(required);
+}
+
+/** As workflows and the audit log record it. */
+export function identityOf({ id, name, by }: Principal): string {
+  if (by === 'proxy') return `${name} (signed in by the proxy)`;
+  return by === 'none' ? name : `${name} (token ${id})`;
+}
+
+/** Of a request that was authorized. @throws `auth.refused` */
+export function principalOf({ principal }: FastifyRequest): Principal {
+  if (principal === null) throw fail('auth.refused', {});
+  return principal;
+}

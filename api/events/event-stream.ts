@@ -1,0 +1,255 @@
+/**
+ * Server-sent events. Each event is a whole state, and its id is the state's digest. So a client
+ * that comes back with `Last-Event-ID` needs no history: it gets the newest state, unless it has
+ * that. A slow client costs the memory of one state. Each subject is read once a second, however
+ * many clients watch it.
+ *
+ * A client that asks for patches gets one in place of a state if it has the state before: the
+ * overview of a thousand clusters has some 150 KB, and one of them changes nearly every second.
+ */
+import type { ServerResponse } from 'node:http';
+
+import type { FastifyReply, FastifyRequest } from 'fastify';
+
+import { fail, messageOf } from '../../core/errors.ts';
+import { limits } from '../limits.ts';
+import { eventOf, Subject, type Event, type Listener, type Seen } from './event-subject.ts';
+
+/** Proxies close what is silent for a minute, some for 30 s. */
+const heartbeatMs = 10_000;
+
+/** A client that reads nothing for so long is disconnected. */
+const stalledMs = 60_000;
+
+/** How long a client waits before it comes back. */
+const retryMs = 2_000;
+
+const streamType = 'text/event-stream';
+
+export class EventStreams {
+  readonly #subjects = new Map<string, Subject>();
+  readonly #open = new Set<Stream>();
+  /** Of each stream, from before its first state is read: who has it. */
+  readonly #places = new Set<{ readonly by: string }>();
+  #closed = false;
+
+  get size(): number {
+    return this.#places.size;
+  }
+
+  /**
+   * Answers with the subject's states until it has ended, the client goes, `allowed` says no, or
+   * the server stops. The first state is read before anything is answered.
+   * @throws what `read` throws at first; `api.overloaded`
+   */
+  async serve(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    watched: {
+      /** The same subject is asked for once, for all. */
+      readonly subject: string;
+      readonly read: () => Promise<Seen>;
+      readonly allowed: () => Promise<boolean>;
+      readonly takesPatches?: boolean;
+      /** Who watches: none may take all streams. */
+      readonly by: string;
+    },
+  ): Promise<void> {
+    const place = this.#take(watched.by);
+    try {
+      await this.#answer(request, reply, watched);
+    } finally {
+      this.#places.delete(place);
+    }
+  }
+
+  /** Ends every stream. The clients connect again. */
+  close(): void {
+    this.#closed = true;
+    for (const stream of this.#open) stream.end();
+  }
+
+  /** Before anything is waited for, so that many at once are counted too. */
+  #take(by: string): { readonly by: string } {
+    const { streams, streamsOfOne } = limits;
+    if (this.#places.size >= streams) {
+      throw fail('api.overloaded', { most: streams, what: 'streams' });
+    }
+    let own = 0;
+    for (const other of this.#places) if (other.by === by) own += 1;
+    if (own >= streamsOfOne) {
+      throw fail('api.overloaded', { most: streamsOfOne, what: 'streams of one token' });
+    }
+    const place = { by };
+    this.#places.add(place);
+    return place;
+  }
+
+  async #answer(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    watched: {
+      readonly subject: string;
+      readonly read: () => Promise<Seen>;
+      readonly allowed: () => Promise<boolean>;
+      readonly takesPatches?: boolean;
+    },
+  ): Promise<void> {
+    // What others watch is not read again: it is a moment old at most.
+    const known = this.#subjects.get(watched.subject)?.newest ?? null;
+    const { first, isOver } =
+      known === null ? firstOf(await watched.read()) : { first: known, isOver: known.ended };
+    const last = request.headers['last-event-id'];
+    if (isOver && last === first.id) {
+      // A browser stops coming back for this answer alone.
+      await reply.code(204).send();
+      return;
+    }
+    if (request.method === 'HEAD') {
+      await reply.type(streamType).send('');
+      return;
+    }
+    reply.hijack();
+    // The client has gone meanwhile: nothing would tell of that again.
+    if (reply.raw.destroyed) return;
+    const stream = new Stream(reply.raw, typeof last === 'string' ? last : null, watched);
+    this.#open.add(stream);
+    stream.see(first);
+    if (this.#closed) stream.end();
+    else if (!first.ended) this.#watch(watched, first, stream);
+    await stream.closed;
+    this.#open.delete(stream);
+  }
+
+  #watch(
+    { subject: name, read }: { readonly subject: string; readonly read: () => Promise<Seen> },
+    first: Event,
+    stream: Stream,
+  ): void {
+    let subject = this.#subjects.get(name);
+    const fresh = subject === undefined;
+    subject ??= new Subject(read, first);
+    const watched = subject;
+    watched.listeners.add(stream);
+    if (fresh) {
+      this.#subjects.set(name, watched);
+      watched.begin();
+    }
+    void stream.closed.then(() => {
+      watched.listeners.delete(stream);
+      if (watched.listeners.size > 0) return;
+      watched.end();
+      if (this.#subjects.get(name) === watched) this.#subjects.delete(name);
+    });
+  }
+}
+
+function firstOf(seen: Seen): { first: Event; isOver: boolean } {
+  const ended = seen.ended && seen.isSilent !== true;
+  return { first: eventOf({ ...seen, ended }), isOver: seen.ended };
+}
+
+/** One client's. Of states that it does not take in time only the newest is kept. */
+class Stream implements Listener {
+  readonly closed: Promise<void>;
+  readonly #response: ServerResponse;
+  readonly #allowed: () => Promise<boolean>;
+  readonly #takesPatches: boolean;
+  readonly #heartbeat: NodeJS.Timeout;
+  #told: string | null;
+  #pending: Event | null = null;
+  /** Since when the client has not taken what was written; by a clock that only goes forward. */
+  #blockedSince: number | null = null;
+  #delivering = false;
+  #problem: string | null = null;
+
+  constructor(
+    response: ServerResponse,
+    last: string | null,
+    options: { readonly allowed: () => Promise<boolean>; readonly takesPatches?: boolean },
+  ) {
+    this.#response = response;
+    this.#allowed = options.allowed;
+    this.#takesPatches = options.takesPatches ?? false;
+    this.#told = last;
+    response.writeHead(200, {
+      'content-type': streamType,
+      'cache-control': 'no-store',
+      // Kept, it would hold up the end of the server, which ends the stream first.
+      connection: 'close',
+      'x-accel-buffering': 'no',
+    });
+    this.#write(`retry: ${retryMs}\n\n`);
+    this.#heartbeat = setInterval(() => void this.#beat(), heartbeatMs);
+    response.on('drain', () => {
+      this.#blockedSince = null;
+      void this.#deliver();
+    });
+    this.closed = new Promise((resolve) => {
+      response.once('close', () => {
+        clearInterval(this.#heartbeat);
+        resolve();
+      });
+      response.once('error', () => response.destroy());
+    });
+  }
+
+  see(event: Event): void {
+    this.#problem = null;
+    if (event.id === this.#told && !event.ended) return;
+    this.#pending = event;
+    void this.#deliver();
+  }
+
+  fail(error: unknown): void {
+    const says = messageOf(error);
+    if (this.#blockedSince !== null || says === this.#problem) return;
+    this.#problem = says;
+    this.#write(`: cannot ask now: ${says.replaceAll(/\s+/g, ' ')}\n\n`);
+  }
+
+  /** A client that takes nothing would never hear of an end, and hold up the server's. */
+  end(): void {
+    if (this.#blockedSince !== null) this.#response.destroy();
+    else if (!this.#response.writableEnded) this.#response.end();
+  }
+
+  async #deliver(): Promise<void> {
+    if (this.#delivering) return;
+    this.#delivering = true;
+    while (this.#pending !== null && this.#blockedSince === null && (await this.#mayGoOn())) {
+      const event: Event = this.#pending;
+      this.#pending = null;
+      this.#write(`id: ${event.id}\n${this.#textOf(event)}\n\n`);
+      this.#told = event.id;
+      if (event.ended) this.#response.end();
+    }
+    this.#delivering = false;
+  }
+
+  #textOf({ data, patch }: Event): string {
+    const hasBefore = this.#takesPatches && patch !== null && patch.before === this.#told;
+    const isShorter = hasBefore && patch.text.length < data.length;
+    return isShorter ? `event: patch\ndata: ${patch.text}` : `event: state\ndata: ${data}`;
+  }
+
+  /** To a client that takes nothing, silence says the same; for a while. */
+  async #beat(): Promise<void> {
+    if (!(await this.#mayGoOn())) return;
+    if (this.#blockedSince === null) this.#write(': still here\n\n');
+    else if (performance.now() - this.#blockedSince >= stalledMs) this.#response.destroy();
+  }
+
+  /** A token that was revoked, or has expired, sees nothing more. */
+  async #mayGoOn(): Promise<boolean> {
+    if (this.#response.writableEnded) return false;
+    const allowed = await this.#allowed().catch(() => false);
+    if (!allowed) this.end();
+    return allowed && !this.#response.writableEnded;
+  }
+
+  #write(text: string): void {
+    if (this.#response.writableEnded || this.#response.write(text)) return;
+    this.#blockedSince ??= performance.now();
+  }
+}

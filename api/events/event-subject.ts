@@ -1,0 +1,102 @@
+/** What is watched: read once a second for all that watch it, as whole states and as patches. */
+import { createHash } from 'node:crypto';
+
+import { lastAsks } from '../../client/watch-runs.ts';
+import { patchBetween } from '../../core/text/json-patch.ts';
+
+/** How often a subject is read. */
+const pollMs = 1_000;
+
+export interface Seen {
+  /** JSON-safe; the same state is sent once. */
+  readonly state: unknown;
+  /** Nothing will change any more. */
+  readonly ended: boolean;
+  /** It has ended, and no worker has said what it came to: it is read again, some times. */
+  readonly isSilent?: boolean;
+}
+
+/** What is sent to one stream. The newest wins. */
+export interface Listener {
+  see(event: Event): void;
+  fail(error: unknown): void;
+}
+
+export interface Event {
+  readonly id: string;
+  readonly data: string;
+  readonly ended: boolean;
+  /** From the state that was read before; null: none was. */
+  readonly patch: Patch | null;
+}
+
+/** Made once, when a stream first asks for it. */
+class Patch {
+  /** Id of the state that it changes. */
+  readonly before: string;
+  readonly #before: string;
+  readonly #after: string;
+  #text: string | null = null;
+
+  constructor(before: Event, after: string) {
+    this.before = before.id;
+    this.#before = before.data;
+    this.#after = after;
+  }
+
+  get text(): string {
+    this.#text ??= JSON.stringify(patchBetween(JSON.parse(this.#before), JSON.parse(this.#after)));
+    return this.#text;
+  }
+}
+
+/** One subject that somebody watches. */
+export class Subject {
+  readonly listeners = new Set<Listener>();
+  /** Null after a read that failed. */
+  newest: Event | null;
+  readonly #read: () => Promise<Seen>;
+  #timer: NodeJS.Timeout | null = null;
+  #silentReads = 0;
+
+  /** @param first what its first listener has already */
+  constructor(read: () => Promise<Seen>, first: Event) {
+    this.#read = read;
+    this.newest = first;
+  }
+
+  begin(): void {
+    this.#timer = setTimeout(() => void this.#look(), pollMs);
+  }
+
+  end(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+
+  async #look(): Promise<void> {
+    const beganMs = performance.now();
+    try {
+      const seen = await this.#read();
+      if (seen.isSilent === true) this.#silentReads += 1;
+      const ended = seen.ended && (seen.isSilent !== true || this.#silentReads >= lastAsks);
+      const event = eventOf({ ...seen, ended }, this.newest);
+      this.newest = event;
+      for (const listener of this.listeners) listener.see(event);
+    } catch (error) {
+      // It is no state, so nobody gets it. Streams stay open and get the next state.
+      this.newest = null;
+      for (const listener of this.listeners) listener.fail(error);
+    }
+    if (this.listeners.size === 0) return;
+    // A server that is slow to answer is left alone for half of the time.
+    const pauseMs = Math.max(pollMs, performance.now() - beganMs);
+    this.#timer = setTimeout(() => void this.#look(), pauseMs);
+  }
+}
+
+export function eventOf({ state, ended }: Seen, before: Event | null = null): Event {
+  const data = JSON.stringify(state);
+  const id = createHash('sha256').update(data).digest('base64url').slice(0, 22);
+  return { id, data, ended, patch: before === null ? null : new Patch(before, data) };
+}

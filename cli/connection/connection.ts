@@ -1,0 +1,73 @@
+/**
+ * Connects commands with the control plane: through the HTTP API if one is named, otherwise through
+ * Temporal. The latter is an administrator's access, with an identity that nobody has verified.
+ */
+import type { ControlPlane } from '../../client/control-plane.ts';
+import { HttpControlPlane } from '../../client/http/http-control-plane.ts';
+import type { MigrationReport, Migrations } from '../../client/migrations.ts';
+import { fail } from '../../core/errors.ts';
+import type { ReplicaName } from '../../core/ids.ts';
+import type { ControlStoreOptions } from '../options/control-store-options.ts';
+import type { TemporalOptions } from '../options/temporal-address.ts';
+
+export interface ConnectionOptions extends TemporalOptions {
+  readonly api?: string;
+}
+
+/** @throws `usage.invalid` */
+function apiUrl({ api = '' }: ConnectionOptions): string | null {
+  if (api === '') return null;
+  if (URL.canParse(api) && /^https?:/.test(api)) return api.replace(/\/+$/, '');
+  throw fail('usage.invalid', {
+    reason: `the API's URL is "${api}" (--api, QUORUMSHIFT_API): it must be one such as http://127.0.0.1:8240`,
+  });
+}
+
+/** @throws `temporal.unavailable`, `api.unreachable` */
+export async function withControlPlane<T>(
+  options: ConnectionOptions & ControlStoreOptions,
+  work: (plane: ControlPlane) => Promise<T>,
+): Promise<T> {
+  const plane = byApi(options);
+  if (plane !== null) return work(plane);
+  const { withTemporalControlPlane } = await import('./temporal-control-plane.ts');
+  return withTemporalControlPlane(options, work);
+}
+
+/** Migrations alone: less is loaded for them. @throws as {@link withControlPlane} */
+export async function withMigrations<T>(
+  options: ConnectionOptions,
+  work: (migrations: Migrations) => Promise<T>,
+): Promise<T> {
+  const plane = byApi(options);
+  if (plane !== null) return work(plane.migrations);
+  const [{ withTemporal }, { MigrationClient }] = await Promise.all([
+    import('../options/temporal-options.ts'),
+    import('../../client/temporal/migration-client.ts'),
+  ]);
+  return withTemporal(options, (given) => work(new MigrationClient(given)));
+}
+
+/** One report. Mostly it needs no client of Temporal's. @throws as {@link withControlPlane} */
+export async function migrationStatus(
+  replica: ReplicaName,
+  options: ConnectionOptions,
+): Promise<MigrationReport> {
+  if (byApi(options) === null) {
+    const [{ quickStatus }, { leftMs, targetOf }] = await Promise.all([
+      import('../../client/temporal/quick-status/quick-status.ts'),
+      import('../options/temporal-address.ts'),
+    ]);
+    const report = await quickStatus(replica, targetOf(options), leftMs());
+    if (report !== null) return report;
+  }
+  return withMigrations(options, (client) => client.status(replica));
+}
+
+/** Null where no API is named. @throws `usage.invalid` */
+export function byApi(options: ConnectionOptions): HttpControlPlane | null {
+  const url = apiUrl(options);
+  if (url === null) return null;
+  const { QUORUMSHIFT_API_TOKEN: token = '' } = process.env;
+  return new HttpControlPlane({ url, ...(token !== '' && { token }) });
+}

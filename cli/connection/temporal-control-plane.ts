@@ -1,0 +1,60 @@
+/** The control plane by way of Temporal itself: its client takes most of a short command's time. */
+import type { ControlPlane } from '../../client/control-plane.ts';
+import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import { FleetClient } from '../../client/temporal/fleet-client.ts';
+import { MachineClient } from '../../client/temporal/machine-client.ts';
+import { MigrationClient } from '../../client/temporal/migration-client.ts';
+import { ScheduleClient } from '../../client/temporal/schedule-client.ts';
+import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
+import { assert } from '../../core/errors.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { ControlStoreOptions } from '../options/control-store-options.ts';
+import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
+
+/** @throws `temporal.unavailable` */
+export function withTemporalControlPlane<T>(
+  options: TemporalOptions & ControlStoreOptions,
+  work: (plane: ControlPlane) => Promise<T>,
+): Promise<T> {
+  return withTemporal(options, (given) => work(byTemporal(given, options)));
+}
+
+/** Snapshots are put into the store of the process that serves them, which is on this machine. */
+function byTemporal(given: ClientOptions, options: ControlStoreOptions): ControlPlane {
+  const fleets = new FleetClient(given);
+  const schedules = new ScheduleClient(given);
+  const stored = async (rollouts: readonly ClusterRollout[]) => {
+    const [first] = rollouts;
+    assert(first !== undefined, 'a rollout is of one cluster or more');
+    const { withControlStore } = await import('../options/control-store-options.ts');
+    const snapshot = await withControlStore(options, { create: false }, (store) =>
+      store.snapshots.put(rollouts),
+    );
+    const { rolloutId, policy, requestedBy } = first;
+    return { rolloutId, policy, requestedBy, snapshot };
+  };
+  return {
+    migrations: new MigrationClient(given),
+    clusters: new ClusterClient(given),
+    fleets,
+    schedules,
+    inventory: async () => null,
+    startFleet: async (fleet, rollouts) => {
+      const start = { fleet, hosts: hostsOf(rollouts), ...(await stored(rollouts)) };
+      return { ...(await fleets.start(start)), snapshot: start.snapshot };
+    },
+    checkFleet: (fleet, rollouts) =>
+      new MachineClient(given.client).requireOneAgent(
+        hostsOf(rollouts),
+        `plan the rollout of fleet ${fleet}`,
+      ),
+    createSchedule: async (schedule, rollouts) => {
+      const { rolloutId: _each, ...rest } = await stored(rollouts);
+      await schedules.create({ ...schedule, ...rest });
+    },
+  };
+}
+
+function hostsOf(rollouts: readonly ClusterRollout[]): string[] {
+  return rollouts.flatMap(({ members }) => members.map(({ host }) => host));
+}

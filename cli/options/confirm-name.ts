@@ -1,0 +1,47 @@
+/** Before what cannot be undone by another command, the operator types the name. */
+import { createInterface } from 'node:readline/promises';
+
+import { fail } from '../../core/errors.ts';
+
+interface Confirmed {
+  /** The command that asks. */
+  readonly command: string;
+  /** What the command does that cannot be undone. */
+  readonly before: string;
+  readonly without: string;
+}
+
+/** Finalize ends every rollback. */
+const finalizing: Confirmed = {
+  command: 'finalize',
+  before: 'Finalize ends rollback',
+  without: 'nothing is finalized',
+};
+
+/** The user has to type the name. @throws `usage.invalid` */
+export async function confirmName(name: string, asked: Confirmed = finalizing): Promise<void> {
+  if (!process.stdin.isTTY) {
+    const reason = `${asked.command} asks for the name on a terminal; give --yes`;
+    throw fail('usage.invalid', { reason });
+  }
+  return askForName(name, asked);
+}
+
+/** On a terminal. @throws `usage.invalid` when another name, or none, is typed */
+export async function askForName(
+  name: string,
+  says: { readonly before: string; readonly without: string },
+): Promise<void> {
+  const prompt = createInterface({ input: process.stdin, output: process.stderr });
+  const typed = await prompt
+    .question(`${says.before}. Type the name (${name}): `)
+    .catch((cause: unknown) => {
+      if (!(cause instanceof Error) || cause.name !== 'AbortError') throw cause;
+      // By Ctrl-C or Ctrl-D; the prompt's line is not ended then.
+      process.stderr.write('\n');
+      const reason = `no name was typed, ${says.without}`;
+      throw fail('usage.invalid', { reason }, { cause });
+    });
+  prompt.close();
+  if (typed.trim() !== name) throw fail('usage.invalid', { reason: `"${typed}" is not ${name}` });
+}

@@ -1,0 +1,25 @@
+/** How commands reach Temporal itself. */
+import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
+import { requireListening } from '../../worker/temporal/require-listening.ts';
+import { connectClient, temporalFailure } from '../../worker/temporal/temporal-connection.ts';
+import { identity } from '../connection/identity.ts';
+import { leftMs, targetOf, type TemporalOptions } from './temporal-address.ts';
+
+export type { TemporalOptions };
+
+/** Runs `work` with what clients are made of. @throws `temporal.unavailable` */
+export async function withTemporal<T>(
+  options: TemporalOptions,
+  work: (given: ClientOptions) => Promise<T>,
+): Promise<T> {
+  const target = targetOf(options);
+  await requireListening(target.address);
+  const client = await connectClient(target, leftMs());
+  try {
+    return await work({ client, identity: identity() });
+  } catch (error) {
+    throw temporalFailure(target, error);
+  } finally {
+    await client.connection.close();
+  }
+}

@@ -1,0 +1,140 @@
+/** What commands print: people get text, programs get JSON; int64 are strings in JSON. */
+import { InvalidArgumentError, Option } from 'commander';
+import pc from 'picocolors';
+
+import { exitCodes } from '../../core/error-registry.ts';
+import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { systemFailure } from '../../storage/files/system-errors.ts';
+import { devBeside } from '../../worker/dev/dev-discovery.ts';
+
+export { bytesText, durationText } from '../../core/text/amount-text.ts';
+
+export const outputFormats = ['text', 'json', 'jsonl'] as const;
+export type OutputFormat = (typeof outputFormats)[number];
+
+export function outputOption(): Option {
+  return new Option('-o, --output <format>', 'how results are printed')
+    .choices(outputFormats)
+    .default('text');
+}
+
+/** `options.logFormat` */
+export function logFormatOption(): Option {
+  return new Option('--log-format <format>', 'on stderr: sentences, or a line of JSON each')
+    .choices(['text', 'json'])
+    .default('text')
+    .env('QUORUMSHIFT_LOG_FORMAT');
+}
+
+export const defaultHostSocket = '/run/quorumshift/host-admin.sock';
+
+/** `options.socket` */
+export function hostSocketOption(): Option {
+  const described = "the storage host's admin socket";
+  return new Option('--socket <path>', described).default(defaultHostSocket);
+}
+
+/** Without it: that of the `dev` that runs beside the command, else an agent's default. */
+export function stateDirOption(): Option {
+  return new Option('--state-dir <dir>', 'where binding records are')
+    .default(devBeside()?.stateDir ?? '/var/lib/quorumshift')
+    .env('QUORUMSHIFT_STATE_DIR');
+}
+
+/** Prints one result: a line of JSON, indented JSON, or the text that `text` makes of it. */
+export function print(format: OutputFormat, value: unknown, text: () => string): void {
+  if (format === 'text') process.stdout.write(`${text()}\n`);
+  else process.stdout.write(`${toJson(value, format === 'json' ? 2 : 0)}\n`);
+}
+
+export function toJson(value: unknown, indent = 0): string {
+  return JSON.stringify(
+    value,
+    (_key, inner: unknown) => (typeof inner === 'bigint' ? inner.toString() : inner),
+    indent,
+  );
+}
+
+/** Prints an error with code, cause and remedy; returns the exit code that belongs to it. */
+export function printError(format: OutputFormat, thrown: unknown): number {
+  const error = systemFailure(thrown) ?? thrown;
+  const known = error instanceof QuorumshiftError;
+  const message = messageOf(error);
+  const code = known ? error.code : 'unexpected';
+  const remedy = known ? error.definition.remedy : 'This is a defect: please report it.';
+  if (format === 'text') {
+    process.stderr.write(`${pc.red(`error [${code}]`)} ${message}\n`);
+    process.stderr.write(`${pc.dim('what to do:')} ${remedy}\n`);
+    if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
+  } else {
+    process.stderr.write(`${toJson({ t: 'error', code, message, remedy })}\n`);
+  }
+  return known ? error.definition.exitCode : exitCodes.unexpected;
+}
+
+/**
+ * What somebody else wrote, on one line and without what a terminal obeys: it must not look like a
+ * line of ours.
+ */
+export function oneLine(text: string): string {
+  return text.replaceAll(/\s+/g, ' ').replaceAll(/\p{Cc}/gu, '\u{fffd}');
+}
+
+/** Parses a whole number that is not negative. */
+export function parseCount(text: string): number {
+  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError('must be a whole number');
+  return Number(text);
+}
+
+/** Parses a number of seconds, or a time as {@link parseDuration} does, to seconds. */
+export function parseSeconds(text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  if (/^\d{1,9}[smhd]$/.test(text)) return parseDuration(text) / 1_000;
+  throw new InvalidArgumentError('must be a whole number of seconds, or a time such as 30m');
+}
+
+/** Parses `90s`, `30m`, `12h`, `7d` to milliseconds. */
+export function parseDuration(text: string): number {
+  const [, amount, unit = ''] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
+  const unitMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }[unit];
+  if (unitMs !== undefined) return Number(amount) * unitMs;
+  throw new InvalidArgumentError('must be a time such as 90s, 30m, 12h or 7d');
+}
+
+/** Of a list: with none asked for there is nothing to show. */
+export function parseListLimit(text: string): number {
+  const limit = parseCount(text);
+  if (limit < 1) throw new InvalidArgumentError('must be 1 or more');
+  return limit;
+}
+
+export function parsePort(text: string): number {
+  const port = parseCount(text);
+  if (port > 65_535) throw new InvalidArgumentError('must be a port, 0 to 65535; 0: a free one');
+  return port;
+}
+
+/** Parses `64MiB`, `10M`, `4096`: bytes, binary units. */
+export function parseBytes(text: string): number {
+  const bytes = bytesOf(text);
+  if (bytes === null) throw new InvalidArgumentError('must be a size such as 64MiB, 10M or 4096');
+  return bytes;
+}
+
+function bytesOf(text: string): number | null {
+  const match = /^(\d+(?:\.\d+)?)\s*([KMGT]?)(?:i?B)?$/i.exec(text.trim());
+  if (match === null) return null;
+  const power = ['', 'K', 'M', 'G', 'T'].indexOf((match[2] ?? '').toUpperCase());
+  return Math.round(Number(match[1]) * 1024 ** power);
+}
+
+/** @throws `usage.invalid` for 0: to stop altogether is to pause */
+export function parseLimit(text: string): number | null {
+  if (text === 'none') return null;
+  const bytesPerSecond = bytesOf(text);
+  if (bytesPerSecond === null) {
+    throw new InvalidArgumentError('must be a size such as 50MiB, or "none" for no limit');
+  }
+  if (bytesPerSecond >= 1) return bytesPerSecond;
+  throw fail('usage.invalid', { reason: 'a limit is 1 byte a second or more; else use "pause"' });
+}

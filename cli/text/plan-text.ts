@@ -1,0 +1,50 @@
+/** How a plan ends: how long the migration is thought to take, and what to do next. */
+import pc from 'picocolors';
+
+import type { Finding } from '../../activities/contract.ts';
+import { isWarning } from '../../core/migration/warnings.ts';
+import { durationText } from './output.ts';
+
+/** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
+const passes = 5;
+
+/** Of these a limit counts so many: what a copy reads it does not count again as it is written. */
+const limitedPasses = 4;
+
+/**
+ * A cautious rate of one pass on one busy core; docs/internals/benchmarks.md has what was measured.
+ */
+const assumedBytesPerSecond = 150 * 1024 * 1024;
+
+/** @param limit of bulk work in bytes per second; null is none */
+export function planEstimateMs(bytes: number, limit: number | null): number {
+  const freeMs = (bytes * passes * 1000) / assumedBytesPerSecond;
+  return limit === null ? freeMs : Math.max(freeMs, (bytes * limitedPasses * 1000) / limit);
+}
+
+export function planEstimateText(bytes: number, limit: number | null): string {
+  return durationText(planEstimateMs(bytes, limit));
+}
+
+/** One line for a check that passed; a refusal and a warning also say what to do. */
+export function findingText(finding: Finding): string {
+  const { ok, check, measured, limit, remedy } = finding;
+  const todo = `\n        what to do: ${remedy}`;
+  if (isWarning(finding)) return `${pc.yellow('warning')} ${check}: ${measured}${todo}`;
+  const line = `${check}: ${measured} (needs: ${limit})`;
+  return ok ? `${pc.green('ok     ')} ${line}` : `${pc.red('refused')} ${line}${todo}`;
+}
+
+/** The last lines of every plan; `start` is the command that it was made for. */
+export function planEndText({
+  refused,
+  start,
+}: {
+  readonly refused: boolean;
+  readonly start: string;
+}): string {
+  return refused
+    ? `${pc.red('refused')}: repair what is refused above, then plan again`
+    : `${pc.green('ready')}: begin with "${start}" and the same options
+a rollback is possible until finalize`;
+}

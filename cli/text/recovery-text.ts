@@ -1,0 +1,67 @@
+/** What `quorumshift recover` says before it does anything, and at its end. */
+import pc from 'picocolors';
+
+import type { QuorumshiftError } from '../../core/errors.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { rollbackStart, type Phase } from '../../core/phases.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { needsApproval } from '../../worker/recovery/recovery-plan.ts';
+import { recoverCommand } from './request-text.ts';
+import { phaseText, recordLines } from './status-text.ts';
+
+export interface ShownPlan {
+  readonly record: BindingRecord;
+  readonly steps: readonly Phase[];
+  readonly obstacles: readonly QuorumshiftError[];
+  readonly isPaused: boolean;
+  /** The agent's configuration. */
+  readonly config: string;
+}
+
+export function recoveryPlanText(plan: ShownPlan): string {
+  const { record, steps, obstacles, isPaused } = plan;
+  const { migration } = record;
+  const lines = [...recordLines(record, null), ''];
+  if (steps.length > 0) {
+    lines.push(pc.bold('A recovery would, without Temporal:'));
+    lines.push(...steps.map((phase, i) => `${String(i + 1).padStart(3)}  ${phaseText(phase)}`));
+  }
+  if (isPaused) lines.push('It is paused. A recovery goes on all the same.');
+  const isApprovedLater = migration !== null && steps.indexOf('swap') > 0;
+  if (isApprovedLater && needsApproval(migration)) {
+    lines.push('Before the cutover it ends, and names the proof that you have to approve.');
+  }
+  for (const { message, definition } of obstacles) {
+    lines.push(`${pc.red('refused')}  ${message}`, `         what to do: ${definition.remedy}`);
+  }
+  if (steps.length > 0) lines.push(...otherWays(plan));
+  const next = obstacles.length === 0 ? ' To carry it out, add --yes.' : '';
+  lines.push(`Nothing was changed.${next}`);
+  return lines.join('\n');
+}
+
+/** What else is safe while it stands here. */
+function otherWays({ record: { replica, migration }, steps, config }: ShownPlan): string[] {
+  const lines = ['Or start Temporal and the agent again: the migration goes on from here.'];
+  const back = migration === null ? null : rollbackStart(migration);
+  if (back !== null && back !== steps[0]) {
+    lines.push(`Or go back to the source: ${recoverCommand(replica, config, '--rollback')}`);
+  }
+  return lines;
+}
+
+export function recoveredText(record: BindingRecord, config: string): string {
+  const { replica, migration, lastEnded, primary } = record;
+  const name = replicaText(replica);
+  const lines = [`nothing of ${name} is in transition: it is on ${instanceText(primary.uris)}`];
+  if (migration !== null) {
+    lines.push('Its source is kept until the migration is finalized, which needs Temporal.');
+    if (rollbackStart(migration) !== null) {
+      lines.push(`To go back without Temporal: ${recoverCommand(replica, config, '--rollback')}`);
+    }
+  } else if (lastEnded !== null) {
+    lines.push(`Migration ${lastEnded.id} has ended: ${lastEnded.result}.`);
+  }
+  return lines.join('\n');
+}

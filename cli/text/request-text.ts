@@ -1,0 +1,34 @@
+/** Text about the requests of operators: which ones are possible, and their answers. */
+import { defaultConfigFile } from '../../core/agent-config-file.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { quoted } from '../../core/text/shell-word.ts';
+import type { Accepted } from '../../workflows/messages.ts';
+
+/** Added to the answer of every request to a paused migration. */
+export function pausedText(replica: string): string {
+  return `it is paused: "quorumshift resume ${replica}" continues it`;
+}
+
+/** Of an answer to `rollback`. */
+export function rollbackText(
+  replica: string,
+  { paused, goes }: Accepted & { readonly goes: 'back' | 'forward again' },
+): string {
+  return paused === true
+    ? `accepted: it goes ${goes}, but takes no step of that while ${pausedText(replica)}`
+    : 'accepted';
+}
+
+/** What an operator may request now. `complete` is spoken of by its other name. */
+export function actionsLine(actions: readonly string[]): string {
+  const names = actions.map((action) => (action === 'complete' ? 'finalize' : action));
+  return `you may  ${names.join(', ')}`;
+}
+
+/** As it can be typed on this machine. @param config the agent's configuration, if one was named */
+export function recoverCommand(replica: ReplicaName, config?: string, option = ''): string {
+  const places =
+    config === undefined || config === defaultConfigFile ? [] : ['--config', quoted(config)];
+  const words = ['quorumshift recover', replicaText(replica), option, ...places];
+  return words.filter((word) => word !== '').join(' ');
+}

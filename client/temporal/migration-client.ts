@@ -1,0 +1,310 @@
+/**
+ * Starts, watches and steers migrations. A second start with the same id finds the first migration.
+ * It uses Temporal only. The machine's record is in the status of the running workflow or, if there
+ * is none, in `quorumshift status --local`.
+ */
+import {
+  type Client,
+  type WorkflowExecutionDescription,
+  type WorkflowHandle,
+} from '@temporalio/client';
+import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+
+import type { ProofName, StepProgress } from '../../activities/contract.ts';
+import { fail } from '../../core/errors.ts';
+import {
+  controlTaskQueue,
+  replicaText,
+  replicaWorkflowId,
+  type ReplicaName,
+} from '../../core/ids.ts';
+import { inputDigest } from '../../schemas/input-digest.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
+import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
+import type { migrateReplica } from '../../workflows/replica/workflow.ts';
+import type { MigrationRequest } from '../migration-request.ts';
+import type {
+  AcceptedLoss,
+  MigrationListing,
+  MigrationReport,
+  Migrations,
+  StartedMigration,
+} from '../migrations.ts';
+import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { attemptReport } from './attempt-report.ts';
+import { MachineClient } from './machine-client.ts';
+import { allOf, runPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import { runPlan } from './run-plan.ts';
+import { SearchAttributes } from './search-attributes.ts';
+import {
+  runState,
+  WorkflowCalls,
+  type ClientOptions,
+  type OperationOptions,
+} from './workflow-calls.ts';
+
+const workflowIdPrefix = 'replica/';
+
+export interface StartOptions {
+  /** Why it is to go back at once: the run decides that before it does anything else. */
+  readonly rollback?: string;
+}
+
+export class MigrationClient implements Migrations {
+  readonly #client: Client;
+  readonly #calls: WorkflowCalls;
+  readonly #searchAttributes: SearchAttributes;
+
+  constructor(options: ClientOptions) {
+    this.#client = options.client;
+    this.#calls = new WorkflowCalls(options);
+    this.#searchAttributes = new SearchAttributes(options.client);
+  }
+
+  /**
+   * Starts the migration, or finds the one with the same id and input.
+   * @throws `usage.invalid`; `migration.conflict` when the id was used with another input;
+   *   `migration.illegal-action` when another migration of the replica runs; `agent.duplicate`
+   */
+  async start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
+    const input = await this.#inputOf(request);
+    const workflowId = replicaWorkflowId(input.replica);
+    const digest = inputDigest(input);
+    const { migrationId, replica } = input;
+    const searchAttributes = await this.#searchAttributes.ours();
+    const typedSearchAttributes = await this.#searchAttributes.of(input);
+    const rollback =
+      options.rollback === undefined
+        ? null
+        : { by: this.#calls.identity, reason: options.rollback };
+    const fresh = await this.#calls.startOnce(workflowId, {
+      isSame: (run) => this.#isSame(run, input, digest),
+      start: async () => {
+        await this.#requireOneAgent('start', input);
+        await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
+          workflowId,
+          taskQueue: controlTaskQueue,
+          args: [{ input, inputDigest: digest, searchAttributes, ...(rollback && { rollback }) }],
+          memo: { migrationId, inputDigest: digest },
+          typedSearchAttributes,
+          workflowIdConflictPolicy: 'FAIL',
+          workflowIdReusePolicy: 'ALLOW_DUPLICATE',
+        });
+      },
+    });
+    return { replica, migrationId, workflowId, fresh };
+  }
+
+  /**
+   * Whether a run, open or completed, is this very migration.
+   * @throws `migration.conflict`, `migration.illegal-action`
+   */
+  async #isSame(
+    run: WorkflowExecutionDescription,
+    input: MigrationInput,
+    digest: string,
+  ): Promise<boolean> {
+    const open = runState(run.status.name) === 'running';
+    const sameId = run.memo?.['migrationId'] === input.migrationId;
+    const migration = input.migrationId;
+    if (sameId && run.memo?.['inputDigest'] !== digest) {
+      throw fail('migration.conflict', { migration, actual: 'it was started with another one' });
+    }
+    if (open && !sameId) {
+      throw fail('migration.illegal-action', {
+        action: `start ${migration} as`,
+        replica: replicaText(input.replica),
+        required: 'no other one may run',
+        actual: `${String(run.memo?.['migrationId'])} does`,
+      });
+    }
+    if (!sameId || open) return sameId;
+    // A run that failed, was terminated or abandoned may be started again. The new one adopts the
+    // machine's record.
+    if (run.status.name !== 'COMPLETED') return false;
+    const { outcome } = await this.#handle(input.replica).result();
+    return outcome === 'finalized' || outcome === 'rolled-back';
+  }
+
+  /**
+   * What a start with this input would find; changes nothing.
+   * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
+   */
+  async plan(request: MigrationRequest): Promise<PlanAnswer> {
+    const input = await this.#inputOf(request);
+    const { replica, host } = input;
+    const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
+    await this.#requireOneAgent('plan', input);
+    return runPlan<typeof planReplica>(this.#client, {
+      workflow: 'planReplica',
+      input,
+      subject,
+      host,
+    });
+  }
+
+  #requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {
+    const action = `${verb} the migration of ${replicaText(replica)}`;
+    return new MachineClient(this.#client).requireOneAgent([host], action);
+  }
+
+  /** @throws `migration.not-found` */
+  async status(replica: ReplicaName): Promise<MigrationReport> {
+    const description = await this.#describe(replica);
+    if (description === null) {
+      throw fail('migration.not-found', { replica: replicaText(replica) });
+    }
+    const workflowId = replicaWorkflowId(replica);
+    const pending = description.raw.pendingActivities?.[0];
+    const details = pending?.heartbeatDetails?.payloads?.[0];
+    const migrationId = description.memo?.['migrationId'];
+    return {
+      replica,
+      migrationId: typeof migrationId === 'string' ? migrationId : null,
+      run: runState(description.status.name),
+      startedAt: description.startTime.toISOString(),
+      closedAt: description.closeTime?.toISOString() ?? null,
+      status: await this.#calls.query<MigrationStatus>(workflowId, 'status'),
+      progress: progressOf(details),
+      attempt: pending ? attemptReport(pending) : null,
+      failure:
+        description.status.name === 'FAILED' ? await this.#calls.failureOf(workflowId) : null,
+    };
+  }
+
+  /** Reports until the migration has ended, one after each `intervalMs`. */
+  watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport> {
+    return watchRuns(() => this.status(replica), options);
+  }
+
+  /** Resolves when the migration has ended; rejects when its run failed. */
+  async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
+    return this.#handle(replica).result();
+  }
+
+  pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'pause', options, {});
+  }
+
+  /** Ends a pause, and retries a step that waits for an operator. */
+  resume(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'resume', options, {});
+  }
+
+  /** Approves the cutover, based on this proof. @throws `proof.stale` */
+  approve(replica: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'approveCutover', options, { ...proof });
+  }
+
+  /** Limits copies and comparisons; null removes the limit. */
+  throttle(
+    replica: ReplicaName,
+    bytesPerSecond: number | null,
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(replica, 'throttle', options, { bytesPerSecond });
+  }
+
+  /** @throws `migration.illegal-action` when it is final or rolling back already */
+  rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'rollback', options, { reason });
+  }
+
+  /**
+   * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
+   * @throws `migration.illegal-action` in every other situation, and after the rollback's own
+   *   cutover
+   */
+  cancelRollback(
+    replica: ReplicaName,
+    reason: string,
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(replica, 'cancelRollback', options, { reason });
+  }
+
+  /**
+   * Accepts a loss that the status offers, so that a migration continues although a disk was lost,
+   * wiped or restored. The journal keeps the reason.
+   * @throws `migration.illegal-action` unless the migration waits for this choice
+   */
+  accept(
+    replica: ReplicaName,
+    acceptance: AcceptedLoss,
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(replica, 'accept', options, { ...acceptance });
+  }
+
+  /**
+   * Finalizes: moves the source aside. No rollback is possible afterwards. @throws
+   * `migration.illegal-action`
+   */
+  complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'complete', options, {});
+  }
+
+  /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
+  abandon(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(replica, 'abandon', options, { reason });
+  }
+
+  /** Migrations that Temporal knows, newest first; visibility lags by a moment. */
+  async list(options: { readonly limit: number }): Promise<MigrationListing[]> {
+    return allOf(options.limit, (request) => this.page(request));
+  }
+
+  /** One page of them; `next` is Temporal's own token, null at the end. */
+  async page(request: RunPageRequest): Promise<Page<MigrationListing>> {
+    const of = { type: 'migrateReplica', prefix: workflowIdPrefix, ...request };
+    const { items, next } = await runPage(this.#client, of);
+    return { items: items.map(listingOf), next };
+  }
+
+  /** Loads what only a start needs: schemas and storage families. */
+  async #inputOf(request: MigrationRequest): Promise<MigrationInput> {
+    const { migrationInput } = await import('../migration-request.ts');
+    return migrationInput(request, this.#calls.identity);
+  }
+
+  #handle(replica: ReplicaName): WorkflowHandle<typeof migrateReplica> {
+    return this.#client.workflow.getHandle<typeof migrateReplica>(replicaWorkflowId(replica));
+  }
+
+  #describe(replica: ReplicaName): Promise<WorkflowExecutionDescription | null> {
+    return this.#calls.describe(replicaWorkflowId(replica));
+  }
+
+  #update(
+    replica: ReplicaName,
+    name: string,
+    options: OperationOptions | undefined,
+    extra: Readonly<Record<string, unknown>>,
+  ): Promise<Accepted> {
+    const text = replicaText(replica);
+    const notRunning = async () => {
+      const { run } = await this.status(replica);
+      return fail('migration.illegal-action', {
+        action: name,
+        replica: text,
+        required: 'it must be running',
+        actual: `it is ${run}`,
+      });
+    };
+    const subject = { workflowId: replicaWorkflowId(replica), text };
+    return this.#calls.update(subject, { name, options, extra, notRunning });
+  }
+}
+
+/** Null, too, where the attempt has only shown that it lives. */
+function progressOf(details: Payload | undefined): StepProgress | null {
+  if (details === undefined) return null;
+  return defaultPayloadConverter.fromPayload<StepProgress | null | undefined>(details) ?? null;
+}
+
+function listingOf({ workflowId, memo, run, startedAt, closedAt }: Run): MigrationListing {
+  const [cluster = '', member = ''] = workflowId.slice(workflowIdPrefix.length).split('/');
+  const replica = { cluster, member };
+  return { replica, migrationId: memo('migrationId'), run, startedAt, closedAt };
+}

@@ -1,0 +1,136 @@
+/**
+ * A migration's status without Temporal's client: loading it takes several times as long as all the
+ * rest of the command. Fields have their numbers from https://github.com/temporalio/api.
+ */
+import type { SecureClientSessionOptions } from 'node:http2';
+
+import { loadClientConnectConfig } from '@temporalio/envconfig';
+
+import type { StepProgress } from '../../../activities/contract.ts';
+import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
+import { isEarlyQuery } from '../../../core/temporal/early-query.ts';
+import { runStateByNumber } from '../../../core/temporal/run-state.ts';
+import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
+import { requireListening } from '../../../worker/temporal/require-listening.ts';
+import { unanswered, type TemporalTarget } from '../../../worker/temporal/temporal-target.ts';
+import type { MigrationStatus } from '../../../workflows/messages.ts';
+import type { MigrationReport } from '../../migrations.ts';
+import type { AttemptReport } from '../attempt-report.ts';
+import { GrpcSession } from './grpc-session.ts';
+import { payloadValue, ReceivedMessage } from './received-message.ts';
+
+const service = '/temporal.api.workflowservice.v1.WorkflowService';
+
+/** A workflow that does not answer within this is reported as such. */
+const answerWithinMs = 2_000;
+
+/** `temporal.api.enums.v1.PendingActivityState`: no worker has it now. */
+const scheduledState = 1;
+
+/**
+ * Null where Temporal's client has to ask. It knows proxies, why a run failed, what a refusal
+ * means, and how to repeat a query that came too early.
+ * @throws `temporal.unavailable`
+ */
+export async function quickStatus(
+  replica: ReplicaName,
+  { address, namespace }: TemporalTarget,
+  connectWithinMs: number,
+): Promise<MigrationReport | null> {
+  if (!(await requireListening(address))) return null;
+  const session = await openSession(address, connectWithinMs);
+  if (session === null) return null;
+  const { metadata, apiKey, tls } = loadClientConnectConfig().connectionOptions;
+  const authority = typeof tls === 'object' ? tls?.serverNameOverride : undefined;
+  const headers = {
+    ...metadata,
+    ...(typeof apiKey === 'string' && { authorization: `Bearer ${apiKey}` }),
+    ...(authority && { ':authority': authority }),
+    'temporal-namespace': namespace,
+  };
+  const refusals: string[] = [];
+  const onRefusal = (message: string) => void refusals.push(message);
+  const ask = async (method: string, ...fields: Buffer[]) => {
+    const message = Buffer.concat([
+      textField(1, namespace),
+      bytesField(2, textField(1, replicaWorkflowId(replica))),
+      ...fields,
+    ]);
+    const call = { path: `${service}/${method}`, message, headers, withinMs: answerWithinMs };
+    const answer = await session.call({ ...call, onRefusal });
+    return answer && new ReceivedMessage(answer);
+  };
+  try {
+    const [run, status] = await Promise.all([
+      ask('DescribeWorkflowExecution'),
+      ask('QueryWorkflow', bytesField(3, textField(1, 'status'))),
+    ]);
+    if (refusals.some(isEarlyQuery)) return null;
+    return run && reportOf(replica, run, status);
+  } finally {
+    session.close();
+  }
+}
+
+/** Null where somebody is there with whom it cannot speak. */
+async function openSession(address: string, withinMs: number): Promise<GrpcSession | null> {
+  const { tls } = loadClientConnectConfig().connectionOptions;
+  const url = `${tls ? 'https' : 'http'}://${address}`;
+  try {
+    return await GrpcSession.open(url, { withinMs, tls: tlsOptions(tls) });
+  } catch (error) {
+    if (error instanceof Error && error.name === 'AbortError') throw unanswered(address, withinMs);
+    return null;
+  }
+}
+
+type Tls = ReturnType<typeof loadClientConnectConfig>['connectionOptions']['tls'];
+
+function tlsOptions(tls: Tls): SecureClientSessionOptions {
+  if (typeof tls !== 'object' || tls === null) return {};
+  const { serverNameOverride, serverRootCACertificate, clientCertPair } = tls;
+  return {
+    ...(serverNameOverride && { servername: serverNameOverride }),
+    ...(serverRootCACertificate && { ca: Buffer.from(serverRootCACertificate) }),
+    ...(clientCertPair && {
+      cert: Buffer.from(clientCertPair.crt),
+      key: Buffer.from(clientCertPair.key),
+    }),
+  };
+}
+
+/** Of a `DescribeWorkflowExecutionResponse` and a `QueryWorkflowResponse`. */
+function reportOf(
+  replica: ReplicaName,
+  described: ReceivedMessage,
+  answer: ReceivedMessage | null,
+): MigrationReport | null {
+  const info = described.message(2);
+  const startedAt = info?.time(3) ?? null;
+  const run = runStateByNumber(info?.number(5));
+  if (info === null || startedAt === null || run === 'failed') return null;
+  const pending = described.message(3);
+  return {
+    replica,
+    migrationId: payloadValue(info.message(10)?.entry(1, 'migrationId')) as string | null,
+    run,
+    startedAt,
+    closedAt: info.time(4),
+    status: payloadValue(answer?.message(1)?.message(1)) as MigrationStatus | null,
+    progress: payloadValue(pending?.message(4)?.message(1)) as StepProgress | null,
+    attempt: pending && attemptOf(pending),
+    failure: null,
+  };
+}
+
+/** Of a `PendingActivityInfo`. */
+function attemptOf(pending: ReceivedMessage): AttemptReport {
+  return {
+    step: pending.message(2)?.text(1) ?? '?',
+    number: pending.number(7),
+    taken: pending.number(3) !== scheduledState,
+    scheduledAt: pending.time(9),
+    heartbeatAt: pending.time(5),
+    lastFailure: pending.message(11)?.text(1) ?? null,
+  };
+}

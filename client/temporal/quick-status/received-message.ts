@@ -1,0 +1,50 @@
+/** A message of Temporal's server, read by the numbers of its fields. */
+import {
+  allBytes,
+  lastInt64,
+  parseMessage,
+  type WireField,
+} from '../../../storage/braft-payloads/protobuf.ts';
+
+export class ReceivedMessage {
+  readonly #fields: readonly WireField[];
+
+  constructor(bytes: Buffer) {
+    this.#fields = parseMessage(bytes).fields;
+  }
+
+  /** Of a repeated field the first. */
+  message(field: number): ReceivedMessage | null {
+    const [bytes] = allBytes(this.#fields, field);
+    return bytes === undefined ? null : new ReceivedMessage(bytes);
+  }
+
+  text(field: number): string | null {
+    return allBytes(this.#fields, field)[0]?.toString('utf8') ?? null;
+  }
+
+  /** 0 where it is absent, as everywhere in proto3. */
+  number(field: number): number {
+    return Number(lastInt64(this.#fields, field) ?? 0n);
+  }
+
+  /** A `google.protobuf.Timestamp` as ISO text. */
+  time(field: number): string | null {
+    const time = this.message(field);
+    if (time === null) return null;
+    const ms = time.number(1) * 1_000 + Math.floor(time.number(2) / 1_000_000);
+    return new Date(ms).toISOString();
+  }
+
+  /** The value that a map has for a key. */
+  entry(field: number, key: string): ReceivedMessage | null {
+    const entries = allBytes(this.#fields, field).map((bytes) => new ReceivedMessage(bytes));
+    return entries.find((entry) => entry.text(1) === key)?.message(2) ?? null;
+  }
+}
+
+/** What a `Payload` holds as JSON; null where it holds nothing, or there is none. */
+export function payloadValue(payload: ReceivedMessage | null | undefined): unknown {
+  const data = payload?.text(2) ?? '';
+  return data === '' ? null : JSON.parse(data);
+}

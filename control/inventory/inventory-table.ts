@@ -1,0 +1,158 @@
+/** The present inventory and the earlier ones, each with who gave it, and when. */
+
+import { assert, fail } from '../../core/errors.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
+import { count, text, type ControlTables, type Row } from '../store/control-tables.ts';
+import { inventoryChanges, type InventoryChanges } from './inventory-changes.ts';
+import type { DeclaredInventory } from './inventory-file.ts';
+
+export interface InventoryRevision {
+  /** Counted from 1. */
+  readonly revision: number;
+  /** BLAKE3 of its canonical JSON. */
+  readonly digest: string;
+  /** ISO 8601, UTC. */
+  readonly at: string;
+  readonly by: string;
+}
+
+export interface StoredInventory extends InventoryRevision {
+  readonly inventory: DeclaredInventory;
+}
+
+export interface StoredInventoryText extends InventoryRevision {
+  readonly content: string;
+}
+
+export interface InventoryReplacement {
+  /** Canonical JSON of a declared inventory. */
+  readonly content: string;
+  readonly digest: string;
+  readonly by: string;
+  /** Tags, of which the present one must have one; null: whatever it is. */
+  readonly expected: readonly string[] | null;
+  /** True: only the changes are answered. */
+  readonly dryRun: boolean;
+}
+
+const columns = 'revision, digest, at, by';
+const mostRevisions = 1000;
+
+export class InventoryTable {
+  readonly #tables: ControlTables;
+
+  constructor(tables: ControlTables) {
+    this.#tables = tables;
+  }
+
+  /** Makes it the present one, durably; the same as the present one makes no new revision. */
+  put(inventory: DeclaredInventory, by: string): InventoryRevision {
+    const content = canonicalJson(inventory);
+    const given = { content, digest: inventoryDigest(content), by };
+    const revision = this.#tables.change(() => this.#insert(given));
+    this.#tables.syncLog();
+    return revision;
+  }
+
+  /**
+   * The same, with what it changes. A present one that is the given one already is never refused:
+   * the caller's first attempt may have made it so.
+   * @throws `inventory.changed`, with nothing changed
+   */
+  replace(replacement: InventoryReplacement): {
+    /** Null for a dry run. */
+    readonly revision: InventoryRevision | null;
+    readonly difference: InventoryChanges;
+  } {
+    const { content, digest, expected, dryRun } = replacement;
+    const result = this.#tables.change(() => {
+      const before = this.current();
+      const tag = before === null ? null : revisionTag(before);
+      if (expected !== null && before?.digest !== digest && !isOneOf(expected, tag)) {
+        throw fail('inventory.changed', { expected: expected.join(', '), actual: tag ?? 'none' });
+      }
+      const after = JSON.parse(content) as DeclaredInventory;
+      const difference = inventoryChanges(before?.inventory ?? null, after);
+      return { revision: dryRun ? null : this.#insert(replacement), difference };
+    });
+    this.#tables.syncLog();
+    return result;
+  }
+
+  #insert(given: Pick<InventoryReplacement, 'content' | 'digest' | 'by'>): InventoryRevision {
+    const { content, digest, by } = given;
+    const [last] = this.history({ limit: 1 });
+    if (last?.digest === digest) return last;
+    const revision = (last?.revision ?? 0) + 1;
+    const at = new Date().toISOString();
+    this.#tables.run(
+      `INSERT INTO inventory(${columns}, content) VALUES (?, ?, ?, ?, ?)`,
+      revision,
+      digest,
+      at,
+      by,
+      content,
+    );
+    return { revision, digest, at, by };
+  }
+
+  /** Null before the first. */
+  current(): StoredInventory | null {
+    return stored(this.#tables.one('SELECT * FROM inventory ORDER BY revision DESC LIMIT 1'));
+  }
+
+  /** As canonical JSON, which a caller passes on without reading it. */
+  currentText(): StoredInventoryText | null {
+    const row = this.#tables.one('SELECT * FROM inventory ORDER BY revision DESC LIMIT 1');
+    return row === null ? null : { ...revisionOf(row), content: text(row, 'content') };
+  }
+
+  at(revision: number): StoredInventory | null {
+    return stored(this.#tables.one('SELECT * FROM inventory WHERE revision = ?', revision));
+  }
+
+  /** Newest first, below `before` where it is given. */
+  history(request: { readonly limit: number; readonly before?: number }): InventoryRevision[] {
+    const { limit, before = Number.MAX_SAFE_INTEGER } = request;
+    assert(limit >= 1 && limit <= mostRevisions, `a page has 1 to ${mostRevisions} revisions`);
+    const rows = this.#tables.all(
+      `SELECT ${columns} FROM inventory WHERE revision < ? ORDER BY revision DESC LIMIT ?`,
+      before,
+      limit,
+    );
+    return rows.map(revisionOf);
+  }
+}
+
+/** Of an inventory's canonical JSON, as a revision is known by. */
+export function inventoryDigest(content: string): string {
+  return new Blake3Hasher().update(Buffer.from(content)).digest('hex');
+}
+
+/** An entity tag (RFC 9110, section 8.8.3): another store's revision has another one. */
+export function revisionTag({ revision, digest }: InventoryRevision): string {
+  return `"${revision}-${digest.slice(0, 16)}"`;
+}
+
+/** `*` stands for any that there is. */
+function isOneOf(expected: readonly string[], tag: string | null): boolean {
+  return tag !== null && (expected.includes('*') || expected.includes(tag));
+}
+
+function stored(row: Row | null): StoredInventory | null {
+  if (row === null) return null;
+  return {
+    ...revisionOf(row),
+    inventory: JSON.parse(text(row, 'content')) as DeclaredInventory,
+  };
+}
+
+function revisionOf(row: Row): InventoryRevision {
+  return {
+    revision: count(row, 'revision'),
+    digest: text(row, 'digest'),
+    at: text(row, 'at'),
+    by: text(row, 'by'),
+  };
+}

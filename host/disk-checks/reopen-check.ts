@@ -1,0 +1,68 @@
+/**
+ * Finds out what a restart would find at the location of an instance that is open (CUT-11). The
+ * open instance answers from memory and from open descriptors, so it does not notice that a file
+ * was removed or overwritten.
+ */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+
+import type { DurableState, InstanceUris } from '../../storage/contracts.ts';
+
+/** How far a state reaches, as JSON. */
+export interface Reach {
+  readonly lastIndex: string;
+  readonly snapshotIndex: string;
+  readonly term: string;
+  /** In hexadecimal. */
+  readonly vote: string | null;
+}
+
+/** With neither field, the instance cannot be opened a second time. */
+export interface Reopened {
+  readonly reach?: Reach;
+  /** Why it does not open. */
+  readonly problem?: string;
+}
+
+/** One answer for each instance. An instance that is written meanwhile may look damaged. */
+export type ReopenElsewhere = (
+  instances: readonly InstanceUris[],
+  signal: AbortSignal,
+) => Promise<readonly Reopened[]>;
+
+const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
+
+export const reopenElsewhere: ReopenElsewhere = async (instances, signal) => {
+  const args = [program, JSON.stringify(instances)];
+  const { error, stdout } = await new Promise<{ error: Error | null; stdout: string }>((resolve) =>
+    execFile(process.execPath, args, { signal, killSignal: 'SIGKILL' }, (failure, printed) =>
+      resolve({ error: failure, stdout: printed }),
+    ),
+  );
+  signal.throwIfAborted();
+  // It kills itself once it has printed a whole line.
+  if (error !== null && !stdout.endsWith('\n')) throw error;
+  return JSON.parse(stdout) as Reopened[];
+};
+
+export function reachOf({ lastIndex, snapshot, meta }: DurableState): Reach {
+  return {
+    lastIndex: String(lastIndex),
+    snapshotIndex: String(snapshot?.lastIncludedIndex ?? 0n),
+    term: String(meta.term),
+    vote: meta.votedFor && Buffer.from(meta.votedFor).toString('hex'),
+  };
+}
+
+/** What a restart would lose of the acknowledged state, in words; null if nothing. */
+export function lossOf({ reach, problem }: Reopened, acknowledged: Reach): string | null {
+  if (reach === undefined) return problem ?? null;
+  const names = { lastIndex: 'last index', snapshotIndex: 'snapshot index', term: 'term' } as const;
+  for (const key of ['lastIndex', 'snapshotIndex', 'term'] as const) {
+    if (BigInt(reach[key]) >= BigInt(acknowledged[key])) continue;
+    return `its ${names[key]} on disk is ${reach[key]}, and ${acknowledged[key]} was acknowledged`;
+  }
+  const { term, vote } = acknowledged;
+  const hasVote = reach.term !== term || vote === null || reach.vote === vote;
+  return hasVote ? null : `the vote of term ${term} is no longer on disk`;
+}

@@ -1,0 +1,66 @@
+/**
+ * A process of its own that opens instances read-only, beside the storage host that writes them,
+ * and prints what a restart would find: what reopen-check.ts runs. It is another process because
+ * closing a file releases all POSIX locks that SQLite has on it in the same process.
+ *
+ * It closes no instance, and ends by killing itself. SQLite deletes a write-ahead log on closing if
+ * it held no commit when it was opened, even on a read-only connection. The host's log is in that
+ * state for a moment after each checkpoint, and the host would go on writing to the deleted file.
+ */
+import { hasCode, messageOf } from '../../core/errors.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { reachOf, type Reopened } from './reopen-check.ts';
+
+// It ends with the host that asked.
+process.stdin.once('end', endNow);
+process.stdin.resume();
+process.stdin.unref();
+
+/** The host holds the instances' locks. */
+const files: FileLayer = { ...nodeFileLayer, lock: async () => ({ release: async () => {} }) };
+
+/** The host may replace a snapshot or a log file while this process opens it. */
+const attempts = 4;
+
+const found: Reopened[] = [];
+for (const uris of JSON.parse(process.argv[2] ?? '') as InstanceUris[]) {
+  let last = await reopen(uris).catch(failed);
+  for (let attempt = 1; attempt < attempts && last.problem !== undefined; attempt += 1) {
+    last = await reopen(uris).catch(failed);
+  }
+  found.push(last);
+}
+process.stdout.write(`${JSON.stringify(found)}\n`, endNow);
+
+function endNow(): void {
+  process.kill(process.pid, 'SIGKILL');
+}
+
+async function reopen(uris: InstanceUris): Promise<Reopened> {
+  const instance = await defaultFamilies().open(uris, 'read-only', { files, readsAll: true });
+  if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
+  await openSnapshotFiles(instance);
+  return { reach: reachOf(instance.state()) };
+}
+
+async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {
+  const snapshot = await snapshots.latest();
+  if (snapshot === null) return;
+  try {
+    for (const { path } of snapshot.files) {
+      const parts = snapshot.read(path)[Symbol.asyncIterator]();
+      await parts.next();
+      await parts.return?.();
+    }
+  } finally {
+    await snapshot.close();
+  }
+}
+
+/** A store that groups share has a lock of its own, and tells nothing then. */
+function failed(error: unknown): Reopened {
+  return hasCode(error, 'instance.locked') ? {} : { problem: messageOf(error) };
+}

@@ -1,0 +1,166 @@
+/**
+ * Checks that the sides of an open pair are on disk as the host has written them (CUT-11, CUT-12).
+ * There are three depths:
+ *
+ * - `names`: the directories and open files are still at their paths (replaced-files.ts).
+ * - `reopen`: besides, another process finds everything that was acknowledged (reopen-check.ts).
+ * - `read`: besides, every byte is read back and matches its checksum.
+ *
+ * Writers go on meanwhile. They wait for a second look only if a side looks damaged, because that
+ * may also be the effect of their writes.
+ */
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { stampOf } from '../../storage/binding/record/generation-stamp.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import type { Instance } from '../../storage/contracts.ts';
+import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { GiveWay } from '../../storage/image/rate-limit.ts';
+import type { Pair } from '../../storage/replication/open-pair.ts';
+import { withPrimaryPinned } from '../../storage/replication/pinned-pair.ts';
+import { isUnreadable } from './lost-state.ts';
+import { lossOf, reachOf, type ReopenElsewhere } from './reopen-check.ts';
+import { replacedFiles, unlinkedFile } from './replaced-files.ts';
+
+export type Depth = 'names' | 'reopen' | 'read';
+
+export interface SideChecksOptions {
+  readonly families: FamilyRegistry;
+  readonly store: RecordStore;
+  readonly pair: () => Pair;
+  readonly giveWay: GiveWay;
+  readonly signal: AbortSignal;
+  /** Runs `work` while writers wait. */
+  readonly whileStill: (work: () => Promise<void>) => Promise<void>;
+  /** Absent where no other process can see the instances. */
+  readonly reopenElsewhere?: ReopenElsewhere | undefined;
+}
+
+/** For each side, what it has lost; null if nothing. */
+type Losses = readonly (string | null)[];
+
+/** A cut that is rewritten while it is read is read again; a leader changes now and then. */
+const mostCuts = 10;
+
+export class SideChecks {
+  readonly #options: SideChecksOptions;
+  /** What the last full read of an instance has found; nothing else shows it. */
+  readonly #damage = new WeakMap<Instance, string>();
+  /** What the last check of an instance's files has found. */
+  readonly #lastLoss = new WeakMap<Instance, string | null>();
+
+  constructor(options: SideChecksOptions) {
+    this.#options = options;
+  }
+
+  /** What earlier checks have found that the primary has lost; null if nothing. */
+  get knownLoss(): string | null {
+    const { primary } = this.#options.pair().engine;
+    return this.#damage.get(primary) ?? this.#lastLoss.get(primary) ?? null;
+  }
+
+  /** Why the replica cannot rely on its primary; null if it can. */
+  async primaryLoss(): Promise<string | null> {
+    const { primary } = this.#options.pair().engine;
+    return this.#damage.get(primary) ?? (await this.#losses([primary], 'reopen'))[0] ?? null;
+  }
+
+  /**
+   * Before the other side is given up. The primary must have its stamp too.
+   * @throws `replica.storage-lost`
+   */
+  async requirePrimary(depth: Depth): Promise<void> {
+    const { primary } = this.#options.pair().engine;
+    const [loss = null] = await this.#losses([primary], depth);
+    this.#requireNone(loss);
+    const damage =
+      (await this.#stampLoss(primary)) ?? (depth === 'read' ? await this.#read() : null);
+    if (damage !== null) throw this.#lost(damage);
+  }
+
+  /**
+   * @returns what the mirror has lost; null if nothing
+   * @throws `replica.storage-lost` if the primary has lost something
+   */
+  async mirrorLoss(depth: Exclude<Depth, 'read'>): Promise<string | null> {
+    const { primary, mirror } = this.#options.pair().engine;
+    const losses = await this.#losses(mirror === null ? [primary] : [primary, mirror], depth);
+    this.#requireNone(losses[0] ?? null);
+    return losses[1] ?? null;
+  }
+
+  /** Without a mirror no later write would be durable, so none is acknowledged any more. */
+  #requireNone(loss: string | null): void {
+    const { instance, engine } = this.#options.pair();
+    this.#lastLoss.set(engine.primary, loss);
+    if (loss === null) return;
+    const error = this.#lost(loss);
+    if (engine.mirror === null) instance.poison(error);
+    throw error;
+  }
+
+  #lost(actual: string): Error {
+    const { store, pair } = this.#options;
+    const instance = instanceText(pair().engine.primary.uris);
+    return fail('replica.storage-lost', { replica: replicaText(store.replica), instance, actual });
+  }
+
+  async #losses(sides: readonly Instance[], depth: Depth): Promise<Losses> {
+    const { store, families, reopenElsewhere, pair, whileStill } = this.#options;
+    const where = { files: store.files, families };
+    const replaced = await Promise.all(sides.map((side) => replacedFiles(where, side)));
+    if (reopenElsewhere === undefined) return replaced;
+    const doubtful = sides.filter((side, i) => !replaced[i] && ownPaths(families, side.uris)[0]);
+    let found = await this.#look(doubtful, depth);
+    // Nobody writes to a store that has failed.
+    if (found.some(Boolean) && !pair().instance.isPoisoned) {
+      await whileStill(async () => void (found = await this.#look(doubtful, depth)));
+    }
+    return sides.map((side, i) => replaced[i] ?? found[doubtful.indexOf(side)] ?? null);
+  }
+
+  async #look(sides: readonly Instance[], depth: Depth): Promise<Losses> {
+    const { store, families, reopenElsewhere, pair, signal } = this.#options;
+    const where = { files: store.files, families };
+    const unlinked = await Promise.all(sides.map((side) => unlinkedFile(where, side)));
+    const open = sides.filter((_, i) => unlinked[i] === null);
+    if (depth === 'names' || open.length === 0 || reopenElsewhere === undefined) return unlinked;
+    const acknowledged = reachOf(pair().instance.state());
+    const reopened = await reopenElsewhere(
+      open.map(({ uris }) => uris),
+      signal,
+    );
+    return sides.map(
+      (side, i) => unlinked[i] ?? lossOf(reopened[open.indexOf(side)] ?? {}, acknowledged),
+    );
+  }
+
+  async #stampLoss({ uris }: Instance): Promise<string | null> {
+    const { store, families } = this.#options;
+    if (ownPaths(families, uris).length === 0) return null;
+    const stamp = await stampOf({ files: store.files, families, uris });
+    return stamp?.replica === replicaText(store.replica) ? null : 'its generation stamp is gone';
+  }
+
+  /** @throws `image.source-changed` if no cut could be read to its end */
+  async #read(): Promise<string | null> {
+    const { pair, giveWay, signal } = this.#options;
+    const { primary } = pair().engine;
+    this.#damage.delete(primary);
+    for (let cut = 1; ; cut += 1) {
+      try {
+        const read = (view: Instance) => digestInstance(view, { giveWay, signal });
+        await withPrimaryPinned(pair(), read);
+        return null;
+      } catch (error) {
+        if (hasCode(error, 'image.source-changed') && cut < mostCuts) continue;
+        if (!isUnreadable(error)) throw error;
+        this.#damage.set(primary, messageOf(error));
+        return messageOf(error);
+      }
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/** Whether a replica's storage is as its host has left it, though it was open all the time. */
+import type { DurableState, Instance, StateOnDisk } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import type { PairEngine } from '../../storage/replication/pair-engine.ts';
+import type { LogPosition } from '../../storage/replication/recovery/watermark.ts';
+import { replacedFiles, unlinkedFile } from './replaced-files.ts';
+
+interface Storage {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
+}
+
+/** `written`: another process has moved it forward. `replaced`: it may have lost something. */
+type Change = 'written' | 'replaced' | null;
+
+export async function isAsLeft(storage: Storage, engine: PairEngine): Promise<boolean> {
+  return (await changeOnDisk(storage, engine)) === null;
+}
+
+/**
+ * The mirror counts too: after a cutover, it is what lies where a plain process looks, and what
+ * that process has acknowledged is there alone (I19).
+ */
+export async function changeOnDisk(
+  storage: Storage,
+  { primary, mirror, watermark }: PairEngine,
+): Promise<Change> {
+  const changes: Change[] = [];
+  for (const side of mirror === null ? [primary] : [primary, mirror]) {
+    changes.push(await changeOfSide(storage, side, watermark.lastAcknowledged));
+  }
+  return changes.includes('replaced') ? 'replaced' : (changes.find(Boolean) ?? null);
+}
+
+/** Storage that cannot be read is not as it was either. */
+async function changeOfSide(
+  { files, families }: Storage,
+  instance: Instance,
+  last: LogPosition | null,
+): Promise<Change> {
+  const { uris } = instance;
+  const known = instance.state();
+  try {
+    const found = await families.familyOf(uris).stateOnDisk?.(uris, { files });
+    // A follower's log can be cut and written anew up to the same index, in a term that it knew.
+    const isSameEntry = last?.index !== found?.lastIndex || last?.term === found?.lastTerm;
+    if (found && !(isSameEntry && textOf(found) === textOf(known))) {
+      return isBehind(found, known, last) ? 'replaced' : 'written';
+    }
+    const where = { files, families };
+    const loss = (await replacedFiles(where, instance)) ?? (await unlinkedFile(where, instance));
+    return loss === null ? null : 'replaced';
+  } catch {
+    return 'replaced';
+  }
+}
+
+/** Only the leader of a later term cuts a log. */
+function isBehind(found: StateOnDisk, known: DurableState, last: LogPosition | null): boolean {
+  if (found.meta.term !== known.meta.term) return found.meta.term < known.meta.term;
+  const lastTerm = last?.term ?? known.meta.term;
+  return found.lastTerm <= lastTerm && found.lastIndex < known.lastIndex;
+}
+
+function textOf({ firstIndex, lastIndex, meta, snapshot }: DurableState): string {
+  const vote = meta.votedFor === null ? 'none' : Buffer.from(meta.votedFor).toString('hex');
+  return [firstIndex, lastIndex, meta.term, vote, snapshot?.lastIncludedIndex ?? 'none'].join(' ');
+}

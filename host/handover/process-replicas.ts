@@ -1,0 +1,396 @@
+/**
+ * Replicas whose processes open their storage themselves, and give it to the host for a migration
+ * (handover.ts). A process stays connected as long as it lives, so that the host can ask it.
+ */
+import { setTimeout } from 'node:timers/promises';
+
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { sameUris } from '../../storage/binding/fences/parking.ts';
+import { missingStorage } from '../../storage/binding/locations/missing-storage.ts';
+import { readHolder, writeHolder } from '../../storage/binding/record/holder-file.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { HostedReplicas, Taking } from '../replicas/hosted-replicas.ts';
+import { followLocation, knownLocation, type Locating } from '../replicas/registered-location.ts';
+import type { Registration } from '../replicas/registration.ts';
+import { underReplicaLock } from '../replicas/replica-record.ts';
+import {
+  ServedReplica,
+  type OpenedSession,
+  type SessionOpener,
+} from '../replicas/served-replica.ts';
+import { AskedProcesses } from './handover-requests.ts';
+import {
+  completeWrites,
+  giveToProcess,
+  leaveWithProcess,
+  requireStorage,
+  requireUnwritten,
+  whyInUse,
+  whyKept,
+  type Hands,
+} from './handover.ts';
+
+/** Who has a replica when its process starts, and why it is not the process. */
+export type Kept =
+  | {
+      readonly open: InstanceUris;
+      /** Of the replica, in the host's state: with the lock and the holder file. */
+      readonly directory: string;
+    }
+  | { readonly served: string };
+
+/** Over a log that its process writes; each is short but for the first. */
+const passesAhead = 3;
+
+/** How often the host looks for a process that has not connected yet. */
+const reconnectionMs = 50;
+
+/** For the journal. */
+const by = `storage host (pid ${process.pid})`;
+
+export class ProcessReplicas {
+  readonly #hosted: HostedReplicas;
+  readonly #families: FamilyRegistry;
+  readonly #log: Log;
+  readonly #processes = new AskedProcesses((name, reason) =>
+    this.#hosted.refuse(name, withProcess(name, reason)),
+  );
+  /** What was checked of a replica's storage while its process had it still. */
+  readonly #checked = new Map<string, Map<string, unknown>>();
+
+  /**
+   * New replicas whose processes have not created their storage yet. Only these may start empty
+   * (CUT-14). After a restart the host cannot know that any more, and refuses them.
+   */
+  readonly #uncreated = new Set<string>();
+
+  constructor(hosted: HostedReplicas, { families, log }: { families: FamilyRegistry; log: Log }) {
+    this.#hosted = hosted;
+    this.#families = families;
+    this.#log = log;
+  }
+
+  /**
+   * Before a registration counts: compares its location with the known one, and follows a
+   * directory that was moved (host/replicas/registered-location.ts).
+   */
+  locate(
+    { replica, uris }: Registration,
+    { places, stateDir }: Pick<Locating, 'places' | 'stateDir'>,
+  ): Promise<void> {
+    const name = replicaText(replica);
+    return this.#hosted.inTurn(name, async () => {
+      const present = this.#hosted.all.get(name);
+      if (hasCode(present, 'replica.opening')) throw present;
+      const store = this.#hosted.storeOf(replica);
+      const named = this.#hosted.namedLocation(name);
+      const locating = { store, families: this.#families, by, places, stateDir, named };
+      if (!(await followLocation(locating, uris()))) return;
+      this.#log(`${name} was moved to ${instanceText(uris())}`, { replica: name }, 'warn');
+      // It is registered anew, with its new location.
+      if (named !== null) await this.#hosted.leave(name);
+    });
+  }
+
+  /**
+   * At the start of a replica's process: gives it the replica if that is possible. Ends all earlier
+   * sessions.
+   * @throws `replica.storage-lost`, `pair.below-watermark`
+   */
+  keep(registration: Registration, schemes: readonly string[]): Promise<Kept> {
+    const name = replicaText(registration.replica);
+    return this.#hosted.inTurn(name, async () => {
+      await this.#hosted.add(registration);
+      const hands = this.#handsOf(name);
+      const { files, directory } = hands.store;
+      const given = (open: InstanceUris) => ({ open, directory: directory.root });
+      const holder = await readHolder(files, directory.holder);
+      const record = await hands.store.read();
+      if (holder?.by === 'process') {
+        this.#hosted.refuse(name, withProcess(name));
+        const uris = record?.primary.uris ?? holder.uris;
+        if (!(await this.#isUncreated(name))) await requireStorage(hands, uris);
+        if (sameUris(uris, holder.uris)) return given(holder.uris);
+      }
+      const why = record && whyKept(this.#families, record, schemes);
+      if (record === null || (holder?.by === 'process' && why === null)) {
+        // It is new, or was moved while it was stopped.
+        const uris =
+          record?.primary.uris ?? this.#hosted.namedLocation(name) ?? registration.uris();
+        await underReplicaLock(hands.store, () =>
+          writeHolder(files, directory.holder, { by: 'process', uris }),
+        );
+        if (record === null) this.#uncreated.add(name);
+        this.#hosted.refuse(name, withProcess(name));
+        return given(uris);
+      }
+      if (why !== null) {
+        if (holder?.by === 'process') await this.#take(name);
+        return { served: why };
+      }
+      const served = this.#hosted.all.get(name);
+      if (hasCode(served, 'replica.opening')) throw served;
+      await requireStorage(hands, record.primary.uris);
+      await requireNotBehind(served);
+      return given(await this.#give(name, served));
+    });
+  }
+
+  /** False for good once the storage has been seen. */
+  async #isUncreated(name: string): Promise<boolean> {
+    if (!this.#uncreated.has(name)) return false;
+    const { store, families } = this.#handsOf(name);
+    const uris = await knownLocation(store);
+    const missing = uris && (await missingStorage({ files: store.files, families }, uris));
+    if (missing === null) this.#uncreated.delete(name);
+    return missing !== null;
+  }
+
+  /** Looks until the process has created its storage, or has gone. */
+  async #awaitCreation(name: string): Promise<void> {
+    try {
+      for (let isThere = true; (await this.#isUncreated(name)) && isThere;) {
+        await setTimeout(reconnectionMs, undefined, { ref: false });
+        isThere = this.#processes.isConnected(name);
+      }
+    } catch {
+      // A location that cannot be read may have state.
+      this.#uncreated.delete(name);
+    }
+  }
+
+  /** Notes the process that has called {@link keep}. @returns to be called when it has gone */
+  connected(name: string, ask: () => void): () => void {
+    const left = this.#processes.connected(name, ask);
+    void this.#awaitCreation(name);
+    return () => {
+      if (left() && this.#processes.isAwaited(name)) void this.#takeAlone(name);
+    };
+  }
+
+  /** The process cannot give it yet, and will try again. @returns whether anybody waits for it */
+  postpone(name: string, reason: string): boolean {
+    return this.#processes.postpone(name, reason);
+  }
+
+  /** Its process has gone before it gave the replica. One that connects again is asked again. */
+  async #takeAlone(name: string): Promise<void> {
+    try {
+      await this.#hosted.inTurn(name, () => this.#take(name));
+      this.#processes.settle(name);
+    } catch (error) {
+      if (!hasCode(error, 'instance.locked')) this.#processes.settle(name, error);
+    }
+  }
+
+  /**
+   * The process goes through the host from now on, though it had the replica: it does not have it
+   * open.
+   * @returns where the storage is
+   */
+  serve(registration: Registration): Promise<InstanceUris> {
+    const name = replicaText(registration.replica);
+    return this.#hosted.inTurn(name, async () => {
+      await this.#hosted.add(registration);
+      const { store, families } = this.#handsOf(name);
+      if (registration.create && (await this.#isUncreated(name))) {
+        const uris = (await knownLocation(store)) ?? registration.uris();
+        await (await families.open(uris, 'create', { files: store.files })).close();
+        this.#uncreated.delete(name);
+      }
+      await this.#take(name);
+      const record = await store.read();
+      return record?.primary.uris ?? registration.uris();
+    });
+  }
+
+  /**
+   * The process has closed its storage: takes the replica, and begins a session.
+   * @throws why not: the process has it as before
+   */
+  async take(name: string, opener: SessionOpener): Promise<OpenedSession> {
+    try {
+      const checked = this.#checked.get(name);
+      const how = { ...(checked && { checked }), opener: opener.opener };
+      const served = await this.#hosted.inTurn(name, () => this.#take(name, how));
+      const session = await served.open(opener);
+      this.#processes.settle(name);
+      return session;
+    } catch (error) {
+      this.#processes.settle(name, error);
+      throw error;
+    }
+  }
+
+  /**
+   * Resolves when the host has the replica. Its process is asked for it; if none is there, the host
+   * takes it.
+   * @throws the signal's reason; why the host cannot take it
+   */
+  async obtain(name: string, signal: AbortSignal): Promise<void> {
+    const isThere = await this.#isConnected(name, signal);
+    if (!this.#isWithProcess(name)) return;
+    if (!isThere) {
+      await this.#hosted.inTurn(name, () => this.#take(name));
+      return;
+    }
+    await this.#checkAhead(name);
+    await this.#hosted.inTurn(name, async () => {
+      if (this.#isWithProcess(name)) await this.#hosted.prepare(name);
+    });
+    try {
+      await this.#processes.given(name, signal);
+    } catch (error) {
+      await this.#hosted.inTurn(name, async () => {
+        if (!this.#isWithProcess(name)) return;
+        this.#checked.delete(name);
+        this.#hosted.refuse(name, withProcess(name));
+        await leaveWithProcess(this.#handsOf(name));
+      });
+      throw error;
+    }
+  }
+
+  /**
+   * Whether the replica's process runs. It may not have connected yet, because the host has just
+   * started: it holds the lock.
+   */
+  async #isConnected(name: string, signal: AbortSignal): Promise<boolean> {
+    while (!this.#processes.isConnected(name) && (await this.#isLocked(name))) {
+      await setTimeout(reconnectionMs, undefined, { signal });
+    }
+    return this.#processes.isConnected(name);
+  }
+
+  #isLocked(name: string): Promise<boolean> {
+    return this.#hosted.inTurn(name, async () => {
+      if (!this.#isWithProcess(name)) return false;
+      try {
+        return await underReplicaLock(this.#handsOf(name).store, async () => false);
+      } catch (error) {
+        if (hasCode(error, 'instance.locked')) return true;
+        throw error;
+      }
+    });
+  }
+
+  #isWithProcess(name: string): boolean {
+    return hasCode(this.#hosted.all.get(name), 'replica.with-process');
+  }
+
+  /** So that the process waits only for the end of its log, when it has given it. */
+  async #checkAhead(name: string): Promise<void> {
+    const { files, directory } = this.#handsOf(name).store;
+    const holder = await readHolder(files, directory.holder);
+    if (holder === null) return;
+    const checked = new Map<string, unknown>();
+    const family = this.#families.familyOf(holder.uris);
+    // Again for what was written meanwhile.
+    for (let pass = 0; pass < passesAhead; pass += 1) {
+      await family.checkAhead?.(holder.uris, { files, checked });
+    }
+    this.#checked.set(name, checked);
+  }
+
+  /**
+   * Gives a replica back for good: it is no replica of this host any more.
+   * @returns where its storage is
+   * @throws `replica.in-use`
+   */
+  release(name: string, operator: string): Promise<InstanceUris> {
+    return this.#hosted.inTurn(name, async () => {
+      const { store } = this.#handsOf(name);
+      const record = await store.read();
+      const served = this.#hosted.all.get(name);
+      const isOpen = served instanceof ServedReplica && served.hasSession;
+      const actual = (record && whyInUse(record)) ?? (isOpen ? 'a client has it open' : null);
+      if (actual !== null) throw fail('replica.in-use', { replica: name, actual });
+      if (served instanceof ServedReplica) await served.lookAtDisk();
+      const holder = await readHolder(store.files, store.directory.holder);
+      const uris =
+        holder?.by === 'process' ? holder.uris : await this.#give(name, served, operator);
+      await this.#hosted.leave(name);
+      return uris;
+    });
+  }
+
+  /** @param how only of a process that gives it, whose last write has succeeded then */
+  async #take(name: string, how: Taking = {}): Promise<ServedReplica> {
+    const present = this.#hosted.all.get(name);
+    if (present instanceof ServedReplica && present.refusal === null) return present;
+    const hands = this.#handsOf(name);
+    const { store } = hands;
+    // One that gives it has closed it. Otherwise a program may run there that takes no locks.
+    if (how.checked === undefined) await requireUnwritten(hands);
+    const served = await this.#hosted.take(name, how);
+    this.#checked.delete(name);
+    if (served instanceof ServedReplica) return served;
+    // If it had come so far that the host has it, it goes back.
+    const holder = await readHolder(store.files, store.directory.holder);
+    if (holder?.by === 'host') await this.#give(name, served);
+    else this.#hosted.refuse(name, withProcess(name));
+    throw served;
+  }
+
+  /** Closes the replica, if it is served, and gives it to its process. */
+  async #give(
+    name: string,
+    served: ServedReplica | Error | undefined,
+    operator?: string,
+  ): Promise<InstanceUris> {
+    const hands = { ...this.#handsOf(name), ...(operator !== undefined && { by: operator }) };
+    let uris: InstanceUris | null = null;
+    const give = async () => {
+      uris = await giveToProcess(hands);
+    };
+    // A replica that was closed stays refused if it cannot be given.
+    const refuse = (error: unknown) => {
+      if (error instanceof Error) this.#hosted.refuse(name, error);
+      throw error;
+    };
+    if (served instanceof ServedReplica && !served.isPoisoned)
+      await served.close(give).catch(refuse);
+    else {
+      // What is wrong with it is known: what it could not write is completed below.
+      if (served instanceof ServedReplica) await served.close().catch(() => {});
+      await underReplicaLock(hands.store, async () => {
+        await this.#completeWrites(name, hands);
+        await give();
+      }).catch(refuse);
+    }
+    this.#hosted.refuse(name, withProcess(name));
+    if (uris === null) throw new Error(`${name} was closed before`);
+    return uris;
+  }
+
+  async #completeWrites(name: string, hands: Hands): Promise<void> {
+    try {
+      await completeWrites(hands);
+    } catch (error) {
+      // Who gets it may read more of it than a host, which has to write after it.
+      const line = `${name}: its storage is given as it is: ${messageOf(error)}`;
+      this.#log(line, { replica: name }, 'warn');
+    }
+  }
+
+  #handsOf(name: string): Hands {
+    return { store: this.#hosted.recordOf(name), families: this.#families, by };
+  }
+}
+
+/**
+ * The process would not notice that its storage was restored from an older copy (CUT-12).
+ * @throws `pair.below-watermark`
+ */
+async function requireNotBehind(served: ServedReplica | Error | undefined): Promise<void> {
+  const refusal = served instanceof ServedReplica ? await served.lookAtDisk() : served;
+  if (hasCode(refusal, 'pair.below-watermark')) throw refusal;
+}
+
+function withProcess(name: string, actual = 'its process has it'): Error {
+  return fail('replica.with-process', { replica: name, actual });
+}

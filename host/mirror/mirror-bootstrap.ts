@@ -1,0 +1,257 @@
+/**
+ * Makes a mirror while the primary is written: copies a cut, then catches up with new writes in
+ * rounds. In the last round the writers wait, and dual write begins.
+ */
+import { fail, hasCode } from '../../core/errors.ts';
+import { discardInstance } from '../../storage/binding/locations/former-mirror.ts';
+import {
+  giveInstance,
+  instanceAccess,
+  makePlaces,
+} from '../../storage/binding/locations/instance-access.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { copyState } from '../../storage/image/copy-state.ts';
+import type { TransferOptions } from '../../storage/image/state-stream.ts';
+import { bringForward } from '../../storage/replication/catch-up.ts';
+import type { ChangeTracker } from '../../storage/replication/change-tracker.ts';
+import type { Pair } from '../../storage/replication/open-pair.ts';
+import { pairLimits } from '../../storage/replication/pair-limits.ts';
+import { withPinned } from '../../storage/replication/pinned-pair.ts';
+import { noteDirectory } from '../disk-checks/replaced-files.ts';
+import type { DigestElsewhere } from '../disk-checks/restart-check.ts';
+
+/** How much is copied or compared at most while writers wait. The rest is done before. */
+export const barrierBytes = 1024 * 1024;
+/** After so many rounds that stay above {@link barrierBytes}, it is reported. */
+const mostRounds = 100;
+
+export interface MirrorBootstrapOptions {
+  readonly families: FamilyRegistry;
+  readonly files: FileLayer;
+  /** Where the mirror is made. */
+  readonly uris: InstanceUris;
+  readonly pair: Pair;
+  /** Makes it durable that dual write begins; writers wait. */
+  readonly joined: () => Promise<void>;
+  /** Absent: what was made is not shown to restart (instances that no other process can see). */
+  readonly digestElsewhere?: DigestElsewhere | undefined;
+}
+
+/** An instance at an earlier state of the primary. */
+interface Base {
+  instance: Instance;
+  /** What has changed since that state; null when another process's life made it. */
+  since: ChangeTracker | null;
+  /** Whether another process has opened it, and found in it what the primary holds. */
+  readonly isShown: boolean;
+}
+
+/** One that is not open here. */
+type ClosedBase = Omit<Base, 'instance'>;
+
+export class MirrorBootstrap {
+  readonly #options: MirrorBootstrapOptions;
+
+  constructor(options: MirrorBootstrapOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Copies a cut, catches up in rounds, and begins dual write in a pause that copies at most 1 MiB.
+   * An interrupted copy continues.
+   */
+  async run(options: TransferOptions): Promise<void> {
+    const { uris } = this.#options;
+    const base = await this.#openBase(options);
+    try {
+      for (let { isShown } = base; !isShown;) isShown = await this.#showRestart(base, options);
+      await noteDirectory(this.#options, base.instance);
+      for (let round = 1; ; round += 1) {
+        await this.#round(base, { signal: options.signal });
+        await this.#options.pair.engine.snapshots.ended();
+        if (await this.#join(base)) return;
+        if (round < mostRounds) continue;
+        throw fail('mirror.behind', {
+          instance: uris.log,
+          rounds: mostRounds,
+          bytes: barrierBytes,
+        });
+      }
+    } catch (error) {
+      await base.instance.close().catch(() => {});
+      throw error;
+    } finally {
+      this.#untrack(base.since);
+    }
+  }
+
+  /** The mirror at an earlier state of the primary: what is there already, or a copy of a cut. */
+  async #openBase(options: TransferOptions): Promise<Base> {
+    const { families, files, uris } = this.#options;
+    let found: ClosedBase = { since: null, isShown: false };
+    for (;;) {
+      try {
+        return { instance: await families.open(uris, 'read-write', { files }), ...found };
+      } catch (error) {
+        const isMissing = hasCode(error, 'instance.missing') || hasCode(error, 'instance.staging');
+        if (!isMissing) throw error;
+      }
+      try {
+        found = await this.#copyCut(options);
+      } catch (error) {
+        // The place was empty when the record named it: what is there is of an earlier copy, of
+        // which a discarding that was cut off may have left a part that is neither.
+        const isOfNoUse =
+          hasCode(error, 'image.source-changed') ||
+          hasCode(error, 'image.resume-mismatch') ||
+          hasCode(error, 'instance.not-empty');
+        if (!isOfNoUse) throw error;
+        const family = families.familyOf(uris);
+        // Afterwards nothing would say whose it is.
+        if (await family.hasWrittenShared?.(uris, { files }))
+          await family.withdraw?.(uris, { files });
+        await discardInstance(this.#options, uris);
+        if (!hasCode(error, 'instance.not-empty')) continue;
+        // A key in a shared store is still there: nothing says whose it is.
+        if ((await family.occupied(uris, { files })) !== null) throw error;
+      }
+    }
+  }
+
+  /**
+   * The copy is shown to restart before it is opened here: opening and closing it once more would
+   * cost the replica's appends a dozen syncs.
+   */
+  async #copyCut(options: TransferOptions): Promise<ClosedBase> {
+    const { families, files, uris, pair } = this.#options;
+    return withPinned(pair, async (views) => {
+      const access = await instanceAccess({ families, files }, views.primary.uris);
+      await makePlaces({ families, files }, uris, access);
+      const staging = await families.stage(uris, { files });
+      try {
+        await copyState(views.primary, staging, options);
+        if (views.since.hasRewritten(views.primary.state().lastIndex)) {
+          const actual = 'entries of the copied cut were rewritten while it was copied';
+          throw fail('image.source-changed', { instance: views.primary.uris.log, actual });
+        }
+        await staging.publish();
+        await giveInstance({ families, files }, uris, access);
+        const isShown = await unlessOvertaken(() => this.#compareElsewhere(views.primary, options));
+        return { since: views.keep(), isShown };
+      } finally {
+        await staging.close();
+      }
+    });
+  }
+
+  /**
+   * Brings the base to a cut and has another process open it there; false when the cut was
+   * overtaken before both were read. @throws `state.different`
+   */
+  async #showRestart(base: Base, options: TransferOptions): Promise<boolean> {
+    const { families, files, uris } = this.#options;
+    if (!this.#isSeenElsewhere) return true;
+    const show = async (cut: Instance) => {
+      await base.instance.close();
+      try {
+        await this.#compareElsewhere(cut, options);
+      } finally {
+        base.instance = await families.open(uris, 'read-write', { files });
+      }
+    };
+    return this.#round(base, { signal: options.signal, held: show });
+  }
+
+  /** Whether another process could open the mirror. */
+  get #isSeenElsewhere(): boolean {
+    const { families, uris, digestElsewhere } = this.#options;
+    return digestElsewhere !== undefined && families.familyOf(uris).places(uris).length > 0;
+  }
+
+  /**
+   * Has another process open the closed mirror, and compares what it finds with the cut
+   * (host/disk-checks/restart-check.ts). @throws `state.different`
+   */
+  async #compareElsewhere(cut: Instance, options: TransferOptions): Promise<void> {
+    const { uris, digestElsewhere } = this.#options;
+    if (digestElsewhere === undefined || !this.#isSeenElsewhere) return;
+    const { signal } = options;
+    const over = new AbortController();
+    const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
+    const elsewhere = digestElsewhere(uris, given);
+    // It may fail while the primary is still read; looked at below.
+    elsewhere.catch(() => {});
+    try {
+      const wanted = (await digestInstance(cut, { ...options, onProgress: () => {} })).root;
+      const found = await elsewhere;
+      if (found === wanted) return;
+      const summary = `"${uris.log}" opened by another process has digest ${found}, the primary ${wanted}`;
+      throw fail('state.different', { summary });
+    } finally {
+      over.abort();
+      // The other process is gone by then.
+      await elsewhere.catch(() => {});
+    }
+  }
+
+  /**
+   * Brings the base to a cut, and does `held` meanwhile. False when it was overtaken: the
+   * next round begins with what is there by then.
+   */
+  async #round(
+    base: Base,
+    { signal, held }: { signal: AbortSignal | undefined; held?: (cut: Instance) => Promise<void> },
+  ): Promise<boolean> {
+    return unlessOvertaken(() =>
+      withPinned(this.#options.pair, async (views) => {
+        const snapshot = base.since?.snapshotReplaced === true ? 'copy' : 'copy-if-other';
+        const most = { snapshot, maxBytes: null, ...(signal && { signal }) } as const;
+        await bringForward(base.instance, views.primary, most);
+        this.#untrack(base.since);
+        base.since = views.keep();
+        await held?.(views.primary);
+      }),
+    );
+  }
+
+  /** The last round, with writers waiting; false when too much is missing for that. */
+  async #join(base: Base): Promise<boolean> {
+    const { families, pair, uris, joined } = this.#options;
+    const { instance, engine } = pair;
+    let hasJoined = false;
+    await instance.runExclusive(async () => {
+      // After a failure nothing changes before the disk has been read again (LOG-8).
+      instance.requireWritable('begin dual write of');
+      return engine.snapshots.between(async () => {
+        if (base.since?.snapshotReplaced === true) return;
+        const { primary } = engine;
+        const most = { snapshot: 'require', maxBytes: barrierBytes } as const;
+        if (!(await bringForward(base.instance, primary, most))) return;
+        await joined();
+        engine.attach(base.instance);
+        const limitsOf = (of: InstanceUris) => families.familyOf(of).limits;
+        instance.changeLimits(pairLimits(limitsOf(primary.uris), limitsOf(uris)));
+        hasJoined = true;
+      });
+    });
+    return hasJoined;
+  }
+
+  #untrack(since: ChangeTracker | null): void {
+    if (since !== null) this.#options.pair.engine.untrack(since);
+  }
+}
+
+/** False when the cut that the work reads was overtaken. */
+async function unlessOvertaken(work: () => Promise<void>): Promise<boolean> {
+  try {
+    await work();
+    return true;
+  } catch (error) {
+    if (!hasCode(error, 'image.source-changed')) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Changes of the record that names a replica's instances, each with the stamps of those instances
+ * (CUT-2). If one of these writes fails, the record may name other sides than those that are being
+ * written. Then nothing more is acknowledged before the store has been opened again by the record.
+ */
+import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
+import { prepareStamps, stampNamed } from '../../storage/binding/record/generation-stamp.ts';
+import type {
+  PreparedRecord,
+  RecordChange,
+  RecordStore,
+} from '../../storage/binding/record/record-store.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { Pair } from '../../storage/replication/open-pair.ts';
+import { presentOf, type Caller } from './mirror-caller.ts';
+
+type ChangeOfRecord = (record: BindingRecord) => BindingRecord;
+
+/** All of it that may lie on the disk before its moment. */
+export interface PreparedChange {
+  readonly record: PreparedRecord;
+  /** Gives the stamps their names. */
+  readonly stamp: () => Promise<void>;
+}
+
+export class MirrorRecord {
+  readonly #families: FamilyRegistry;
+  readonly #store: RecordStore;
+  readonly #pair: () => Pair;
+
+  constructor(options: {
+    readonly families: FamilyRegistry;
+    readonly store: RecordStore;
+    readonly pair: () => Pair;
+  }) {
+    this.#families = options.families;
+    this.#store = options.store;
+    this.#pair = options.pair;
+  }
+
+  /** Writes the record, then, durably, the stamps. @throws `record.conflict` */
+  async change(event: string, caller: Caller, change: ChangeOfRecord): Promise<void> {
+    const { instance } = this.#pair();
+    let isBegun = false;
+    try {
+      const written = await this.#store.locked(async ({ record, write }) => {
+        const changed = this.#changeOf(event, caller, { present: record, change });
+        isBegun = true;
+        return write(changed);
+      });
+      await this.#stamp(event, written);
+    } catch (error) {
+      if (isBegun) instance.poison(error);
+      throw error;
+    }
+  }
+
+  async prepare(event: string, caller: Caller, change: ChangeOfRecord): Promise<PreparedChange> {
+    const record = await this.#store.prepare((present) =>
+      this.#changeOf(event, caller, { present, change }),
+    );
+    const { files } = this.#store;
+    const stamp = await prepareStamps({ files, families: this.#families, record: record.record });
+    return { record, stamp };
+  }
+
+  /** Makes a prepared change, as {@link change} does. False if the record has changed since. */
+  async take({ record, stamp }: PreparedChange): Promise<boolean> {
+    const { instance } = this.#pair();
+    try {
+      if (!(await this.#store.take(record))) return false;
+      await stamp();
+      return true;
+    } catch (error) {
+      instance.poison(error);
+      throw error;
+    }
+  }
+
+  async #stamp(event: string, record: BindingRecord): Promise<void> {
+    const { files } = this.#store;
+    // Of a mirror that joins the directory is new, and has no stamp that says whose it is.
+    const made = event === 'dual-begin' ? record.mirror?.ref : undefined;
+    await stampNamed({ files, families: this.#families, record, ...(made && { made }) });
+  }
+
+  #changeOf(
+    event: string,
+    caller: Caller,
+    { present, change }: { present: BindingRecord | null; change: ChangeOfRecord },
+  ): RecordChange {
+    const current = presentOf(this.#store, present);
+    requireCaller(current, caller.claim);
+    const next = { ...change(current), generation: current.generation + 1 };
+    const details = { primary: next.primary.uris, mirror: next.mirror?.ref.uris ?? null };
+    return { next, audit: { event, by: caller.by, details } };
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * Continues a replica from one side of its pair alone (DUAL-5, CUT-5). An operator decides this
+ * when the primary is gone or damaged, or when recovery refuses to make both sides equal.
+ *
+ * It is safe without a comparison, for three reasons:
+ *
+ * - The record says that the side was in dual write to the last, so nothing was acknowledged
+ *   without it.
+ * - The side holds everything up to the watermark.
+ * - Its stamp says that it is the instance that the record means.
+ *
+ * The other side is not touched, and never becomes the primary again. The record names it as
+ * detached, and the newer stamp of the promoted side refuses an older record that is put back.
+ */
+import { fail } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { BindingRecord, FormerMirror, InstanceRef } from '../../schemas/binding-record.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
+import {
+  requireNotNewer,
+  stampNamed,
+  stampOf,
+} from '../../storage/binding/record/generation-stamp.ts';
+import { RecordStore } from '../../storage/binding/record/record-store.ts';
+import {
+  requireAcknowledged,
+  requireSnapshot,
+  type Side,
+} from '../../storage/replication/recovery/plan-recovery.ts';
+import { Watermark, type WatermarkState } from '../../storage/replication/recovery/watermark.ts';
+import { requireStartable } from '../../storage/state-judge.ts';
+import { lockReplica } from '../replicas/replica-record.ts';
+import type { ServedReplicaOptions } from '../replicas/served-replica-options.ts';
+
+export interface Promotion {
+  readonly side: Side;
+  /** For the journal: who requested it, and why. */
+  readonly by: string;
+  readonly reason: string;
+}
+
+/**
+ * How far a side's stamp may be behind the record. A migration that takes the replica raises the
+ * generation, and so does a change that crashed before its stamps. A side that was detached is at
+ * least three behind when a new pair is named.
+ */
+const mostBehind = 2;
+
+/**
+ * Nobody serves the replica. Durable when resolved: the journal's line, then the record, then the
+ * stamp. A migration that owns it ends with it, as abandoned.
+ * @returns where the primary lies now
+ * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound`, what
+ * opening the side
+ *   throws: nothing has changed then; `instance.locked`
+ */
+export async function promoteSide(
+  options: ServedReplicaOptions,
+  promotion: Promotion,
+): Promise<InstanceRef> {
+  const { files, families, stateDir, replica } = options;
+  const store = new RecordStore({ files, stateDir, replica, now: () => new Date() });
+  const lock = await lockReplica(store);
+  try {
+    const before = await store.read();
+    const sides = sidesOf(store, promotion, before);
+    const held = await requireHolds(store, options, { ...sides, promotion });
+    const written = await store.locked(async ({ record, write }) => {
+      if (record?.revision !== sides.record.revision) {
+        throw refused(store, promotion, 'its record must not change meanwhile: it has');
+      }
+      const { side, by, reason } = promotion;
+      const details = { side, reason, left: sides.other.uris, watermark: textOf(held) };
+      const ended = endedWith(record, { promotion, at: store.now() });
+      const next = promoted({ ...record, ...ended.record }, { ...sides, promotion });
+      return write({
+        next,
+        audit: { event: 'promote', by, details: { ...details, ...ended.note } },
+      });
+    });
+    await stampNamed({ files, families, record: written });
+    return written.primary;
+  } finally {
+    await lock.release();
+  }
+}
+
+interface Sides {
+  readonly record: BindingRecord;
+  readonly chosen: InstanceRef;
+  readonly other: InstanceRef;
+  readonly otherWasPrimary: boolean;
+}
+
+/** @throws `promotion.refused` */
+function sidesOf(store: RecordStore, promotion: Promotion, record: BindingRecord | null): Sides {
+  if (record === null) throw refused(store, promotion, 'it must have a record: it has none');
+  const { primary, mirror, migration } = record;
+  if (migration !== null && migration.mode === 'stopped') {
+    const actual = `${migration.id} holds it stopped, in phase ${migration.phase}`;
+    throw refused(store, promotion, `its storage host must move it: ${actual}`);
+  }
+  if (mirror?.stage !== 'dual') {
+    const stage = mirror === null ? 'it has no mirror' : 'its mirror is still being made';
+    throw refused(store, promotion, `it must have been written to both to the last: ${stage}`);
+  }
+  if (promotion.side === 'primary') {
+    return { record, chosen: primary, other: mirror.ref, otherWasPrimary: mirror.wasPrimary };
+  }
+  return { record, chosen: mirror.ref, other: primary, otherWasPrimary: true };
+}
+
+/** That the chosen side is the instance that the record means, and holds what was acknowledged. */
+async function requireHolds(
+  store: RecordStore,
+  { files, families, replica }: ServedReplicaOptions,
+  { record, chosen, promotion }: Sides & { readonly promotion: Promotion },
+): Promise<WatermarkState> {
+  const uris = urisNow(families, chosen);
+  await requireNotNewer({ files, families, replica, record, named: [uris] });
+  const hasPlaces = families.familyOf(uris).places(uris).length > 0;
+  const stamp = await stampOf({ files, families, uris });
+  const oldest = record.generation - mostBehind;
+  const isItself = stamp?.replica === replicaText(replica) && stamp.generation >= oldest;
+  if (hasPlaces && !isItself) {
+    const found =
+      stamp === null ? 'it has none' : `it is ${stamp.replica}'s of generation ${stamp.generation}`;
+    const wanted = `its stamp must be ${replicaText(replica)}'s of generation ${record.generation}`;
+    throw refused(store, promotion, `${wanted}: ${found}`);
+  }
+  const { state, isStored } = await Watermark.open(files, store.directory.watermark);
+  const instance = await families.open(uris, 'read-write', { files });
+  try {
+    if (!isStored) await requireStartable(instance, 'go on from');
+    requireSnapshot(instance, state);
+    await requireAcknowledged(instance, state);
+  } finally {
+    await instance.close();
+  }
+  return state;
+}
+
+function promoted(
+  record: BindingRecord,
+  { chosen, other, otherWasPrimary, promotion }: Sides & { readonly promotion: Promotion },
+): BindingRecord {
+  const former: FormerMirror = {
+    ref: other,
+    wasPrimary: otherWasPrimary,
+    tag: `g${record.generation}`,
+    next: 'keep',
+    why: `given up by ${promotion.by}: ${promotion.reason}`,
+    ...(promotion.side === 'mirror' && { alarm: 'primary lost' as const }),
+  };
+  return { ...record, primary: chosen, mirror: null, former, generation: record.generation + 1 };
+}
+
+/** The migration needs both sides, so it ends. The higher lease shows that to its workflow. */
+function endedWith(
+  { migration, lease, token }: BindingRecord,
+  { promotion, at }: { readonly promotion: Promotion; readonly at: string },
+) {
+  if (migration === null) return { record: {}, note: {} };
+  const { id, inputDigest, leftAside, phase } = migration;
+  const { reason } = promotion;
+  const result = 'abandoned' as const;
+  const info = { reason };
+  const last = {
+    step: token.step,
+    did: phase,
+    next: 'ended' as const,
+    outcome: 'lost' as const,
+    info,
+  };
+  const lastEnded = { id, inputDigest, result, last, leftAside, at };
+  const note = { endedMigration: id, inputDigest, result, leftAside };
+  const raised = { lease: lease + 1, token: { lease: lease + 1, step: token.step, attempt: 0 } };
+  return { record: { migration: null, lastEnded, ...raised }, note };
+}
+
+function textOf({ index, term }: WatermarkState) {
+  return { index: index.toString(), term: term.toString() };
+}
+
+function refused(store: RecordStore, { side }: Promotion, actual: string): Error {
+  return fail('promotion.refused', { replica: replicaText(store.replica), side, actual });
+}

@@ -1,0 +1,53 @@
+/**
+ * Whether the client of a replica's last session is still there, as far as its host can tell: until
+ * it closes the session, or the connection of its last call ends, or the last stream in which it
+ * sent mutations.
+ */
+import { whenClosed, type ClientConnection } from '../protocol/client-connection.ts';
+
+export class ClientPresence {
+  #epoch = 0n;
+  #isThere = false;
+  #streams = 0;
+  #connection: ClientConnection | null = null;
+
+  get isThere(): boolean {
+    return this.#isThere;
+  }
+
+  /** @param connection null: not known */
+  opened(epoch: bigint, connection: ClientConnection | null): void {
+    this.#epoch = epoch;
+    this.#streams = 0;
+    this.#connection = null;
+    this.#isThere = true;
+    this.called(epoch, connection);
+  }
+
+  /** A call of the session came on this connection. */
+  called(epoch: bigint, connection: ClientConnection | null): void {
+    if (epoch !== this.#epoch || connection === null || connection === this.#connection) return;
+    this.#connection = connection;
+    this.#isThere = true;
+    whenClosed(connection, () => {
+      const isLast = this.#epoch === epoch && this.#connection === connection;
+      if (isLast && this.#streams === 0) this.#isThere = false;
+    });
+  }
+
+  left(): void {
+    this.#isThere = false;
+  }
+
+  /** @returns to be called when the stream ends */
+  streaming(epoch: bigint): () => void {
+    if (epoch !== this.#epoch) return () => {};
+    this.#isThere = true;
+    this.#streams += 1;
+    return () => {
+      if (epoch !== this.#epoch) return;
+      this.#streams -= 1;
+      if (this.#streams === 0) this.#isThere = false;
+    };
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Deletes a replica with all its data. This is also how an operator wipes a node on purpose
+ * (CUT-14). The journal, which stays, says first who deletes it, and what is not deleted (CUT-13).
+ * The record goes last: if a crash interrupts this, the host refuses the replica, and deleting it
+ * again completes it. The epoch stays too, because no session of the deleted replica may write to
+ * one that is made under its name later (CUT-3).
+ */
+import { join } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
+import { removeFence } from '../../storage/binding/fences/fence-file.ts';
+import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
+import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
+import { discardDirectory } from '../../storage/binding/locations/former-mirror.ts';
+import { hasFiles, missingStorage } from '../../storage/binding/locations/missing-storage.ts';
+import { firstRecord } from '../../storage/binding/record/first-record.ts';
+import { generationStampName } from '../../storage/binding/record/generation-stamp.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import { removeDurably } from '../../storage/files/durable-files.ts';
+import { readFence } from '../../storage/files/fence-text.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { whyInUse } from '../handover/handover.ts';
+import { knownLocation } from './registered-location.ts';
+import { removeRegistration } from './registration.ts';
+import { lockReplica } from './replica-record.ts';
+
+export interface Deletion {
+  /** For the journal: who requested it, and why. */
+  readonly by: string;
+  readonly reason: string;
+  /** An operator may also make the host forget a replica that was released, or is lost. */
+  readonly isOperator?: boolean;
+}
+
+interface Host {
+  readonly families: FamilyRegistry;
+  readonly stateDir: string;
+  /** Where its node will start empty: a migration may have left fences there. */
+  readonly named?: InstanceUris | null;
+}
+
+interface Where {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
+}
+
+/**
+ * Nobody serves the replica. Durable when resolved.
+ * @returns what was not deleted, and why, in words
+ * @throws `replica.in-use`: nothing has changed then; `instance.locked`
+ */
+export function deleteReplica(
+  store: RecordStore,
+  host: Host,
+  deletion: Deletion,
+): Promise<string[]> {
+  const where = { files: store.files, families: host.families };
+  return removing(store, host, async (record) => {
+    requireUnused(record);
+    const { uris } = record.primary;
+    const missing = await missingStorage(where, uris);
+    const kept = missing === null ? [] : [`${missing}, so nothing was deleted there`];
+    await journal(store, record, { ...deletion, kept });
+    await removeRegistration({ ...host, ...where }, store.replica);
+    await host.families.familyOf(uris).withdraw?.(uris, where);
+    await deleteData(where, record.primary, missing === null);
+    await removeFences(store, host.families, uris);
+    return kept;
+  });
+}
+
+/**
+ * As {@link deleteReplica}, but no data is deleted: it belongs to another program now, or it is all
+ * that remains of the replica. A migration that owns the replica ends as abandoned.
+ */
+export function forgetReplica(
+  store: RecordStore,
+  host: Host,
+  deletion: Deletion,
+): Promise<string[]> {
+  const where = { files: store.files, families: host.families };
+  return removing(store, host, async (record) => {
+    const kept: string[] = [];
+    for (const ref of instancesOf(record)) {
+      const uris = urisNow(host.families, ref);
+      const missing = await missingStorage(where, uris);
+      const but = ref.parkedTag === null ? ': a node that is configured with it starts on it' : '';
+      const stays = `${instanceText(uris)} was kept${but}`;
+      kept.push(missing === null ? stays : `${missing}, so nothing was deleted there`);
+    }
+    await journal(store, record, { ...deletion, kept });
+    await removeRegistration({ ...host, ...where }, store.replica);
+    return kept;
+  });
+}
+
+/** Runs `remove` under the replica's lock. Then removes the stamps and the record. */
+async function removing(
+  store: RecordStore,
+  { families, stateDir, named }: Host,
+  remove: (record: BindingRecord) => Promise<string[]>,
+): Promise<string[]> {
+  const { files, replica } = store;
+  const lock = await lockReplica(store);
+  try {
+    const uris = await knownLocation(store);
+    if (uris === null) {
+      await removeRegistration({ files, stateDir }, replica);
+      return [];
+    }
+    // A replica that only its process ever had has no record.
+    const record = (await store.read()) ?? firstRecord(replica, uris);
+    const kept = await remove(record);
+    for (const ref of instancesOf(record)) {
+      for (const at of [ref.uris, urisNow(families, ref)]) {
+        await removeStamps({ files, families }, at);
+      }
+    }
+    if (named) await removeFences(store, families, named);
+    await store.remove();
+    return kept;
+  } finally {
+    await lock.release();
+  }
+}
+
+function instancesOf({ primary, mirror, former }: BindingRecord): InstanceRef[] {
+  return [primary, ...(mirror ? [mirror.ref] : []), ...(former ? [former.ref] : [])];
+}
+
+/** @throws `replica.in-use` when a migration has taken the replica since `read` was read */
+async function journal(
+  store: RecordStore,
+  read: BindingRecord,
+  { by, reason, kept }: Deletion & { readonly kept: readonly string[] },
+): Promise<void> {
+  await store.locked(async ({ record, write }) => {
+    const next = record ?? read;
+    if (next.migration?.id !== read.migration?.id) requireUnused(next);
+    const { migration } = next;
+    const ended = migration && {
+      endedMigration: migration.id,
+      inputDigest: migration.inputDigest,
+      result: 'abandoned',
+    };
+    const event = kept.length === 0 ? 'delete' : 'forget';
+    await write({ next, audit: { event, by, details: { reason, kept, ...ended } } });
+  });
+}
+
+async function deleteData(where: Where, { uris }: InstanceRef, isThere: boolean): Promise<void> {
+  const { files, families } = where;
+  const behind = (await urisBehindFences(where, uris)) ?? uris;
+  for (const path of ownPaths(families, behind)) {
+    // An empty directory may be the mount point of the missing disk.
+    const mayBeMountPoint = (await files.stat(path)) !== null && !(await hasFiles(files, path));
+    if (isThere || !mayBeMountPoint) await discardDirectory(files, path);
+  }
+}
+
+async function removeFences(
+  { files, replica }: RecordStore,
+  families: FamilyRegistry,
+  uris: InstanceUris,
+): Promise<void> {
+  for (const path of ownPaths(families, uris)) {
+    if ((await readFence(files, path))?.replica === replicaText(replica))
+      await removeFence(files, path);
+  }
+}
+
+/** They would be newer than the first record of the next replica of this name (CUT-2). */
+async function removeStamps({ files, families }: Where, uris: InstanceUris): Promise<void> {
+  const [path] = ownPaths(families, uris);
+  if (path === undefined) return;
+  const isDirectory = (await files.stat(path))?.kind === 'directory';
+  const inside = isDirectory ? [join(path, generationStampName)] : [];
+  for (const stamp of [...inside, `${path}.${generationStampName}`]) {
+    if ((await files.stat(stamp)) !== null) await removeDurably(files, stamp);
+  }
+}
+
+/** @throws `replica.in-use` */
+export function requireUnused(record: BindingRecord): void {
+  const actual = whyInUse(record);
+  if (actual === null) return;
+  throw fail('replica.in-use', { replica: replicaText(record.replica), actual });
+}

@@ -1,0 +1,60 @@
+/**
+ * Snapshots that a Raft process keeps by itself, beside the log in its storage host. No copy has
+ * them, and no other place of the state could start without them. So such a replica is served, but
+ * not moved, and a place with snapshots of somebody else's is not put away.
+ */
+import { fail, hasCode } from '../../core/errors.ts';
+import { describeHolders, findHolders } from '../../storage/binding/fences/open-files.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { cutOf, missingEntries } from '../../storage/state-judge.ts';
+
+export interface OwnSnapshots {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
+  readonly replica: string;
+  /** What is refused, in words. */
+  readonly action: string;
+}
+
+/**
+ * The instance, of which no snapshot is being published, has the snapshot that its log follows.
+ * @throws `snapshot.kept-elsewhere`
+ */
+export async function requireOwnSnapshots(given: OwnSnapshots, instance: Instance): Promise<void> {
+  const state = instance.state();
+  await requireNoNewerSnapshot(given, instance.uris, state.snapshot?.lastIncludedIndex ?? 0n);
+  // Without a place for snapshots it was said that they are elsewhere.
+  const missing = instance.uris.snapshot === '' ? null : missingEntries(cutOf(state));
+  if (missing === null) return;
+  const { action, replica } = given;
+  throw fail('snapshot.kept-elsewhere', { action, replica, actual: missing.join('; ') });
+}
+
+/** @throws `snapshot.kept-elsewhere` */
+export async function requireNoNewerSnapshot(
+  { files, families, action, replica }: OwnSnapshots,
+  uris: InstanceUris,
+  index: bigint,
+): Promise<void> {
+  const looked = families.familyOf(uris).newerSnapshot?.(uris, index, { files });
+  const path = await looked?.catch((error: unknown) => {
+    // An interrupted attempt has put it away already, and nobody writes behind a fence.
+    if (hasCode(error, 'instance.fenced')) return null;
+    throw error;
+  });
+  if (path === undefined || path === null) return;
+  const actual = `another process has written ${path}`;
+  throw fail('snapshot.kept-elsewhere', { action, replica, actual });
+}
+
+/** @throws `instance.locked` while another process has files open at the places */
+export async function requireClosed(
+  places: readonly string[],
+  { action, replica }: Pick<OwnSnapshots, 'action' | 'replica'>,
+): Promise<void> {
+  const holders = await findHolders(places, { mayNotLook: 'pass-over', inUse: true });
+  if (holders.length === 0) return;
+  throw fail('instance.locked', { action, instance: replica, holder: describeHolders(holders) });
+}

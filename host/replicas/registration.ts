@@ -1,0 +1,89 @@
+/**
+ * Replicas that their own processes have registered. Each has a file in its directory, beside its
+ * record, so that the host serves it after a restart too. The file appears only after the replica
+ * was served for the first time: a wrong URI leaves nothing.
+ */
+import { join } from 'node:path';
+import { z } from 'zod';
+
+import { fail } from '../../core/errors.ts';
+import type { ReplicaName } from '../../core/ids.ts';
+import { instanceUrisSchema } from '../../schemas/migration.ts';
+import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
+import { replicaDirectory } from '../../storage/binding/record/replica-directory.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import { readWhole, removeDurably, writeDurably } from '../../storage/files/durable-files.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+
+export interface Registration {
+  readonly replica: ReplicaName;
+  /**
+   * Where its storage is as long as no record names it.
+   * @throws `data.corrupt` when its file is damaged, which concerns this replica alone
+   */
+  readonly uris: () => InstanceUris;
+  /** Whether an empty instance is made where nothing is. */
+  readonly create: boolean;
+}
+
+interface Place {
+  readonly files: FileLayer;
+  readonly stateDir: string;
+}
+
+const maxBytes = 64 * 1024;
+
+const registrationSchema = z.object({
+  format: z.literal('quorumshift-registration/1'),
+  uris: instanceUrisSchema,
+});
+
+/** All that were registered and not deleted since. */
+export async function readRegistrations({ files, stateDir }: Place): Promise<Registration[]> {
+  const found: Registration[] = [];
+  for (const { replica } of await knownReplicas(files, stateDir)) {
+    const path = pathOf(stateDir, replica);
+    const bytes = await readWhole(files, path, maxBytes);
+    if (bytes === null) continue;
+    found.push({ replica, uris: () => parse(path, bytes), create: false });
+  }
+  return found;
+}
+
+/** False for a replica of the host's configuration, and for one that was released. */
+export async function isRegistered(
+  { files, stateDir }: Place,
+  replica: ReplicaName,
+): Promise<boolean> {
+  return (await files.stat(pathOf(stateDir, replica))) !== null;
+}
+
+/** Durable when resolved. */
+export function writeRegistration(
+  { files, stateDir }: Place,
+  { replica, uris }: Registration,
+): Promise<void> {
+  const text = JSON.stringify({ format: 'quorumshift-registration/1', uris: uris() }, null, 2);
+  return writeDurably(files, pathOf(stateDir, replica), Buffer.from(`${text}\n`));
+}
+
+/** Durable when resolved. */
+export function removeRegistration(
+  { files, stateDir }: Place,
+  replica: ReplicaName,
+): Promise<void> {
+  return removeDurably(files, pathOf(stateDir, replica));
+}
+
+function pathOf(stateDir: string, replica: ReplicaName): string {
+  return join(replicaDirectory(stateDir, replica).root, 'registration.json');
+}
+
+function parse(path: string, bytes: Buffer): InstanceUris {
+  try {
+    return registrationSchema.parse(JSON.parse(bytes.toString('utf8'))).uris;
+  } catch (cause) {
+    const reason = 'it is no registration of a replica';
+    throw fail('data.corrupt', { file: path, offset: 0, reason }, { cause });
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * Tells an operator the state of a replica, also after an interrupted live migration, and which
+ * commands may come next.
+ */
+import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
+import { isLoss } from '../disk-checks/lost-state.ts';
+
+export interface Advised {
+  /** `<cluster>/<member>` */
+  readonly name: string;
+  /** Null where there is none, or it cannot be read. */
+  readonly record: BindingRecord | null;
+  /** Why it is not served; null when it is. */
+  readonly refusal: Error | null;
+  /** Whether a cutover could rest on the last proof. */
+  readonly holdsProof: boolean;
+  /** What its primary has lost while it is served, in words. */
+  readonly loss?: string | null;
+}
+
+export interface Advice {
+  /** Its state, and what is safe. */
+  readonly situation: string;
+  /** Commands, the likeliest first. */
+  readonly next: string[];
+  /** What should wake somebody up. */
+  readonly alarms: string[];
+}
+
+export function adviceFor(advised: Advised): Advice {
+  const { record, refusal } = advised;
+  const alarms = alarmsOf(record);
+  if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
+  if (advised.loss) {
+    return { ...damaged(advised), alarms: [`primary damaged: ${advised.loss}`, ...alarms] };
+  }
+  if (record?.migration) return { ...owned(advised, record.migration), alarms };
+  if (record?.mirror) return { ...mirrored(advised, record.mirror), alarms };
+  if (record?.former) return { ...left(advised, record.former), alarms };
+  const situation = 'Its primary alone holds its state.';
+  return { situation, next: [command(advised, 'mirror', '<uri>')], alarms };
+}
+
+type Told = Omit<Advice, 'alarms'>;
+
+function alarmsOf(record: BindingRecord | null): string[] {
+  const former = record?.former;
+  return former?.alarm ? [`${former.alarm}: ${former.ref.uris.log}: ${former.why}`] : [];
+}
+
+function command({ name }: Advised, verb: string, rest = ''): string {
+  return `quorumshift replica ${verb} ${name} ${rest}`.trimEnd();
+}
+
+const withoutMirror =
+  'Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group; "replica delete" then lets it start empty.';
+
+function damaged(advised: Advised): Told {
+  const { name, record } = advised;
+  const found = 'Its primary is missing or damaged on disk.';
+  if (record?.mirror?.stage !== 'dual') return { situation: `${found} ${withoutMirror}`, next: [] };
+  const promote = command(advised, 'promote', '--reason "…"');
+  return {
+    situation: `${found} Repair it and start the host again, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
+    // A migration that waits notices the promotion only then.
+    next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
+  };
+}
+
+/** Its migration has to be steered, not the host. `--local` works without Temporal too. */
+function owned({ name }: Advised, { id, phase }: NonNullable<BindingRecord['migration']>): Told {
+  return {
+    situation: `Migration ${id} moves it, in phase ${phase}; the host accepts only its steps.`,
+    next: [`quorumshift status ${name}`, `quorumshift status --local ${name}`],
+  };
+}
+
+function mirrored(advised: Advised, mirror: NonNullable<BindingRecord['mirror']>): Told {
+  const at = mirror.ref.uris.log;
+  const drop = command(advised, 'drop');
+  const prove = command(advised, 'prove');
+  const cutover = command(advised, 'cutover');
+  if (mirror.stage === 'bootstrapping') {
+    return {
+      situation: `Only the primary is valid. The copy at ${at} is not complete; "mirror" continues it.`,
+      next: [command(advised, 'mirror', shortForm(mirror.ref)), drop],
+    };
+  }
+  if (!mirror.wasPrimary) {
+    return advised.holdsProof
+      ? {
+          situation: `Both sides hold everything, and were proven equal. ${at} can become the primary.`,
+          next: [cutover, drop],
+        }
+      : {
+          situation: `Both sides hold everything. ${at} is not proven yet, or the proof is too old.`,
+          next: [prove, drop],
+        };
+  }
+  const finalize = command(advised, 'finalize');
+  return {
+    situation: `It was cut over. ${at} holds everything too, so a rollback loses nothing.`,
+    next: advised.holdsProof ? [finalize, cutover] : [finalize, prove],
+  };
+}
+
+function left(advised: Advised, former: NonNullable<BindingRecord['former']>): Told {
+  const at = former.ref.uris.log;
+  if (former.next !== 'keep') {
+    return {
+      situation: `Only the primary is valid. ${at} is being moved aside or deleted.`,
+      next: [command(advised, former.wasPrimary ? 'finalize' : 'drop')],
+    };
+  }
+  return {
+    situation: `Only the primary is valid. ${at} was detached and is out of date: ${former.why}. Delete it, then make a new mirror.`,
+    next: [command(advised, 'drop'), command(advised, 'mirror', '<uri>')],
+  };
+}
+
+function refusedAdvice(advised: Advised, refusal: Error): Told {
+  const { record } = advised;
+  if (hasCode(refusal, 'replica.with-process')) {
+    const next = [command(advised, 'mirror', '<uri>')];
+    return { situation: `Nothing is wrong: ${refusal.details['actual']}.`, next };
+  }
+  const remedy = refusal instanceof QuorumshiftError ? refusal.definition.remedy : '';
+  const told = { situation: `It is not served. ${remedy}`.trimEnd(), next: [] };
+  if (record === null || !(refusal instanceof QuorumshiftError)) return told;
+  const { mirror, migration } = record;
+  const isOurs = migration === null || migration.mode !== 'stopped';
+  const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening'];
+  const isElsewhere = elsewhere.includes(refusal.code);
+  if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal) && refusal.code !== 'state.unsound') {
+    return {
+      situation: `It is not served: its state is missing or damaged. ${withoutMirror}`,
+      next: [],
+    };
+  }
+  if (mirror?.stage !== 'dual' || !isOurs || isElsewhere) return told;
+  const [primary, second] = [record.primary.uris.log, mirror.ref.uris.log];
+  const promote = (side: string) =>
+    command(advised, 'promote', `--reason "…"${side === 'primary' ? ' --side primary' : ''}`);
+  if (refusal.code === 'pair.diverged') {
+    return {
+      situation: `It is not served, and nothing was undone: ${primary} and ${second} differ. Compare them, then continue from the right one alone.`,
+      next: [
+        `quorumshift verify ${shortForm(record.primary)} ${shortForm(mirror.ref)}`,
+        promote('mirror'),
+        promote('primary'),
+      ],
+    };
+  }
+  const isMirror = concerns(refusal, mirror.ref);
+  const [bad, good] = isMirror ? [second, primary] : [primary, second];
+  return {
+    situation: `It is not served, and nothing was undone: ${bad} cannot be used as it is. Repair it and start the host again, or continue from ${good} alone, which received every write.`,
+    next: [promote(isMirror ? 'primary' : 'mirror')],
+  };
+}
+
+/** Whether the refusal names a place of this instance. */
+function concerns(refusal: QuorumshiftError, ref: InstanceRef): boolean {
+  const path = shortForm(ref).replace(/^[a-z-]+:\/\//, '');
+  return Object.values(refusal.details).some((text) =>
+    [' ', '"', '/'].some((end) => `${text} `.includes(`${path}${end}`)),
+  );
+}
+
+/** As commands take it, where its three URIs have one; else the log's. */
+function shortForm({ uris: { log, meta } }: InstanceRef): string {
+  const base = log.replace(/\/log$/, '');
+  return meta === `${base}/raft_meta` ? base : log;
+}

@@ -1,0 +1,427 @@
+/**
+ * One replica that a storage host serves: its store, the lock that keeps other processes out, and
+ * the epoch that keeps earlier clients out.
+ */
+import { fail } from '../../core/errors.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { RecordStore } from '../../storage/binding/record/record-store.ts';
+import type {
+  DurableState,
+  Mutation,
+  ReadOptions,
+  SnapshotMeta,
+  SnapshotReader,
+  SnapshotWriter,
+} from '../../storage/contracts.ts';
+import { batchBytes, type EntryBatch } from '../../storage/entry-batch.ts';
+import { makeDirectories, removeDurably } from '../../storage/files/durable-files.ts';
+import type { PathLock } from '../../storage/files/file-layer.ts';
+import type { Pipeline } from '../../storage/replication/group-commit.ts';
+import { LatencyWindow, type LatencySummary } from '../../storage/replication/latency-window.ts';
+import { entryTerm } from '../../storage/replication/log-match.ts';
+import { PairLatencies } from '../../storage/replication/pair-engine.ts';
+import { changeOnDisk } from '../disk-checks/unchanged-storage.ts';
+import { holdByHost, requireWithHost, takeFromProcess } from '../handover/handover.ts';
+import { EntryRate } from '../metrics/entry-rate.ts';
+import type { WatchedAppends } from '../mirror/latency-throttle.ts';
+import { LiveMirror } from '../mirror/live-mirror.ts';
+import type { ClientConnection } from '../protocol/client-connection.ts';
+import { ClientPresence } from './client-presence.ts';
+import { LateSyncs } from './deferred-syncs.ts';
+import { EpochFile } from './epoch-file.ts';
+import { openStore, type OpenStore } from './open-store.ts';
+import { lockReplica, recordOf, settleLeft } from './replica-record.ts';
+import type { ServedReplicaOptions } from './served-replica-options.ts';
+
+/** Who opens a session. */
+export interface SessionOpener {
+  /** Names the client's life; empty when it never resumes. */
+  readonly opener: string;
+  /** The epoch of its own session that it goes on with; 0 when it begins anew. */
+  readonly resumes: bigint;
+  /** On which it came; null or absent: not known. */
+  readonly connection?: ClientConnection | null;
+}
+
+/** A client's session; every call of it names its epoch. */
+export interface OpenedSession {
+  readonly epoch: bigint;
+  readonly state: DurableState;
+  readonly lastTerm: bigint;
+}
+
+export interface ReplicaReport {
+  readonly record: BindingRecord;
+  readonly state: DurableState;
+  readonly epoch: bigint;
+  /** Since the store was opened. */
+  readonly appendedEntries: bigint;
+}
+
+/** Of the process that has given the replica: its epoch rises while the storage opens. */
+interface FirstSession {
+  readonly opener: string;
+  readonly epoch: Promise<bigint>;
+}
+
+/** The figures of {@link ServedReplica.latencies}, for the last minute. */
+const recentMs = 60_000;
+
+/** `append`: from taking one to its acknowledgement; the others: on each side alone. */
+export type ReplicaLatencies = Readonly<
+  Record<'append' | 'primary' | 'mirror' | 'lag', LatencySummary>
+>;
+
+/** How long things take, in the life of the process. */
+class Latencies extends PairLatencies {
+  readonly append: LatencyWindow = new LatencyWindow();
+}
+
+export class ServedReplica {
+  readonly replica: ReplicaName;
+  /** Its second instance: making it, cutting over, and going back. */
+  readonly mirror: LiveMirror;
+  readonly #options: ServedReplicaOptions;
+  readonly #store: RecordStore;
+  readonly #lock: PathLock;
+  readonly #epoch: EpochFile;
+  readonly #latencies: Latencies;
+  #serving: OpenStore;
+  /** Until another session has begun. */
+  #first: FirstSession | null;
+  /** Of the session that may write; 0 until one opens. */
+  #admitted = 0n;
+  readonly #presence = new ClientPresence();
+  #opening: Promise<unknown> = Promise.resolve();
+  /** Why the store, having failed, could not be opened again. */
+  #refusal: Error | null = null;
+  /** Another process has written the storage; the watermark knows nothing of that. */
+  #isRewritten = false;
+  readonly #rate = new EntryRate();
+  #writtenBytes = 0;
+  #closed = false;
+
+  private constructor(parts: {
+    options: ServedReplicaOptions;
+    store: RecordStore;
+    lock: PathLock;
+    epoch: EpochFile;
+    latencies: Latencies;
+    serving: OpenStore;
+    first: FirstSession | null;
+  }) {
+    this.#options = parts.options;
+    this.replica = parts.options.replica;
+    this.#store = parts.store;
+    this.#lock = parts.lock;
+    this.#epoch = parts.epoch;
+    this.#latencies = parts.latencies;
+    this.#serving = parts.serving;
+    this.#first = parts.first;
+    const { families, stateDir, by, digestElsewhere, fullValidationEverySeconds } = parts.options;
+    const pair = () => this.#serving;
+    const giveWay = () => this.#serving.commits.settled();
+    this.mirror = new LiveMirror({
+      families,
+      store: parts.store,
+      stateDir,
+      pair,
+      giveWay,
+      by,
+      digestElsewhere,
+      reopenElsewhere: parts.options.reopenElsewhere,
+      fullValidationEverySeconds,
+    });
+  }
+
+  /**
+   * Takes the replica's lock, reads its record (or writes its first one), and opens its store,
+   * recovered.
+   * @throws `instance.locked` while another process serves it, `record.conflict` while a migration
+   *   holds it stopped, `record.stamp-newer`, what opening the instance throws
+   */
+  static async start(given: ServedReplicaOptions): Promise<ServedReplica> {
+    // Its process waits: many syncs take as long as one.
+    const late = given.takes === true ? new LateSyncs(given.files) : null;
+    const options = late === null ? given : { ...given, files: late.layer };
+    const { files, stateDir, replica, takes = false, opener } = options;
+    const store = new RecordStore({ files, stateDir, replica, now: () => new Date() });
+    await makeDirectories(files, store.directory.root);
+    const hands = { store, families: options.families, by: options.by };
+    // Its process may hold the lock: who has it is what counts.
+    if (!takes) await requireWithHost(hands);
+    const lock = await lockReplica(store);
+    let first: FirstSession | null = null;
+    try {
+      if (!takes) await requireWithHost(hands);
+      let record = await recordOf(store, options, { mirrorIsLate: false });
+      if (takes) record = await takeFromProcess(hands, record);
+      await holdByHost(hands, record);
+      const epoch = await EpochFile.open(given.files, store.directory.epoch);
+      first = opener === undefined ? null : { opener, epoch: epoch.raise(opener) };
+      // Its failure is that of the session, which begins next.
+      first?.epoch.catch(() => {});
+      const latencies = new Latencies();
+      const serving = await openStore(store, options, { record, latencies, before: null });
+      await settleLeft(store, options);
+      await late?.end();
+      return new ServedReplica({ options: given, store, lock, epoch, latencies, serving, first });
+    } catch (error) {
+      await Promise.allSettled([late?.end(), first?.epoch]);
+      await lock.release();
+      throw error;
+    }
+  }
+
+  /**
+   * Begins a session (CUT-3). Earlier sessions can give no more operations. Those that they gave
+   * are finished, then the epoch rises, durably. After a failure the disk is read again first
+   * (LOG-8).
+   * @throws `session.fenced` to a client that resumes after another one has opened: nothing changes
+   */
+  open({ opener, resumes, connection = null }: SessionOpener): Promise<OpenedSession> {
+    const opened = this.#opening.then(async () => {
+      this.#requireServed();
+      if (resumes > 0n && opener !== this.#epoch.opener) throw this.#fenced(resumes);
+      this.#admitted = 0n;
+      await this.#serving.commits.drained();
+      const first = this.#first?.opener === opener ? this.#first : null;
+      // Another one rises after it.
+      await this.#first?.epoch.catch(() => {});
+      this.#first = null;
+      if (resumes === 0n && first === null) await this.#requireAsLeft();
+      if (this.#serving.instance.isPoisoned) await this.#reopen();
+      const epoch = await (first?.epoch ?? this.#epoch.raise(opener));
+      this.#admitted = epoch;
+      this.#presence.opened(epoch, connection);
+      const { instance } = this.#serving;
+      const state = instance.state();
+      return { epoch, state, lastTerm: (await entryTerm(instance, state.lastIndex)) ?? 0n };
+    });
+    this.#opening = opened.catch(() => {});
+    return opened;
+  }
+
+  /**
+   * Ends all sessions, and reads the disk again if the storage is not as the host has left it.
+   * @returns why it cannot be served then
+   */
+  lookAtDisk(): Promise<Error | null> {
+    const looked = this.#opening.then(async () => {
+      if (this.#closed) return;
+      this.#admitted = 0n;
+      await this.#serving.commits.drained();
+      await this.#requireAsLeft();
+      // Its failure becomes the refusal.
+      if (this.#serving.instance.isPoisoned) await this.#reopen().catch(() => {});
+    });
+    this.#opening = looked.catch(() => {});
+    return looked.then(() => this.#refusal);
+  }
+
+  /** Ends the session, after all of its operations. @throws `session.fenced` */
+  async closeSession(epoch: bigint): Promise<void> {
+    this.requireAdmitted(epoch);
+    this.#admitted = 0n;
+    this.#presence.left();
+    await this.#serving.commits.drained();
+  }
+
+  /**
+   * One mutation of the session, durable when resolved; in the order of the calls.
+   * @param pipeline of those that are not to be applied after one of them has failed
+   * @throws `session.fenced`, and what {@link Instance.apply} throws
+   */
+  apply(epoch: bigint, mutation: Mutation, pipeline?: Pipeline): Promise<void> {
+    this.requireAdmitted(epoch);
+    const applied = this.#serving.commits.apply(mutation, pipeline);
+    if (mutation.entries === undefined) return applied;
+    for (const batch of mutation.entries.batches) this.#writtenBytes += batchBytes(batch);
+    return this.#timed(applied);
+  }
+
+  async #timed(append: Promise<void>): Promise<void> {
+    const begun = performance.now();
+    await append;
+    const took = performance.now() - begun;
+    this.#latencies.append.note(took);
+    this.#options.appended?.(took);
+  }
+
+  /** Of the last minute. */
+  latencies(): ReplicaLatencies {
+    const { append, primary, mirror, lag } = this.#latencies;
+    const since = performance.now() - recentMs;
+    return {
+      append: append.summary(since),
+      primary: primary.summary(since),
+      mirror: mirror.summary(since),
+      lag: lag.summary(since),
+    };
+  }
+
+  /** For who makes room for them. */
+  get appends(): WatchedAppends {
+    return { latency: this.#latencies.append, bytes: () => this.#writtenBytes };
+  }
+
+  /** Whether a client has it open, as far as its host can tell. */
+  get hasSession(): boolean {
+    return this.#presence.isThere;
+  }
+
+  /** A call of the session of this epoch came on this connection. */
+  called(epoch: bigint, connection: ClientConnection | null): void {
+    this.#presence.called(epoch, connection);
+  }
+
+  /**
+   * A stream of mutations belongs to the session of this epoch from now on.
+   * @returns to be called when the stream ends
+   */
+  streaming(epoch: bigint): () => void {
+    return this.#presence.streaming(epoch);
+  }
+
+  /** Why it is no longer served: its store has failed, and cannot be opened again. */
+  get refusal(): Error | null {
+    return this.#refusal;
+  }
+
+  /** Whether the store accepts nothing until the client opens again (LOG-8). */
+  get isPoisoned(): boolean {
+    return this.#serving.instance.isPoisoned;
+  }
+
+  /** Over the last ten seconds. */
+  get entriesPerSecond(): number {
+    return this.#rate.perSecond;
+  }
+
+  /** Since the store was opened. */
+  get appendedEntries(): bigint {
+    return this.#serving.commits.appendedEntries;
+  }
+
+  async beginSnapshot(epoch: bigint, meta: SnapshotMeta): Promise<SnapshotWriter> {
+    this.requireAdmitted(epoch);
+    return this.#serving.instance.snapshots.begin(meta);
+  }
+
+  get store(): RecordStore {
+    return this.#store;
+  }
+
+  /** For operators. */
+  async status(): Promise<ReplicaReport> {
+    const record = await this.#store.read();
+    if (record === null) {
+      const path = this.#store.directory.record;
+      throw fail('record.missing', { action: 'show', replica: replicaText(this.replica), path });
+    }
+    const state = this.#serving.instance.state();
+    const { appendedEntries } = this;
+    return { record, state, appendedEntries, epoch: this.#epoch.epoch };
+  }
+
+  async state(): Promise<Omit<OpenedSession, 'epoch'>> {
+    const { instance } = this.#serving;
+    const state = instance.state();
+    return { state, lastTerm: (await entryTerm(instance, state.lastIndex)) ?? 0n };
+  }
+
+  read(first: bigint, last: bigint, options?: ReadOptions): AsyncIterable<EntryBatch> {
+    return this.#serving.instance.read(first, last, options);
+  }
+
+  latestSnapshot(): Promise<SnapshotReader | null> {
+    return this.#serving.instance.snapshots.latest();
+  }
+
+  /** Makes the watermark follow what was acknowledged; called now and then. */
+  async advanceWatermark(): Promise<void> {
+    this.#rate.note(this.appendedEntries);
+    if (!this.#serving.instance.isPoisoned) await this.#serving.engine.watermark.advance();
+  }
+
+  /**
+   * Ends every session, finishes all operations, and closes everything.
+   * @param last what is still done under the replica's lock, with its storage closed
+   */
+  async close(last: () => Promise<void> = async () => {}): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#admitted = 0n;
+    await this.#opening;
+    try {
+      await this.mirror.stop();
+      await this.#serving.commits.drained();
+      // One that lies behind is safe.
+      await this.advanceWatermark().catch(() => {});
+      await this.#serving.instance.close();
+      await last();
+    } finally {
+      await this.#lock.release();
+    }
+  }
+
+  /**
+   * Before a new client: the one before may have run without the host for a while, and written the
+   * storage itself. Then what is on disk counts, and not what the host remembers. Storage that was
+   * wiped or restored meanwhile must still hold what the watermark says (CUT-12).
+   */
+  async #requireAsLeft(): Promise<void> {
+    const { engine, instance } = this.#serving;
+    const change = instance.isPoisoned ? null : await changeOnDisk(this.#options, engine);
+    if (change === null) return;
+    const name = replicaText(this.replica);
+    const what =
+      change === 'written'
+        ? 'another process has written its storage'
+        : 'files were removed or replaced in its storage';
+    const line = `${name}: ${what}, which is opened anew`;
+    this.#options.log(line, { replica: name }, 'warn');
+    if (change === 'replaced') await engine.watermark.advance();
+    instance.poison(new Error(line));
+    this.#isRewritten = change === 'written';
+  }
+
+  async #reopen(): Promise<void> {
+    // It has failed already; what matters is that its locks are gone.
+    await this.#serving.instance.close().catch(() => {});
+    try {
+      if (this.#isRewritten) {
+        await this.#serving.engine.watermark.settled();
+        await removeDurably(this.#store.files, this.#store.directory.watermark);
+        this.#isRewritten = false;
+      }
+      const { mirrorIsLate } = this.#serving.engine;
+      const record = await recordOf(this.#store, this.#options, { mirrorIsLate });
+      const opening = { record, latencies: this.#latencies, before: this.#serving };
+      this.#serving = await openStore(this.#store, this.#options, opening);
+      this.#refusal = null;
+    } catch (error) {
+      this.#refusal = error instanceof Error ? error : new Error(String(error));
+      throw error;
+    }
+  }
+
+  #requireServed(): void {
+    if (!this.#closed) return;
+    throw fail('instance.closed', { action: 'open', instance: replicaText(this.replica) });
+  }
+
+  /** @throws `session.fenced` */
+  requireAdmitted(epoch: bigint): void {
+    if (epoch === 0n || epoch !== this.#admitted) throw this.#fenced(epoch);
+  }
+
+  #fenced(epoch: bigint): Error {
+    return fail('session.fenced', {
+      replica: replicaText(this.replica),
+      epoch,
+      current: this.#epoch.epoch,
+    });
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Removes the fences of a place that nothing needs any more: those that a rolled-back migration
+ * left at its target. While they are removed no record on the machine can come to name the place.
+ */
+import { fail } from '../../../core/errors.ts';
+import { parseReplica } from '../../../core/ids.ts';
+import type { InstanceUris } from '../../contracts.ts';
+import type { FamilyRegistry } from '../../family-registry.ts';
+import type { Fence } from '../../files/fence-text.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import { importOwner } from '../offline/offline-import.ts';
+import { readJournal } from '../record/journal.ts';
+import { namingAlone, requireUnnamed } from '../record/named-instances.ts';
+import { replicaDirectory } from '../record/replica-directory.ts';
+import { lookAt, removeDraft, removeFence } from './fence-file.ts';
+import { ownPaths } from './parking.ts';
+
+export interface FencedPlace {
+  readonly families: FamilyRegistry;
+  readonly files: FileLayer;
+  readonly stateDir: string;
+  readonly uris: InstanceUris;
+}
+
+/**
+ * Returns the paths whose fences were removed, or none if there were none. May be repeated after a
+ * crash.
+ * @throws `instance.named-by-record`; `fence.needed` where data lies behind a fence, an import is
+ *   under way, or a finalized migration left it: nothing is removed then; `instance.locked`
+ */
+export async function discardFences(place: FencedPlace): Promise<readonly string[]> {
+  const { families, files, stateDir, uris } = place;
+  return namingAlone(files, stateDir, async () => {
+    await requireUnnamed(place);
+    const fences = [];
+    for (const path of ownPaths(families, uris)) {
+      const found = await lookAt(files, path);
+      if (found.kind !== 'fence') continue;
+      const actual = await whyNeeded(place, found.fence);
+      if (actual !== null) throw fail('fence.needed', { path, actual });
+      fences.push({ path, parked: found.fence.parked });
+    }
+    for (const { path, parked } of fences) {
+      await removeDraft(files, parked);
+      await removeFence(files, path);
+    }
+    return fences.map(({ path }) => path);
+  });
+}
+
+async function whyNeeded(place: FencedPlace, fence: Fence): Promise<string | null> {
+  const { files } = place;
+  const { replica, migration, parked } = fence;
+  if (migration === importOwner.migration) {
+    return 'an import has not ended: import again to complete it, or "import --discard"';
+  }
+  if ((await files.stat(parked)) !== null) return `${parked} is there`;
+  const { journal } = replicaDirectory(place.stateDir, parseReplica(replica));
+  const lines = await readJournal(files, journal);
+  const ended = lines.findLast(
+    (line) => line['event'] === 'ended' && line['endedMigration'] === migration,
+  );
+  const risk = `whoever is still configured with what ${replica} was on would start empty, and forget its votes`;
+  if (ended?.['result'] === 'finalized') return `${migration} was finalized: ${risk}`;
+  if (fence.holds !== 'deleted' || lines.length > 0) return null;
+  return `${place.stateDir} has no journal of ${replica}, so ${migration} may have been finalized: ${risk}`;
+}

@@ -1,0 +1,292 @@
+/**
+ * Who still holds files of an instance (CUT-7): a process that was stopped only in name can write
+ * through a descriptor, a mapping or a working directory, whatever its paths are called now.
+ *
+ * Linux: everything under the given trees is known by device and inode, and compared with what
+ * /proc shows of every process. Files that were unlinked meanwhile are found by the path that /proc
+ * still shows, and so are those made since. A path counts only if it leads that process to the same
+ * tree: another container may have other files at the same path.
+ *
+ * Some processes cannot be inspected: those of other users and of programs that changed theirs
+ * (EACCES from fd, cwd, root and maps below /proc/<pid>), one that a security module or a sandbox
+ * protects even from root, and what hidepid or another PID namespace leaves out of /proc. For them
+ * the kernel is asked whether anybody has a file of the trees open (file-leases.ts). A mere working
+ * directory of such a process is not found; but every store keeps a file open once it has an entry.
+ */
+import type { BigIntStats } from 'node:fs';
+import { lstat, opendir, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
+import { join, sep } from 'node:path';
+
+import { fail, messageOf } from '../../../core/errors.ts';
+import { isErrno } from '../../files/durable-files.ts';
+import { isOpenElsewhere, requireLeases } from '../../os/file-leases.ts';
+import { processStat, programOf } from '../../os/process-info.ts';
+
+export interface FileHolder {
+  /** 0: a process that does not show here, or cannot be inspected. */
+  readonly pid: number;
+  /** Its program, without arguments. */
+  readonly command: string;
+  readonly what: 'descriptor' | 'mapping' | 'cwd' | 'root';
+  readonly path: string;
+}
+
+/** What is looked for: `<device>:<inode>` of everything in the trees, and the trees' real paths. */
+interface Sought {
+  readonly inodes: Set<string>;
+  readonly trees: { readonly path: string; readonly inode: string }[];
+  /** The regular files among them. */
+  readonly files: string[];
+}
+
+/** Processes that begin during the search are searched too, but not for ever on a busy machine. */
+const maxRounds = 5;
+
+/** How many processes a message names; the first ones lead to the rest. */
+const namedProcesses = 5;
+
+export interface LookOptions {
+  /**
+   * What to do about processes that cannot be inspected. `refuse`: refuse, unless the kernel
+   * confirms that none of them has a file open (CUT-7). `pass-over`: ignore them, because the
+   * operator answers for them.
+   */
+  readonly mayNotLook: 'refuse' | 'pass-over';
+  /** The replica may be running: nothing is done that could hold it up. */
+  readonly inUse?: boolean;
+}
+
+/**
+ * Processes other than this one that hold something in the trees at `paths`; a path where nothing
+ * is has no holders. One process may be named several times, for different paths.
+ * @throws `fence.cannot-look`, `fence.hidden-from-root` when a tree may not be read, or (by
+ *   `mayNotLook`) nobody can tell whether some process holds files of it
+ */
+export async function findHolders(
+  paths: readonly string[],
+  options: LookOptions = { mayNotLook: 'refuse' },
+): Promise<FileHolder[]> {
+  const instance = paths.join(', ');
+  const sought = await collect(instance, paths);
+  const { holders, hidden } = await lookAtProcesses(sought);
+  if (holders.length > 0 || options.mayNotLook === 'pass-over') return holders;
+  try {
+    if (options.inUse !== true) return await heldUnseen(sought);
+    for (const file of sought.files) await unlessGone(requireLeases(file));
+    return [];
+  } catch (error) {
+    if (hidden.length === 0) return [];
+    const code = process.geteuid?.() === 0 ? 'fence.hidden-from-root' : 'fence.cannot-look';
+    const reason = `${listed(hidden)} may not be looked at, and the kernel does not tell whether files are open (${messageOf(error)})`;
+    throw fail(code, { instance, reason }, { cause: error });
+  }
+}
+
+/** Processes that hold something, and, in words, those that cannot be inspected. */
+async function lookAtProcesses(
+  sought: Sought,
+): Promise<{ readonly holders: FileHolder[]; readonly hidden: string[] }> {
+  const seen = new Set([process.pid]);
+  const holders: FileHolder[] = [];
+  const hidden: string[] = [];
+  for (let round = 0; round < maxRounds; round += 1) {
+    const pids = (await processIds()).filter((pid) => !seen.has(pid));
+    if (pids.length === 0) break;
+    for (const pid of pids) {
+      seen.add(pid);
+      const found = await holdingsOf(pid, sought);
+      if (found !== null) holders.push(...found);
+      else hidden.push(`pid ${pid} (${programOf(pid)})`);
+    }
+  }
+  // Every PID namespace has a first process; where it does not show, others are hidden as well.
+  if (!seen.has(1)) hidden.push('processes that /proc leaves out (hidepid)');
+  return { holders, hidden };
+}
+
+/** Open files of the trees that no inspected process has open. */
+async function heldUnseen({ files }: Sought): Promise<FileHolder[]> {
+  const own = new Set<string | null>();
+  for (const descriptor of await readdir('/proc/self/fd')) {
+    own.add(await unlessGone(readlink(`/proc/self/fd/${descriptor}`)));
+  }
+  const held: FileHolder[] = [];
+  for (const path of files) {
+    if (own.has(path) || (await unlessGone(isOpenElsewhere(path))) !== true) continue;
+    held.push({ pid: 0, command: 'not visible to the agent', what: 'descriptor', path });
+  }
+  return held;
+}
+
+/** For a message: `pid 7 (/usr/bin/raftd): descriptor /d/log/log_meta; … and 3 more`. */
+export function describeHolders(holders: readonly FileHolder[]): string {
+  return listed(
+    holders.map(({ pid, command, what, path }) =>
+      pid === 0
+        ? `a process that the agent may not look at, or that runs in another container: open file ${path} ("fuser -v" as root on the machine names it)`
+        : `pid ${pid} (${command}): ${what} ${path}`,
+    ),
+  );
+}
+
+function listed(texts: readonly string[]): string {
+  const more = texts.length - namedProcesses;
+  return texts.slice(0, namedProcesses).join('; ') + (more > 0 ? `; and ${more} more` : '');
+}
+
+async function collect(instance: string, paths: readonly string[]): Promise<Sought> {
+  const sought: Sought = { inodes: new Set(), trees: [], files: [] };
+  try {
+    for (const path of paths) await collectTree(path, sought);
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    throw fail('fence.cannot-look', { instance, reason: error.message }, { cause: error });
+  }
+  return sought;
+}
+
+async function collectTree(path: string, sought: Sought): Promise<void> {
+  const tree = await unlessGone(realpath(path));
+  if (tree === null) return;
+  const waiting = [tree];
+  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+    const found = await unlessGone(lstat(next, { bigint: true }));
+    if (found === null) continue;
+    sought.inodes.add(inodeOf(found));
+    if (next === tree) sought.trees.push({ path: tree, inode: inodeOf(found) });
+    if (found.isFile()) sought.files.push(next);
+    if (!found.isDirectory()) continue;
+    const directory = await unlessGone(opendir(next));
+    if (directory === null) continue;
+    for await (const entry of directory) waiting.push(join(next, entry.name));
+  }
+}
+
+async function processIds(): Promise<number[]> {
+  return (await readdir('/proc')).filter((name) => /^\d+$/.test(name)).map(Number);
+}
+
+/** Null if the process cannot be inspected. */
+async function holdingsOf(pid: number, sought: Sought): Promise<FileHolder[] | null> {
+  const held = new Map<string, Omit<FileHolder, 'pid' | 'command'>>();
+  try {
+    for (const task of await tasksToLookAt(pid)) {
+      for await (const holding of holdings(task, sought)) {
+        held.set(`${holding.what} ${holding.path}`, holding);
+      }
+    }
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    return (await stateOf(pid)) === null || (await processStat(pid))?.isOfKernel === true
+      ? []
+      : null;
+  }
+  if (held.size === 0) return [];
+  const command = programOf(pid);
+  return [...held.values()].map((holding) => ({ pid, command, ...holding }));
+}
+
+function isDenied(error: unknown): error is Error {
+  return isErrno(error, 'EACCES') || isErrno(error, 'EPERM');
+}
+
+/**
+ * A process whose first thread has ended shows nothing there, though its other threads hold all.
+ */
+async function tasksToLookAt(pid: number): Promise<string[]> {
+  const state = await stateOf(pid);
+  if (state !== 'Z') return state === null ? [] : [`/proc/${pid}`];
+  const tasks = (await unlessGone(readdir(`/proc/${pid}/task`))) ?? [];
+  return tasks.filter((task) => task !== String(pid)).map((task) => `/proc/${pid}/task/${task}`);
+}
+
+async function* holdings(
+  task: string,
+  sought: Sought,
+): AsyncGenerator<Omit<FileHolder, 'pid' | 'command'>> {
+  for (const what of ['cwd', 'root'] as const) {
+    const path = await linkedTo({ task, name: what }, sought);
+    if (path !== null) yield { what, path };
+  }
+  for (const descriptor of (await unlessGone(readdir(`${task}/fd`))) ?? []) {
+    const path = await linkedTo({ task, name: `fd/${descriptor}` }, sought);
+    if (path !== null) yield { what: 'descriptor', path };
+  }
+  for (const line of ((await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '').split('\n')) {
+    const path = await mappedTo({ task, line }, sought);
+    if (path !== null) yield { what: 'mapping', path };
+  }
+}
+
+/** The link's text when it leads to something sought. */
+async function linkedTo(
+  { task, name }: { readonly task: string; readonly name: string },
+  sought: Sought,
+): Promise<string | null> {
+  const link = `${task}/${name}`;
+  const path = await unlessGone(readlink(link));
+  if (path === null || !path.startsWith(sep)) return null;
+  const target = await unlessGone(stat(link, { bigint: true }));
+  if (target === null) return null;
+  if (sought.inodes.has(inodeOf(target))) return path;
+  if (!(await isWithin({ task, path }, sought))) return null;
+  // A file system that was mounted over the path since hides another file.
+  const present = target.nlink === 0n ? null : await unlessGone(stat(path, { bigint: true }));
+  return present === null || present.dev === target.dev ? path : null;
+}
+
+/** proc(5): address, permissions, offset, `major:minor` in hexadecimal, inode, path. */
+async function mappedTo(
+  { task, line }: { readonly task: string; readonly line: string },
+  sought: Sought,
+): Promise<string | null> {
+  const fields = /^\S+ \S+ \S+ ([0-9a-f]+):([0-9a-f]+) (\d+)\s*(.*)$/.exec(line);
+  if (fields === null) return null;
+  const [, major, minor, inode, path = ''] = fields;
+  const key = `${deviceNumber(BigInt(`0x${major}`), BigInt(`0x${minor}`))}:${inode}`;
+  // By path as well: btrfs and overlayfs show another device here than stat does.
+  return sought.inodes.has(key) || (await isWithin({ task, path }, sought)) ? path : null;
+}
+
+/** st_dev of a device, as glibc's makedev. */
+function deviceNumber(major: bigint, minor: bigint): bigint {
+  const low = ((major & 0xfffn) << 8n) | (minor & 0xffn);
+  return low | ((major & ~0xfffn) << 32n) | ((minor & ~0xffn) << 12n);
+}
+
+function inodeOf({ dev, ino }: BigIntStats): string {
+  return `${dev}:${ino}`;
+}
+
+/** Whether a path that /proc shows of the task is in one of the trees. */
+async function isWithin(
+  { task, path }: { readonly task: string; readonly path: string },
+  { trees }: Sought,
+): Promise<boolean> {
+  const name = path.replace(/ \(deleted\)$/, '');
+  const tree = trees.find((one) => name === one.path || name.startsWith(one.path + sep));
+  if (tree === undefined) return false;
+  // With the same mounts the path is one of ours, also if the task has changed its root.
+  const mounts = await unlessGone(readlink(`${task}/ns/mnt`));
+  if (mounts === (await unlessGone(readlink('/proc/self/ns/mnt')))) return true;
+  const theirs = await unlessGone(stat(`${task}/root${tree.path}`, { bigint: true }));
+  return theirs !== null && inodeOf(theirs) === tree.inode;
+}
+
+/** `R`, `S`, `Z`, …; null when the process has gone wholly, or only its exit status is left. */
+async function stateOf(pid: number): Promise<string | null> {
+  const state = (await processStat(pid))?.state ?? null;
+  if (state !== 'Z') return state;
+  const tasks = await unlessGone(readdir(`/proc/${pid}/task`));
+  return (tasks?.length ?? 0) > 1 ? state : null;
+}
+
+/** The result, or null when the process or file has vanished meanwhile. */
+async function unlessGone<T>(call: Promise<T>): Promise<T | null> {
+  try {
+    return await call;
+  } catch (error) {
+    if (['ENOENT', 'ESRCH', 'ENOTDIR'].some((code) => isErrno(error, code))) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * Moves aside, deletes or keeps a detached mirror (CUT-8). The record names it first (`former`),
+ * and what has to be done with it. So if a crash interrupts this, the next opening of the replica
+ * completes it. Each function first checks what is done, and does only the rest. Nothing is written
+ * at a location that is not recognised (former-location.ts).
+ */
+import { dirname } from 'node:path';
+
+import { replicaText } from '../../../core/ids.ts';
+import type { FormerMirror, InstanceRef } from '../../../schemas/binding-record.ts';
+import type { InstanceUris } from '../../contracts.ts';
+import type { FamilyRegistry } from '../../family-registry.ts';
+import { readFence } from '../../files/fence-text.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import { writeFence } from '../fences/fence-file.ts';
+import { ownPaths, urisNow } from '../fences/parking.ts';
+import {
+  fencePath,
+  moveToTrash,
+  parkedName,
+  removeTrash,
+  trashName,
+} from '../fences/path-fence.ts';
+import { readJournal } from '../record/journal.ts';
+import type { AuditNote, RecordStore } from '../record/record-store.ts';
+import { findFormer, requireRecognised, retiredTag } from './former-location.ts';
+
+interface Places {
+  readonly files: FileLayer;
+  readonly families: FamilyRegistry;
+}
+
+/** The journal's events for a former mirror that the record has stopped naming. */
+const endings = { retire: 'mirror-retired', delete: 'mirror-deleted', missing: 'mirror-missing' };
+
+/**
+ * Moves aside or deletes the detached mirror that the record names, then clears its name. One that
+ * has to be kept stays. Nothing may have it open.
+ * @param wasWhole it is known to have been in dual write, though its directories may be lost
+ * @param lost the operator's word that it is lost: unrecognised locations are skipped
+ * @returns where it lies now, by place; empty if it was deleted or there was none
+ * @throws `mirror.location-missing`
+ */
+export async function settleFormer(
+  store: RecordStore,
+  families: FamilyRegistry,
+  by: string,
+  wasWhole = false,
+  lost = false,
+): Promise<string[]> {
+  const former = (await store.read())?.former ?? null;
+  if (former === null || former.next === 'keep') return [];
+  const places = { files: store.files, families };
+  if (!lost) await requireRecognised(store, families, former);
+  const { paths, missing } = await findFormer(store, families, former);
+  if (former.next === 'delete') {
+    await store.locked(() => withdraw(places, former.ref, wasWhole || former.wasPrimary));
+  }
+  const lies: string[] = [];
+  for (const path of paths) {
+    if (former.wasPrimary) lies.push(...(await putBehindFence(store, former, path)));
+    else await discardDirectory(store.files, path);
+  }
+  const event = endings[missing.length > 0 ? 'missing' : former.next];
+  const details = { former: former.ref, lies, ...(missing.length > 0 && { missing, lost }) };
+  await replaceFormer(store, { former, next: null, audit: { event, by, details } });
+  return lies;
+}
+
+/**
+ * Puts a previous primary that has to be kept behind fences. The record goes on naming it.
+ * @returns where it lies now, by place
+ * @throws `mirror.location-missing`
+ */
+export async function parkFormer(
+  store: RecordStore,
+  families: FamilyRegistry,
+  { by, lost }: { readonly by: string; readonly lost: boolean },
+): Promise<string[]> {
+  const former = (await store.read())?.former ?? null;
+  if (former?.next !== 'keep') return [];
+  if (!lost) await requireRecognised(store, families, former);
+  const { paths, missing } = await findFormer(store, families, former);
+  const lies: string[] = [];
+  for (const path of paths) lies.push(...(await putBehindFence(store, former, path)));
+  const next = { ...former, ref: { ...former.ref, parkedTag: retiredTag(former) } };
+  const audit = { event: 'mirror-parked', by, details: { former: former.ref, lies, missing } };
+  await replaceFormer(store, { former, next, audit });
+  return lies;
+}
+
+/** The paths at which nothing was found when this migration last put a mirror away. */
+export async function lastMissing(
+  { files, directory }: RecordStore,
+  migrationId: string,
+): Promise<string[]> {
+  const events: readonly unknown[] = Object.values(endings);
+  const lines = await readJournal(files, directory.journal);
+  const last = lines.findLast(
+    ({ event, migration }) => events.includes(event) && migration === migrationId,
+  );
+  const missing = last?.['missing'];
+  return Array.isArray(missing) ? missing.map(String) : [];
+}
+
+async function replaceFormer(
+  store: RecordStore,
+  change: { former: FormerMirror; next: FormerMirror | null; audit: AuditNote },
+): Promise<void> {
+  await store.locked(async ({ record, write }) => {
+    if (record === null || JSON.stringify(record.former) !== JSON.stringify(change.former)) return;
+    await write({ next: { ...record, former: change.next }, audit: change.audit });
+  });
+}
+
+/** No fence covers a shared place: another replica may have voted there during the copy. */
+async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Promise<void> {
+  const family = places.families.familyOf(ref.uris);
+  const own = urisNow(places.families, ref);
+  if (!wasWhole && (await family.hasWrittenShared?.(own, places)) === false) return;
+  await family.withdraw?.(ref.uris, places);
+}
+
+/**
+ * A fence stands at the path; the directory is beside it, under a parked name, or deleted.
+ * @returns the parked name, if a directory is there
+ */
+async function putBehindFence(
+  store: RecordStore,
+  former: FormerMirror,
+  path: string,
+): Promise<string[]> {
+  const { files } = store;
+  const owner = { replica: replicaText(store.replica), migration: former.tag };
+  const parked = parkedName(path, retiredTag(former));
+  const isParked = await store.locked(async () => {
+    const fence = await readFence(files, path);
+    const { parkedTag } = former.ref;
+    const before = parkedTag === null ? null : parkedName(path, parkedTag);
+    if (fence?.parked === parked) await files.syncDirectory(dirname(path));
+    else if (fence !== null && fence.parked === before) {
+      // Behind a fence already, under another name.
+      await moveToTrash(files, { parked: before, trash: parked });
+      const holds = (await files.stat(parked)) === null ? 'nothing' : fence.holds;
+      await writeFence(files, path, { ...owner, parked, holds });
+    } else await fencePath(files, { path, parked }, owner);
+    return (await files.stat(parked)) !== null;
+  });
+  if (former.next !== 'delete') return isParked ? [parked] : [];
+  const trash = trashName(parked, former.tag);
+  await store.locked(async () => {
+    await moveToTrash(files, { parked, trash });
+    if ((await files.stat(trash)) === null) return;
+    await writeFence(files, path, { ...owner, parked, holds: 'deleted' });
+  });
+  await removeTrash(files, trash);
+  return [];
+}
+
+/** Deletes an instance that was never primary, also an incomplete one, and frees its places. */
+export async function discardInstance(
+  { files, families }: Places,
+  uris: InstanceUris,
+): Promise<void> {
+  for (const path of ownPaths(families, uris)) await discardDirectory(files, path);
+}
+
+/** Deletes the directory, and what an interrupted deletion has left of it. */
+export async function discardDirectory(files: FileLayer, path: string): Promise<void> {
+  const trash = trashName(path, 'discarded');
+  await removeTrash(files, trash);
+  await moveToTrash(files, { parked: path, trash });
+  await removeTrash(files, trash);
+}

@@ -1,0 +1,59 @@
+/** What a migration has read, proven and been told so far, from the results in its record. */
+import type { Loss, Side } from '../../../core/migration/losses.ts';
+import type { Phase } from '../../../core/phases.ts';
+import type { MigrationState, StepResult } from '../../../schemas/binding-record.ts';
+import { outlineFromJson, type StateOutline } from './state-outline.ts';
+
+/** The results of the steps of this phase, oldest first, without decisions made during it. */
+export function resultsOf({ results }: MigrationState, phase: Phase): StepResult[] {
+  return results.filter(({ did, info }) => did === phase && info['decision'] === undefined);
+}
+
+/** The validation that allowed the first cutover; undefined if there is none. */
+export function firstValidation(migration: MigrationState): StepResult | undefined {
+  const { results } = migration;
+  const turn = results.findIndex(({ did }) => did === 'rollback-digest');
+  const forward = { ...migration, results: turn < 0 ? results : results.slice(0, turn) };
+  return resultsOf(forward, 'validate').find(({ outcome }) => outcome === 'done');
+}
+
+/**
+ * The state that a step last read of this side and went on with. The target begins with that of the
+ * source. Null before the copy has ended, and if an earlier release made it.
+ */
+export function recordedOutline({ results }: MigrationState, side: Side): StateOutline | null {
+  const own = results.findLast(({ info }) => typeof info[`${side}State`] === 'string');
+  const json = own?.info[`${side}State`] ?? results.find(isFirstCopy)?.info['sourceState'];
+  return typeof json === 'string' ? outlineFromJson(json) : null;
+}
+
+function isFirstCopy({ did, info }: StepResult): boolean {
+  return did === 'copy' && info['sourceState'] !== undefined;
+}
+
+/** Whether a node could have started on the target: also if a rollback came during `admit`. */
+export function wasAdmitted({ results }: MigrationState): boolean {
+  return results.some(({ did }) => did === 'admit');
+}
+
+/**
+ * Whether this is the operator's last word on its side. It counts for the question that was asked:
+ * until the direction changes, a step finds that the way has to change, or a copy is admitted.
+ */
+export function hasAccepted({ results }: MigrationState, loss: Loss): boolean {
+  const side = loss.slice(0, loss.indexOf('-'));
+  const since = results.slice(results.findLastIndex(endsAcceptance) + 1);
+  const last = since.findLast(({ info }) => String(info['accepted']).startsWith(side));
+  return last?.info['accepted'] === loss;
+}
+
+/** Whether the operator has decided about this side, one way or the other. */
+export function hasDecidedOn(migration: MigrationState, side: Side): boolean {
+  return hasAccepted(migration, `${side}-lost`) || hasAccepted(migration, `${side}-behind`);
+}
+
+function endsAcceptance({ did, outcome, info }: StepResult): boolean {
+  if (info['decision'] !== undefined) return info['decision'] !== 'accept';
+  if (did === 'admit') return true;
+  return did !== 'soak-validate' && (outcome === 'different' || outcome === 'lost');
+}

@@ -1,0 +1,33 @@
+/** The error by which a step waits for a disk, or for an operator to accept a loss (CUT-12). */
+import { fail, QuorumshiftError } from '../../../core/errors.ts';
+import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import { losses, type Loss } from '../../../core/migration/losses.ts';
+
+export interface Question {
+  readonly replica: ReplicaName;
+  /** What was found, one statement each. */
+  readonly found: readonly string[];
+  /** Empty if no copy is left to choose. */
+  readonly choices: readonly Loss[];
+}
+
+/** In characters: Temporal replaces a failure of more than 4 KiB, details included. */
+const longestFinding = 280;
+
+/** `details.choices` holds the choices, separated by spaces: the workflow offers these alone. */
+export function needsChoice({ replica, found, choices }: Question): QuorumshiftError {
+  const name = replicaText(replica);
+  const findings = found.map(shortened).join('. ');
+  if (choices.length === 0) return fail('migration.no-copy', { replica: name, found: findings });
+  const offer = choices.map((loss) => `"quorumshift accept ${name} ${loss}" to ${losses[loss]}`);
+  return new QuorumshiftError('migration.needs-choice', {
+    replica: name,
+    found: findings,
+    offer: offer.join(', or '),
+    choices: choices.join(' '),
+  });
+}
+
+function shortened(text: string): string {
+  return text.length <= longestFinding ? text : `${text.slice(0, longestFinding)}…`;
+}

@@ -1,0 +1,57 @@
+/**
+ * What `quorumshift recover` leaves beside the record, so that a workflow can tell it from another
+ * workflow. It takes the replica under a fencing token of its own, by a claim that says who did. As
+ * long as it runs, it holds `recovery.lock`: a workflow waits for that before it takes the replica
+ * again.
+ */
+import { randomUUID } from 'node:crypto';
+
+import { replicaText } from '../../../core/ids.ts';
+import type { BindingRecord } from '../../../schemas/binding-record.ts';
+import type { PathLock } from '../../files/file-layer.ts';
+import { lockPatiently } from '../record/lock-with-timeout.ts';
+import type { RecordStore } from '../record/record-store.ts';
+
+export interface OperatorRecovery {
+  /** Who took the replica. */
+  readonly by: string;
+  readonly isRunning: boolean;
+}
+
+const prefix = 'recovery by ';
+
+/** Names one taking of the replica. */
+export function recoveryClaim(by: string): string {
+  return `${prefix}${by} ${randomUUID().slice(0, 8)}`;
+}
+
+/** Who took the replica by this claim; null for a workflow's. */
+export function recoveredBy(claim: string): string | null {
+  return claim.startsWith(prefix) ? claim.slice(prefix.length, claim.lastIndexOf(' ')) : null;
+}
+
+/** @throws `instance.locked`, naming the process of another recovery */
+export async function holdRecovery(store: RecordStore): Promise<PathLock> {
+  const { files, directory, replica } = store;
+  const path = directory.recoveryLock;
+  await store.locked(async () => {
+    if ((await files.stat(path)) !== null) return;
+    await (await files.open(path, 'create-exclusive')).close();
+  });
+  return lockPatiently(files, { path, action: 'recover', instance: replicaText(replica) });
+}
+
+/** Null if a workflow owns the replica, or nobody. */
+export async function recoveryOf(
+  { files, directory }: RecordStore,
+  { migration }: BindingRecord,
+): Promise<OperatorRecovery | null> {
+  const by = migration && recoveredBy(migration.claim);
+  if (by === null) return null;
+  const path = directory.recoveryLock;
+  if ((await files.stat(path)) === null) return { by, isRunning: false };
+  const lock = await files.lock(path, 'shared');
+  if ('holder' in lock) return { by, isRunning: true };
+  await lock.release();
+  return { by, isRunning: false };
+}

@@ -1,0 +1,91 @@
+/**
+ * The few numbers by which a replica's state is seen to have moved forward or back (CUT-12). Steps
+ * keep an outline in their result, as JSON text.
+ */
+import { createHash } from 'node:crypto';
+
+import type { Instance } from '../../contracts.ts';
+import { termAt } from '../../entry-batch.ts';
+
+export interface StateOutline {
+  readonly firstIndex: bigint;
+  readonly lastIndex: bigint;
+  /** Of the last entry, or of the snapshot if that reaches further; 0 without either. */
+  readonly lastTerm: bigint;
+  /** 0 without a snapshot. */
+  readonly snapshotIndex: bigint;
+  readonly term: bigint;
+  /** As text if it is short and printable, else its hash. */
+  readonly vote: string | null;
+}
+
+/** Reads the last entry only. */
+export async function outlineOf(instance: Instance): Promise<StateOutline> {
+  const { firstIndex, lastIndex, meta, snapshot } = instance.state();
+  const snapshotIndex = snapshot?.lastIncludedIndex ?? 0n;
+  let lastTerm = snapshot?.lastIncludedTerm ?? 0n;
+  if (lastIndex >= firstIndex && lastIndex > snapshotIndex) {
+    for await (const batch of instance.read(lastIndex, lastIndex)) lastTerm = termAt(batch, 0);
+  }
+  const vote = meta.votedFor && voteText(meta.votedFor);
+  return { firstIndex, lastIndex, lastTerm, snapshotIndex, term: meta.term, vote };
+}
+
+function voteText(vote: Uint8Array): string {
+  const text = Buffer.from(vote).toString('latin1');
+  if (/^[!-~]{1,64}$/.test(text)) return text;
+  return `sha256 ${createHash('sha256').update(vote).digest('hex').slice(0, 16)}`;
+}
+
+/** What `now` has lost of `before`, in words; null if Raft could have led from one to the other. */
+export function regression(now: StateOutline, before: StateOutline): string | null {
+  if (now.term < before.term) return `its term is ${now.term}, after ${before.term}`;
+  if (now.term === before.term && before.vote !== null && now.vote !== before.vote) {
+    return `its vote in term ${now.term} is no longer for ${before.vote}`;
+  }
+  // A new leader may replace the end of a log by fewer entries of its own term.
+  if (endOf(now) < endOf(before) && now.lastTerm <= before.lastTerm) {
+    return `it ends at index ${endOf(now)}, after ${endOf(before)}`;
+  }
+  return null;
+}
+
+/** Whether a node has written to it since `before`, and it has lost nothing. */
+export function isAhead(now: StateOutline, before: StateOutline): boolean {
+  const hasMore =
+    endOf(now) > endOf(before) ||
+    now.lastTerm > before.lastTerm ||
+    now.snapshotIndex > before.snapshotIndex ||
+    now.term > before.term ||
+    now.vote !== before.vote;
+  return hasMore && regression(now, before) === null;
+}
+
+function endOf({ lastIndex, snapshotIndex }: StateOutline): bigint {
+  return lastIndex > snapshotIndex ? lastIndex : snapshotIndex;
+}
+
+/** For people. */
+export function outlineText(outline: StateOutline): string {
+  const { firstIndex, lastIndex, lastTerm, snapshotIndex, term, vote } = outline;
+  return [
+    lastIndex < firstIndex
+      ? 'no entries'
+      : `entries ${firstIndex}..${lastIndex} (last term ${lastTerm})`,
+    snapshotIndex === 0n ? 'no snapshot' : `snapshot ${snapshotIndex}`,
+    `term ${term}`,
+    vote === null ? 'no vote' : `vote for ${vote}`,
+  ].join(', ');
+}
+
+export function outlineToJson({ vote, ...numbers }: StateOutline): string {
+  const texts = Object.entries(numbers).map(([name, value]) => [name, String(value)] as const);
+  return JSON.stringify({ ...Object.fromEntries(texts), vote });
+}
+
+/** @param json from {@link outlineToJson}, by way of the record, which has a checksum */
+export function outlineFromJson(json: string): StateOutline {
+  const revive = (name: string, value: unknown) =>
+    typeof value === 'string' && name !== 'vote' ? BigInt(value) : value;
+  return JSON.parse(json, revive) as StateOutline;
+}

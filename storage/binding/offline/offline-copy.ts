@@ -1,0 +1,125 @@
+/**
+ * A migration's copy and validation without a migration: no image lies between the two families,
+ * and the target opens only after both were read back and found equal. The source stays as it is.
+ */
+import { assert, fail } from '../../../core/errors.ts';
+import { instanceText } from '../../../core/text/instance-text.ts';
+import type { Instance, InstanceUris } from '../../contracts.ts';
+import { compareInstances } from '../../equivalence/compare.ts';
+import { ownerProblem } from '../../files/node-file-access.ts';
+import { copyState } from '../../image/copy-state.ts';
+import type { StateDigest } from '../../image/state-section.ts';
+import type { TransferOptions } from '../../image/state-stream.ts';
+import { requireStartable, StateJudge } from '../../state-judge.ts';
+import { openNamed } from '../../uris/open-checked-family.ts';
+import { requireSeparate } from '../fences/fence-obstacles.ts';
+import { instanceWriter } from '../fences/instance-writer.ts';
+import { ownPaths } from '../fences/parking.ts';
+import { checkCarried } from '../locations/access-checks.ts';
+import { instanceAccess } from '../locations/instance-access.ts';
+import { importOffline, type OfflineTarget } from './offline-import.ts';
+
+export interface OfflineCopy {
+  readonly source: InstanceUris;
+  readonly target: OfflineTarget;
+  /** Also a state that no node could start on; the result says what is wrong with it. */
+  readonly force: boolean;
+  /** Runs each of the two passes, and may watch or limit it. */
+  readonly during: <Result>(
+    pass: 'copy' | 'verify',
+    work: (options: TransferOptions) => Promise<Result>,
+  ) => Promise<Result>;
+}
+
+export interface Copied {
+  /** Of both. */
+  readonly digest: StateDigest;
+  readonly problems: readonly string[];
+  /** Extended attributes of the source that the target does not have. */
+  readonly warnings?: readonly string[];
+}
+
+/**
+ * Continues an interrupted copy; `discardImport` removes one.
+ * @throws `instance.locked` while a process writes the source, `instance.foreign-owner`,
+ *   `instance.acl-not-carried`, `state.unsound`, `copy.different`, and what {@link importOffline}
+ *   throws
+ */
+export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
+  const { source, target, during } = copy;
+  return reading(target, source, async (instance) => {
+    await requireFitting(instance, target);
+    await requireUnused(copy);
+    if (!copy.force) await requireStartable(instance, 'copy');
+    const access = await instanceAccess(target, source);
+    const reason = access && ownerProblem(access);
+    if (reason !== null) {
+      throw fail('instance.foreign-owner', { instance: instanceText(source), reason });
+    }
+    const warnings = await checkCarried(target, { source, target: target.uris, access });
+    let copied: Copied | undefined;
+    await importOffline(
+      target,
+      (staging) => during('copy', (options) => copyState(instance, staging, options)),
+      { access, check: async (made) => void (copied = await compare(copy, made)) },
+    );
+    assert(copied !== undefined, 'what is admitted was compared');
+    return { ...copied, ...(warnings.length > 0 && { warnings }) };
+  });
+}
+
+/** @throws `uri.invalid`, before anything is made */
+async function requireFitting(source: Instance, target: OfflineTarget): Promise<void> {
+  const { families, files, uris } = target;
+  const placesOf = (of: InstanceUris) => families.familyOf(of).places(of);
+  // No fence covers a vote there, and without a record nothing says whose it is to discard.
+  if (placesOf(uris).some(({ shared }) => shared)) {
+    const reason = 'a copy cannot write to a store that groups share: use a migration ("start")';
+    throw fail('uri.invalid', { uri: uris.meta, reason });
+  }
+  if (uris.snapshot === '' && source.state().snapshot !== null) {
+    const reason = 'the source has a snapshot, so the target needs a place for snapshots';
+    throw fail('uri.invalid', { uri: uris.log, reason });
+  }
+  for (const { path } of placesOf(source.uris)) {
+    await requireSeparate(files, [path, ...ownPaths(families, uris)]);
+  }
+}
+
+/** The source is opened anew: braft takes no locks, and may have run on it meanwhile. */
+function compare(copy: OfflineCopy, made: InstanceUris): Promise<Copied> {
+  const { source, target, during } = copy;
+  return reading(target, source, async (a) => {
+    const judge = StateJudge.of(a);
+    const comparison = await reading(target, made, (b) =>
+      during('verify', (options) => compareInstances(a, b, { ...options, judge })),
+    );
+    if (!comparison.equal) {
+      const { summary } = comparison.report;
+      throw fail('copy.different', { instance: instanceText(target.uris), summary });
+    }
+    if (!copy.force) judge.require('copy', source.log);
+    await requireUnused(copy);
+    return { digest: comparison.a, problems: judge.problems };
+  });
+}
+
+/** A copy of a node that runs lacks its later writes and votes. */
+async function requireUnused({ source, target }: OfflineCopy): Promise<void> {
+  const holder = await instanceWriter(target, source);
+  if (holder === null) return;
+  throw fail('instance.locked', { action: 'copy', instance: instanceText(source), holder });
+}
+
+async function reading<Result>(
+  { families, files }: OfflineTarget,
+  uris: InstanceUris,
+  read: (instance: Instance) => Promise<Result>,
+): Promise<Result> {
+  const instance = await openNamed(families, uris, { files, readsAll: true });
+  try {
+    return await read(instance);
+  } finally {
+    await instance.close();
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Who has a replica: its storage host, or its process, which then opens the storage itself. Only
+ * the host writes this file, under the replica's lock. Processes of other programs and releases
+ * read it when no host is there, so it is lines of `<key> <value>`; unknown keys are ignored. In
+ * values, `%` and line breaks are written as in URIs: `%25`, `%0A`, `%0D`.
+ */
+import { fail } from '../../../core/errors.ts';
+import type { InstanceUris } from '../../contracts.ts';
+import { readWhole, writeDurably } from '../../files/durable-files.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+
+/** Names the places of storage that a process gave to its host, and the fences before them. */
+export const heldTag = 'host';
+
+export interface Holder {
+  readonly by: 'host' | 'process';
+  /** Where the storage belongs: while the host has it, fences may stand there. */
+  readonly uris: InstanceUris;
+}
+
+/** Three URIs with paths of at most 4 KiB each. */
+const maxBytes = 64 * 1024;
+
+/** Null: nobody was ever named. @throws `data.corrupt` */
+export async function readHolder(files: FileLayer, path: string): Promise<Holder | null> {
+  const bytes = await readWhole(files, path, maxBytes);
+  if (bytes === null) return null;
+  const values = new Map<string, string>();
+  for (const line of bytes.toString('utf8').split('\n')) {
+    const end = line.indexOf(' ');
+    if (end > 0) values.set(line.slice(0, end), decodeURIComponent(line.slice(end + 1)));
+  }
+  const by = values.get('holder');
+  const [log, meta, snapshot = ''] = ['log', 'meta', 'snapshot'].map((key) => values.get(key));
+  if ((by !== 'host' && by !== 'process') || log === undefined || meta === undefined) {
+    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it names no holder' });
+  }
+  const groupId = values.get('group');
+  return { by, uris: { log, meta, snapshot, ...(groupId !== undefined && { groupId }) } };
+}
+
+/** Durable when resolved. Does nothing if the file says so already. */
+export async function writeHolder(
+  files: FileLayer,
+  path: string,
+  { by, uris: { log, meta, snapshot, groupId } }: Holder,
+): Promise<void> {
+  const values = {
+    holder: by,
+    log,
+    meta,
+    snapshot,
+    ...(groupId !== undefined && { group: groupId }),
+  };
+  const lines = Object.entries(values).map(
+    ([key, value]) => `${key} ${value.replaceAll(/[%\n\r]/g, encodeURIComponent)}\n`,
+  );
+  const bytes = Buffer.from(lines.join(''));
+  if ((await readWhole(files, path, maxBytes))?.equals(bytes) === true) return;
+  await writeDurably(files, path, bytes);
+}

@@ -1,0 +1,31 @@
+/**
+ * Hashes of leaves of the state digest (storage/image/digest/digest-tree.ts), as entries bring them
+ * along.
+ */
+
+/** Indexes of a leaf: 64 KiB of 1 KiB entries, one hash call. */
+export const leafIndexes = 64n;
+export const hashBytes = 32;
+
+/** The first index at or above `index` at which a leaf begins. */
+export function leafAt(index: bigint): bigint {
+  return ((index + leafIndexes - 1n) / leafIndexes) * leafIndexes;
+}
+
+/**
+ * Hashes of whole leaves by their first index: of two logs that hold the same bytes there, the
+ * second need not hash them again.
+ */
+export type LeafHashes = Map<bigint, Buffer>;
+
+/** @param hashes back to back, of all the leaves that lie whole in a run from `firstIndex` on */
+export function leafHashesFrom(firstIndex: bigint, hashes: Uint32Array): LeafHashes {
+  const { buffer, byteOffset, byteLength } = hashes;
+  const found: LeafHashes = new Map();
+  let index = leafAt(firstIndex);
+  for (let at = 0; at < byteLength; at += hashBytes) {
+    found.set(index, Buffer.from(buffer, byteOffset + at, hashBytes));
+    index += leafIndexes;
+  }
+  return found;
+}

@@ -1,0 +1,82 @@
+/**
+ * Pieces of bulk in LZ4: a little-endian u32 of the content's size and one LZ4 block, as lz4-napi
+ * makes it. One call of libuv's threads compresses a piece, so several can be under way at once. A
+ * piece is decompressed into the buffer that its reader gets, without a copy.
+ */
+
+import { buffersSpent } from './buffer-collection.ts';
+import { nativePart } from './native-addon.ts';
+import { lz4Package } from './native-packages.ts';
+
+/**
+ * Content is worth decompressing if it is smaller by a sixteenth: headers alone make incompressible
+ * entries smaller by a hundredth.
+ */
+const worthwhile = 15 / 16;
+
+/** What is tried of the content before all of it is compressed. Less is left as it is. */
+const probeBytes = 16 * 1024;
+
+/** Whether a part of the content says that compressing gains. */
+export function isCompressible(content: Buffer): boolean {
+  if (content.length < probeBytes) return false;
+  const middle = (content.length - probeBytes) >>> 1;
+  const probe = content.subarray(middle, middle + probeBytes);
+  return gains(lz4Package().compressSync(probe), probe);
+}
+
+/**
+ * Memory that {@link pack} has written to and nobody needs any more. A fresh megabyte for each
+ * piece costs page faults, and the collector's time.
+ */
+const spare: Buffer[] = [];
+const maxSpare = 8;
+
+function takeTarget(bytes: number): Buffer {
+  const found = spare.pop();
+  if (found !== undefined && found.length >= bytes) return found;
+  buffersSpent(bytes);
+  return Buffer.allocUnsafeSlow(bytes);
+}
+
+/** What {@link pack} gave is not read any more: its memory may be used again. */
+export function doneWith(packed: Buffer): void {
+  if (nativePart !== null && spare.length < maxSpare) spare.push(Buffer.from(packed.buffer));
+}
+
+/** By libuv's threads; null where it would gain little. It depends on the content alone. */
+export async function pack(content: Buffer, native = nativePart): Promise<Buffer | null> {
+  if (native !== null) {
+    const target = takeTarget(native.roomForPacked(content.length));
+    const bytes = await native.pack(content, target);
+    if (bytes > 0) return target.subarray(0, bytes);
+    doneWith(target);
+    if (bytes === 0) return null;
+  }
+  if (!isCompressible(content)) return null;
+  const packed = await lz4Package().compress(content);
+  buffersSpent(packed.length);
+  return gains(packed, content) ? packed : null;
+}
+
+function gains(packed: Buffer, content: Buffer): boolean {
+  return packed.length <= content.length * worthwhile;
+}
+
+/**
+ * The content, in memory of its own. Its size is checked before: lz4-napi trusts its size prefix.
+ * @throws Error saying what is wrong
+ */
+export function unpack(packed: Buffer, maxBytes: number, native = nativePart): Buffer {
+  if (packed.length < 4) throw new Error('it is cut short');
+  const bytes = packed.readUInt32LE();
+  if (bytes > maxBytes) throw new Error(`it states ${bytes} bytes where ${maxBytes} are the most`);
+  if (native !== null) {
+    const target = Buffer.allocUnsafeSlow(bytes);
+    buffersSpent(bytes);
+    if (native.unpack(packed, target)) return target;
+  }
+  const content = lz4Package().uncompressSync(packed);
+  buffersSpent(content.length);
+  return content;
+}

@@ -1,0 +1,158 @@
+/**
+ * The native part (`native/`, in Rust) does bulk work on a megabyte of entries in one call. It is
+ * optional: where it is missing, the TypeScript beside each call does the same, and whatever the
+ * native part refuses is looked at again there, so that both give the same errors.
+ * `npm run build:native` builds it; a packed release brings it for x64 Linux with glibc.
+ */
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+
+import { messageOf } from '../../core/errors.ts';
+
+export interface WantedRun {
+  /** In the file. */
+  readonly position: number;
+  readonly firstIndex: bigint;
+  /** Below 2^32. */
+  readonly maxCount: number;
+  /** As of ReadOptions. */
+  readonly statesPayloads: boolean;
+  readonly hashesLeaves: boolean;
+}
+
+/** Whole entries at the beginning of the bytes that were read. */
+export interface NativeRun {
+  readonly count: number;
+  /**
+   * Where each begins, and the end of the last; `crcCount` CRC-32C of payloads; hashes of the
+   * digest's leaves that lie whole among them, if asked for.
+   */
+  readonly numbers: Uint32Array;
+  /** 0 where another checksum is among them. */
+  readonly crcCount: number;
+  /** Whether they were compared with the payloads. */
+  readonly checked: boolean;
+  /** As of EntryBatch. */
+  readonly oneTerm: boolean;
+  readonly plainNoOps: boolean;
+  readonly hasConfiguration: boolean;
+}
+
+/** Where a record begins in an open file. */
+export interface RecordPlace {
+  readonly file: number;
+  readonly position: number;
+}
+
+/** Records that two segments hold alike; the bytes are those of canonical entries. */
+export interface EqualRecords {
+  readonly count: number;
+  readonly bytes: number;
+  /** Hashes of the digest's leaves that lie whole among them, back to back. */
+  readonly leaves: Uint8Array;
+  /** What lies before the first leaf that begins there, and behind the last that ends there. */
+  readonly head: Uint8Array;
+  readonly tail: Uint8Array;
+  /** Positions of the entries with another term than the one before, and these terms. */
+  readonly termsFrom: Uint32Array;
+  readonly terms: BigInt64Array;
+  /** Payloads of CONFIGURATION entries, not parsed. */
+  readonly configurations: readonly Uint8Array[];
+}
+
+/** What native/src/lib.rs exports; counts are -1, and numbers 0, for a refusal. */
+export interface NativePart {
+  /**
+   * Fills `target` from an open file, and makes canonical entries of the whole records there. Null
+   * for a refusal: `target` is then in no state to be used.
+   */
+  readonly readRecords: (
+    file: number,
+    target: Uint8Array,
+    wanted: WantedRun,
+  ) => Promise<NativeRun | null>;
+  /**
+   * Reads records of two segments, checks them and compares them, up to the first that differs or
+   * that has to be looked at in TypeScript. Null for a refusal.
+   */
+  readonly compareRecords: (
+    one: RecordPlace,
+    other: RecordPlace,
+    firstIndex: bigint,
+    maxCount: number,
+  ) => Promise<EqualRecords | null>;
+  /**
+   * The whole entries that a frame of an image stores, with the hashes of their leaves. `target` is
+   * filled with the content of what is stored packed. Null for a refusal.
+   */
+  readonly decodeEntries: (
+    stored: Uint8Array,
+    target: Uint8Array | null,
+    storedCrc: number,
+    payloadCrcs: boolean,
+  ) => Promise<NativeRun | null>;
+  readonly copyRecords: (
+    bytes: Uint8Array,
+    offsets: Uint32Array,
+    /** Of the payloads; empty: to be computed. */
+    crcs: Uint32Array,
+    target: Uint8Array,
+  ) => boolean;
+  readonly parseCanonical: (bytes: Uint8Array, firstIndex: bigint, offsets: Uint32Array) => number;
+  readonly crc32c: (bytes: Uint8Array) => number;
+  /** Bytes of `target` that are used; 0 where packing gains little. */
+  readonly pack: (content: Uint8Array, target: Uint8Array) => Promise<number>;
+  readonly roomForPacked: (contentBytes: number) => number;
+  readonly unpack: (packed: Uint8Array, target: Uint8Array) => boolean;
+}
+
+/** `INTERFACE_VERSION` in native/src/lib.rs. */
+const interfaceVersion = 6;
+
+/** For a comparison, or in trouble: `off`. */
+const variable = 'QUORUMSHIFT_NATIVE';
+
+const platform = `${process.platform}-${process.arch}`;
+
+interface Loaded {
+  readonly part: NativePart | null;
+  /** Why it is missing; null when it is there. */
+  readonly missing: string | null;
+}
+
+const loaded = load();
+
+/** Null where TypeScript does its work. */
+export const nativePart = loaded.part;
+
+/** Why there is no {@link nativePart}; null when it is there. */
+export const nativePartMissing = loaded.missing;
+
+/**
+ * Where the native part puts offsets of entries, at most so many: those of 1 MiB of the smallest.
+ * What has more is looked at in TypeScript.
+ */
+export const offsetRoom = new Uint32Array(44 * 1024);
+
+/** Where scripts/build-native.mjs puts a file for this platform. */
+export function nativeFile(ending: string): string {
+  return fileURLToPath(new URL(`../../native/${platform}${ending}`, import.meta.url));
+}
+
+function load(): Loaded {
+  const without = (missing: string): Loaded => ({ part: null, missing });
+  if (process.env[variable] === 'off') return without(`${variable}=off is set`);
+  const path = nativeFile('.node');
+  if (!existsSync(path))
+    return without(`there is no native part for ${platform} in this installation`);
+  try {
+    const part = createRequire(import.meta.url)(path) as NativePart & {
+      readonly INTERFACE_VERSION: number;
+    };
+    if (part.INTERFACE_VERSION === interfaceVersion) return { part, missing: null };
+    return without('its native part is of another release ("npm run build:native" builds it)');
+  } catch (error) {
+    return without(`its native part cannot be loaded: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,121 @@
+/** Writes one snapshot's tree and makes all of it durable; its publication is the store's. */
+import { dirname, join } from 'node:path';
+
+import { fail } from '../../../../core/errors.ts';
+import { decodeFileMeta } from '../../../braft-payloads/configuration.ts';
+import type { SnapshotMeta } from '../../../contracts.ts';
+import { auxiliaryToJson, writeSealed } from '../../../files/checksummed-json.ts';
+import type { FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
+import { SnapshotDirectories } from '../../../snapshots/snapshot-directories.ts';
+import {
+  isDirectoryPath,
+  requireNoBytes,
+  SnapshotPaths,
+} from '../../../snapshots/snapshot-path.ts';
+import { encodeSnapshotTable } from '../format/messages.ts';
+import { writeProtobufFile } from '../format/protobuf-file.ts';
+import { writeSnapshotTag } from './prepared-snapshot.ts';
+import {
+  localPathProblem,
+  snapshotAuxiliaryFormat,
+  snapshotAuxiliaryName,
+  snapshotTableName,
+  type StoredSnapshot,
+} from './snapshot-directory.ts';
+import { listedFiles } from './snapshot-files.ts';
+
+export interface SnapshotWriterOptions {
+  readonly files: FileLayer;
+  /** An empty directory. */
+  readonly path: string;
+  readonly meta: SnapshotMeta;
+  /** False once another writer has taken the place. */
+  readonly isCurrent: () => boolean;
+}
+
+export class LocalSnapshotWriter {
+  readonly #options: SnapshotWriterOptions;
+  readonly #paths = new SnapshotPaths();
+  readonly #directories: SnapshotDirectories;
+  readonly #written: { path: string; userMeta: Uint8Array | null }[] = [];
+
+  constructor(options: SnapshotWriterOptions) {
+    this.#options = options;
+    this.#directories = new SnapshotDirectories(options.files, options.path);
+  }
+
+  /** @throws `snapshot.invalid-path`, `limit.exceeded` */
+  async file(
+    file: { readonly path: string; readonly userMeta: Uint8Array | null },
+    bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<void> {
+    const { path, userMeta } = file;
+    this.#requireCurrent();
+    const reason = localPathProblem(path);
+    if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
+    requireFileMeta(path, userMeta);
+    const mode = this.#paths.add(path) ? 'create' : 'create-exclusive';
+    await this.#directories.makeFor(path);
+    if (isDirectoryPath(path)) await requireNoBytes(path, bytes);
+    else await this.#write(join(this.#options.path, path), mode, bytes);
+    this.#written.push({ path, userMeta });
+  }
+
+  #requireCurrent(): void {
+    if (this.#options.isCurrent()) return;
+    throw fail('instance.closed', { action: 'write snapshot in', instance: this.#options.path });
+  }
+
+  async #write(
+    path: string,
+    mode: FileOpenMode,
+    bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<void> {
+    const file = await this.#options.files.open(path, mode);
+    try {
+      let at = 0;
+      for await (const piece of bytes) {
+        await file.write(piece, at);
+        at += piece.length;
+      }
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Everything durable, with the table that makes it a snapshot. */
+  async prepare(tag: string | null): Promise<StoredSnapshot> {
+    this.#requireCurrent();
+    const { files, path, meta } = this.#options;
+    await this.#directories.sync();
+    if (meta.auxiliary.size > 0) {
+      const value = auxiliaryToJson(meta.auxiliary);
+      await writeSealed(files, join(path, snapshotAuxiliaryName), {
+        format: snapshotAuxiliaryFormat,
+        value,
+      });
+    }
+    const listed = listedFiles(this.#written);
+    const table = listed.map((file) => ({
+      name: Buffer.from(file.path),
+      fileMeta: file.userMeta === null ? null : Buffer.from(file.userMeta),
+    }));
+    const message = encodeSnapshotTable({ meta, files: table });
+    await writeProtobufFile(files, join(path, snapshotTableName), message);
+    if (tag !== null) await writeSnapshotTag(files, path, tag);
+    await files.syncDirectory(dirname(path));
+    return { path, meta, files: listed };
+  }
+}
+
+/** braft keeps a LocalFileMeta for each file, and could not load other bytes. */
+function requireFileMeta(path: string, userMeta: Uint8Array | null): void {
+  if (userMeta === null || decodeFileMeta(userMeta) !== null) return;
+  throw fail('limit.exceeded', {
+    family: 'local',
+    what: "a snapshot file's user metadata",
+    limit: "braft's LocalFileMeta",
+    actual: `that of "${path}" is not`,
+  });
+}

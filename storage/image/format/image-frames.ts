@@ -1,0 +1,243 @@
+/**
+ * Reads the frames of an image one after the other. The checksums of a frame's header and of its
+ * stored bytes are checked before its content is used. The next is read and decoded meanwhile.
+ */
+
+import { ownMemory, PieceSlots } from '../../bulk/buffer-pool.ts';
+import { bulkCrc32c } from '../../bulk/crc32c.ts';
+import { nativePart } from '../../bulk/native-addon.ts';
+import { Blake3Hasher } from '../../bulk/native-packages.ts';
+import { runChecksums } from '../../bulk/run-checksums.ts';
+import { batchOfRun, indexOffset, type EntryBatch } from '../../entry-batch.ts';
+import type { ByteCursor } from '../image-source.ts';
+import {
+  corrupt,
+  decodeTrailer,
+  frameHeaderBytes,
+  ignorableFlag,
+  imageMinor,
+  integrityContext,
+  isBulk,
+  lz4Flag,
+  maxChunkBytes,
+  preambleBytes,
+  readFrameHeader,
+  readPreamble,
+  Section,
+  sectionVersion,
+  unsupported,
+  type FrameHeader,
+} from './image-format.ts';
+
+/**
+ * One frame, its checksums verified. What is stored lies in memory of its own, or is valid as long
+ * as {@link FrameMemory} says.
+ */
+export interface Frame extends FrameHeader {
+  readonly offset: number;
+  readonly stored: Buffer;
+  /** Of the entries stored, where they were asked for and the frame holds whole ones. */
+  readonly payloadCrc32c: Uint32Array | null;
+  /** What looks like whole entries, taken apart already. */
+  readonly entries: EntryBatch | null;
+}
+
+export interface ReadImageOptions {
+  /**
+   * A batch of entries is done with when the section after the next is asked for, as it is by a
+   * consumer behind `prefetch` that is done with one when it asks for the next: its memory is used
+   * again.
+   */
+  readonly passing?: boolean;
+  /**
+   * Batches have `payloadCrc32c` where it costs less here than behind: of what is stored without
+   * compression a frame's checksum follows from those of the payloads. The native part computes
+   * both faster than one follows from the other.
+   */
+  readonly payloadCrc32c?: boolean;
+}
+
+/**
+ * Known frames in order, the last one END with the hash of all before it right.
+ * @throws `image.corrupt` naming the byte offset; `image.unsupported-version`
+ */
+export async function* readFrames(
+  cursor: ByteCursor,
+  options: ReadImageOptions & { readonly memory: FrameMemory },
+): AsyncGenerator<Frame> {
+  const integrity = Blake3Hasher.newDeriveKey(integrityContext);
+  const preamble = Buffer.alloc(preambleBytes);
+  await cursor.fill(preamble);
+  const minor = readPreamble(preamble);
+  integrity.update(preamble);
+  const head = Buffer.alloc(frameHeaderBytes);
+  await cursor.fill(head);
+  let pending = beginFrame(cursor, options, { head, sequence: 0n });
+  try {
+    for (;;) {
+      const { read, decoded } = await pending;
+      const { header, bytes } = read;
+      const last = header.section === Section.END;
+      const next = { head: bytes.subarray(header.storedBytes), sequence: header.sequence + 1n };
+      // While this one is checked and used.
+      if (!last) pending = beginFrame(cursor, options, next);
+      const frame = (await decoded) ?? checkedFrame(read, options);
+      if (last) {
+        requireIntegrity(frame, integrity.digestBuffer());
+        if (!(await cursor.atEnd())) throw corrupt(cursor.offset, 'bytes follow its end');
+        yield frame;
+        return;
+      }
+      integrity.update(read.head);
+      if (!isBulk(header.section)) integrity.update(frame.stored);
+      if (isKnown(frame, minor)) yield frame;
+    }
+  } finally {
+    await pending.catch(() => {});
+  }
+}
+
+/** One frame as it was read: its header is checked, nothing else. */
+interface RawFrame {
+  readonly header: FrameHeader;
+  readonly head: Buffer;
+  readonly offset: number;
+  /** What it stores and, but for the last, the header of the next frame: one read for each. */
+  readonly bytes: Buffer;
+}
+
+/** Its failure is thrown where it is awaited, and is not unhandled until then. */
+function beginFrame(
+  cursor: ByteCursor,
+  options: ReadImageOptions & { readonly memory: FrameMemory },
+  due: { readonly head: Buffer; readonly sequence: bigint },
+): Promise<{ readonly read: RawFrame; readonly decoded: Promise<Frame | null> }> {
+  const frame = readFrame(cursor, options.memory, due).then((read) => {
+    const decoded = nativeFrame(read, options);
+    decoded.catch(() => {});
+    return { read, decoded };
+  });
+  frame.catch(() => {});
+  return frame;
+}
+
+async function readFrame(
+  cursor: ByteCursor,
+  memory: FrameMemory,
+  due: { readonly head: Buffer; readonly sequence: bigint },
+): Promise<RawFrame> {
+  const offset = cursor.offset - frameHeaderBytes;
+  // Its memory may be used again.
+  const head = Buffer.from(due.head);
+  const header = readFrameHeader(head, offset);
+  if (header.sequence !== due.sequence) {
+    throw corrupt(offset, `frame ${header.sequence} is where frame ${due.sequence} is due`);
+  }
+  const last = header.section === Section.END;
+  const bytes = memory.take(header, header.storedBytes + (last ? 0 : frameHeaderBytes));
+  await cursor.fill(bytes);
+  return { header, head, offset, bytes };
+}
+
+/** @throws `image.corrupt` when what it stores is not what its header says */
+function checkedFrame({ header, offset, bytes }: RawFrame, options: ReadImageOptions): Frame {
+  const stored = bytes.subarray(0, header.storedBytes);
+  const isPlainLog = header.section === Section.LOG && !(header.flags & lz4Flag);
+  const isWanted = options.payloadCrc32c === true && isPlainLog && nativePart === null;
+  const run = isWanted ? runChecksums(stored) : null;
+  if ((run?.whole ?? bulkCrc32c(stored)) !== header.storedCrc) {
+    throw corrupt(offset + frameHeaderBytes, 'the checksum of a frame is wrong');
+  }
+  return { ...header, offset, stored, payloadCrc32c: run?.payloads ?? null, entries: null };
+}
+
+/** By another thread, all that is to do for a frame of whole entries; null for any other. */
+async function nativeFrame(
+  { header, offset, bytes }: RawFrame,
+  { memory, payloadCrc32c = false }: ReadImageOptions & { readonly memory: FrameMemory },
+): Promise<Frame | null> {
+  if (nativePart === null || header.section !== Section.LOG) return null;
+  const stored = bytes.subarray(0, header.storedBytes);
+  const target = header.flags & lz4Flag ? memory.takeContent(header) : null;
+  const run = await nativePart.decodeEntries(stored, target, header.storedCrc, payloadCrc32c);
+  if (run === null) {
+    if (target !== null) memory.leaveContent(target);
+    return null;
+  }
+  const content = target ?? stored;
+  const entries = batchOfRun(content, content.readBigInt64BE(indexOffset), run);
+  return { ...header, offset, stored, payloadCrc32c: null, entries };
+}
+
+/**
+ * Memory for what frames store and for what it becomes, used again where that is dead by then. One
+ * frame is with the consumer while others are read, and the parts of a large entry are many that it
+ * never sees: so the reader says what has become of each. Compressed content of files is
+ * decompressed at once: two slots in turn are enough.
+ */
+export class FrameMemory {
+  /** Of the log; null where the consumer keeps what it gets. */
+  readonly #stored: PieceSlots | null;
+  readonly #contents: PieceSlots | null;
+  readonly #compressed: Buffer[] = [];
+  #taken = 0;
+
+  constructor({ passing = false }: ReadImageOptions) {
+    this.#stored = passing ? new PieceSlots(maxChunkBytes + frameHeaderBytes) : null;
+    this.#contents = passing ? new PieceSlots(maxChunkBytes) : null;
+  }
+
+  /** Of a frame with `header`. */
+  take(header: FrameHeader, bytes: number): Buffer {
+    const isLog = header.section === Section.LOG;
+    if (isLog && this.#stored !== null) return this.#stored.take(bytes);
+    if (header.flags & lz4Flag && !isLog) return this.#inTurn(bytes);
+    return ownMemory(bytes);
+  }
+
+  /** For the decompressed content of a frame. */
+  takeContent(header: FrameHeader): Buffer {
+    const slots = header.section === Section.LOG ? this.#contents : null;
+    return slots?.take(header.contentBytes) ?? ownMemory(header.contentBytes);
+  }
+
+  /** It was not filled. */
+  leaveContent(content: Buffer): void {
+    this.#contents?.putBack(content);
+  }
+
+  /** The frame was decoded. Its content is what the consumer gets, or was copied. */
+  decoded(frame: Frame, content: Buffer, isGiven: boolean): void {
+    if (frame.section !== Section.LOG) return;
+    const what = isGiven ? 'give' : 'putBack';
+    this.#stored?.[what](frame.stored);
+    if (content !== frame.stored) this.#contents?.[what](content);
+  }
+
+  #inTurn(bytes: number): Buffer {
+    this.#taken = 1 - this.#taken;
+    this.#compressed[this.#taken] ??= Buffer.allocUnsafeSlow(maxChunkBytes + frameHeaderBytes);
+    return (this.#compressed[this.#taken] as Buffer).subarray(0, bytes);
+  }
+}
+
+function requireIntegrity(frame: Frame, actual: Buffer): void {
+  const { integrity } = decodeTrailer(frame.stored, frame.offset);
+  if (!actual.equals(integrity)) {
+    throw corrupt(frame.offset, 'the hash of what comes before its end is wrong');
+  }
+}
+
+/** Whether this reader decodes the section; false for one that may be passed over (IMG-4). */
+function isKnown(frame: Frame, minor: number): boolean {
+  const sections: readonly number[] = Object.values(Section);
+  const known = sections.includes(frame.section) && frame.version === sectionVersion;
+  const isLeftOut = frame.section === Section.LEFT_OUT;
+  const wanted = isLeftOut ? ignorableFlag : 0;
+  const isPlain = frame.flags === wanted && (!isLeftOut || minor > 0);
+  if (known && (isPlain || (frame.flags === lz4Flag && isBulk(frame.section)))) return true;
+  if (minor > imageMinor && !known && (frame.flags & ignorableFlag) !== 0) return false;
+  const what = `section ${frame.section} of version ${frame.version} with flags ${frame.flags}`;
+  if (minor > imageMinor) throw unsupported(`1.${minor} with ${what} at byte ${frame.offset}`);
+  throw corrupt(frame.offset, `${what} is unknown`);
+}

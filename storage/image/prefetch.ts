@@ -1,2 +1,0 @@
-/** Where programs of earlier releases import it from. */
-export { prefetch } from '../prefetch.ts';

@@ -1,0 +1,35 @@
+/** The directories in a snapshot's tree while its files are written. */
+import { join } from 'node:path';
+
+import type { FileLayer } from '../files/file-layer.ts';
+import { isDirectoryPath, parentsOf, placeInTree } from './snapshot-path.ts';
+
+export class SnapshotDirectories {
+  readonly #files: FileLayer;
+  readonly #tree: string;
+  /** Parents first. */
+  readonly #made = new Set<string>();
+
+  constructor(files: FileLayer, tree: string) {
+    this.#files = files;
+    this.#tree = tree;
+  }
+
+  /** Makes those that lead to the file, and `path` itself where it is one. */
+  async makeFor(path: string): Promise<void> {
+    const place = placeInTree(path);
+    const itself = isDirectoryPath(path) ? [place] : [];
+    for (const directory of [...parentsOf(place), ...itself]) {
+      if (this.#made.has(directory)) continue;
+      await this.#files.makeDirectory(join(this.#tree, directory));
+      this.#made.add(directory);
+    }
+  }
+
+  /** Makes the names in them durable; the tree's own are left to the caller. */
+  async sync(): Promise<void> {
+    for (const directory of [...this.#made].toReversed()) {
+      await this.#files.syncDirectory(join(this.#tree, directory));
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Names of a snapshot's files, the same for every family. A name is kept as the service gave it,
+ * since services ask for it again by the same text: `/max_id.json` and `./data` are names besides
+ * `max_id.json` and `data`, of the same places in the tree.
+ *
+ * A name that ends in "/" is a directory that was given as one file. What lies in it follows under
+ * names that begin with its own, without user metadata unless it was given by itself too.
+ */
+import { fail } from '../../core/errors.ts';
+
+/** NAME_MAX of Linux file systems, in bytes of UTF-8. */
+const maxNameBytes = 255;
+/** PATH_MAX is 4096 with the directory in front; the rest is left to that. */
+const maxPathBytes = 2048;
+
+/** What is wrong with `path`, in words; null when it can be used. */
+export function snapshotPathFault(path: string): string | null {
+  if (path === '') return 'it is empty';
+  if (Buffer.from(path).toString() !== path) return 'it is not UTF-8';
+  if (path.includes('\0')) return 'it has a zero byte';
+  if (Buffer.byteLength(path) > maxPathBytes) return `it has more than ${maxPathBytes} bytes`;
+  for (const name of path.split('/')) {
+    if (name === '..') return 'it has the part ".."';
+    if (Buffer.byteLength(name) > maxNameBytes) return `a part has more than ${maxNameBytes} bytes`;
+  }
+  return placeInTree(path) === '' ? "it is the snapshot's own directory" : null;
+}
+
+/** Where the file lies, from the tree's root: `a/b` for `/a/./b`. */
+export function placeInTree(path: string): string {
+  const names = path.split('/');
+  return names.filter((name) => name !== '' && name !== '.').join('/');
+}
+
+export function isDirectoryPath(path: string): boolean {
+  return path.endsWith('/');
+}
+
+/** The names given so far in one snapshot: each once, and no place both a file and a directory. */
+export class SnapshotPaths {
+  readonly #names = new Set<string>();
+  /** By place. */
+  readonly #files = new Set<string>();
+  readonly #directories = new Set<string>();
+
+  /**
+   * Answers whether another name has given the same file already, as `./data` after `data`.
+   * @throws `snapshot.invalid-path`
+   */
+  add(path: string): boolean {
+    const reason = snapshotPathFault(path) ?? this.#collision(path);
+    if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
+    const place = placeInTree(path);
+    const isAgain = this.#files.has(place);
+    this.#names.add(path);
+    (isDirectoryPath(path) ? this.#directories : this.#files).add(place);
+    for (const directory of parentsOf(place)) this.#directories.add(directory);
+    return isAgain;
+  }
+
+  #collision(path: string): string | null {
+    if (this.#names.has(path)) return 'it is given twice';
+    const place = placeInTree(path);
+    const isFile = !isDirectoryPath(path);
+    if (isFile && this.#directories.has(place)) return 'it is a directory of another file';
+    const above = isFile ? parentsOf(place) : [...parentsOf(place), place];
+    const file = above.find((directory) => this.#files.has(directory));
+    return file === undefined ? null : `"${file}" is a file`;
+  }
+}
+
+/** A directory has a name and no bytes. @throws `snapshot.invalid-path` */
+export async function requireNoBytes(
+  path: string,
+  bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<void> {
+  for await (const piece of bytes) {
+    if (piece.length === 0) continue;
+    throw fail('snapshot.invalid-path', { path, reason: 'it ends in "/" and has bytes' });
+  }
+}
+
+/** `a`, `a/b` for `a/b/c`. */
+export function parentsOf(place: string): string[] {
+  const names = place.split('/').slice(0, -1);
+  return names.map((_, i) => names.slice(0, i + 1).join('/'));
+}
+
+/** Order of files in a snapshot: by the bytes of their paths. */
+export function byPathBytes(a: { readonly path: string }, b: { readonly path: string }): number {
+  return Buffer.compare(Buffer.from(a.path), Buffer.from(b.path));
+}

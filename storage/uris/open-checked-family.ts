@@ -1,0 +1,74 @@
+/**
+ * Opens an instance that a person has named. Under the scheme of another family sound storage looks
+ * damaged, and the remedy for damage would cost the replica its state.
+ */
+import { posix } from 'node:path';
+
+import { fail, hasCode } from '../../core/errors.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import type { Instance, InstanceUris, OpenContext } from '../contracts.ts';
+import type { FamilyRegistry } from '../family-registry.ts';
+import { parseUri } from './instance-uris.ts';
+
+/** What an opening by a wrong name ends with. */
+const doubtful = ['data.corrupt', 'instance.missing', 'io.failed'] as const;
+
+/** Read-only. @throws `instance.misnamed`, and what the family throws */
+export async function openNamed(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  context: OpenContext,
+): Promise<Instance> {
+  try {
+    return await families.open(uris, 'read-only', context);
+  } catch (error) {
+    if (doubtful.some((code) => hasCode(error, code))) {
+      await requireOwnName(families, uris, context, error);
+    }
+    throw error;
+  }
+}
+
+/** @throws `instance.misnamed` where another family has its storage at the place */
+export async function requireOwnName(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  context: OpenContext,
+  cause?: unknown,
+): Promise<void> {
+  const actual = await otherName(families, uris, context);
+  if (actual === null) return;
+  throw fail('instance.misnamed', { instance: instanceText(uris), actual }, { cause });
+}
+
+/** By another scheme, or without the `log` of its directory; null: nothing opens so either. */
+async function otherName(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  { files }: OpenContext,
+): Promise<string | null> {
+  const named = families.familyOf(uris);
+  const short = instanceText(uris);
+  // Places that were named one by one have no other name.
+  if (short === uris.log && uris.meta !== uris.log) return null;
+  const { scheme, parameter } = parseUri(short);
+  const others = families.families.filter((family) => family !== named);
+  const names = others.map(({ schemes }) => `${schemes[0]}://${parameter}`);
+  if (posix.basename(parameter) === 'log') names.push(`${scheme}://${posix.dirname(parameter)}`);
+  for (const name of names) if (await opens(families, name, { files })) return name;
+  return null;
+}
+
+async function opens(
+  families: FamilyRegistry,
+  uri: string,
+  context: OpenContext,
+): Promise<boolean> {
+  try {
+    await (await families.open(families.expand(uri), 'read-only', context)).close();
+    return true;
+  } catch (error) {
+    // A process that runs on it knows it.
+    return hasCode(error, 'instance.locked');
+  }
+}

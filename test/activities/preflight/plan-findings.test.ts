@@ -1,0 +1,60 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { describe, expect, test } from 'vitest';
+
+import { instanceUris } from '../../../cli/options/instance-options.ts';
+import { findingText } from '../../../cli/text/plan-text.ts';
+import { mayMount } from '../../setup/may-mount.ts';
+import { families, mountNew, planMachine } from './plan-machine.ts';
+
+test.runIf(mayMount()).each([
+  [14, ['free inodes']],
+  [200, []],
+  [0, []],
+])('a file system with a limit of %i inodes is refused by %j [ROLL-2]', async (limit, checks) => {
+  const { data, plan } = await planMachine();
+  await mountNew(join(data, 'new'), ['-t', 'tmpfs', '-o', `nr_inodes=${limit}`]);
+  const findings = await plan({ target: `sqlite://${data}/new/second` });
+  expect(findings.filter(({ ok }) => !ok).map(({ check }) => check)).toEqual(checks);
+});
+
+test('stop and start hooks without repoint pass with a warning that the plan prints', async () => {
+  const { plan } = await planMachine();
+  const hook = { exec: ['/bin/true'] };
+  const findings = await plan({ hooks: { stop: hook, start: hook } });
+  expect(findings).toMatchObject([{ check: 'repoint hook', ok: true }]);
+  expect(findings.map(findingText).join('')).toMatch(/warning.*no "repoint".*\n.*what to do: add/);
+  expect(await plan({ hooks: { stop: hook, start: hook, repoint: hook } })).toEqual([]);
+  expect(await plan()).toEqual([]);
+});
+
+describe('a local path with white space, where that directory exists too [FAM-9]', () => {
+  const apart = (base: string) => ({
+    log: `local://${base}/log`,
+    meta: `local://${base}/raft_meta`,
+    snapshot: `local://${base}/snapshot`,
+  });
+
+  test('is refused by commands, which name both', async () => {
+    const { data, source } = await planMachine();
+    const typed = `${data}/fir st`;
+    expect(instanceUris(families, `local://${typed}`)).toEqual(source);
+    await mkdir(typed);
+    const both = new RegExp(`leads to "${data}/first".* but "${typed}" exists`);
+    expect(() => instanceUris(families, `local://${typed}`)).toThrow(both);
+    expect(() => instanceUris(families, undefined, apart(typed))).toThrow(both);
+    expect(instanceUris(families, `local://${data}/first`)).toEqual(source);
+    expect(instanceUris(families, `sqlite://${typed}`).log).toBe(`sqlite://${typed}`);
+  });
+
+  test('is refused by the agent, which warns if the white space was dropped on the way', async () => {
+    const { data, plan } = await planMachine();
+    await mkdir(`${data}/fir st`);
+    await mkdir(`${data}/sec ond`);
+    expect(await plan({ source: apart(`${data}/fir st`) })).toMatchObject([
+      { ok: false, code: 'uri.ambiguous' },
+    ]);
+    expect(await plan()).toMatchObject([{ ok: true, measured: expect.stringContaining('fir st') }]);
+  });
+});

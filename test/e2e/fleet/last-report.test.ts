@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest';
+
+import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
+import { clusterWorkflowId } from '../../../core/ids.ts';
+import { quiet } from '../../../core/log.ts';
+import { memberReportSignal, type MemberStatus } from '../../../workflows/messages.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { given, withClusters } from '../../soak/fleet/steered-clusters.ts';
+import { eventually } from '../support/eventually.ts';
+
+const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
+
+/** Machines answer late: the report is there before their records are. */
+const campaign = { bin, clusters: 1, actions: 0, delayMs: 300, seed: 5, patienceMs: 0, log: quiet };
+
+test.skipIf(missing('temporal'))(
+  'a rollout that is started again goes on, though a last report came before it read the records',
+  () =>
+    withClusters(campaign, {}, async ({ temporal }, [rollout]) => {
+      if (rollout === undefined) throw new Error('there is one cluster');
+      const { cluster } = rollout;
+      const client = new ClusterClient({ client: temporal, identity: 'operator' });
+      const run = temporal.workflow.getHandle(clusterWorkflowId(cluster));
+      const untilOne = (what: string, is: (one: MemberStatus) => boolean) =>
+        eventually(what, async () => (await client.status(cluster)).status?.members.find(is));
+      await client.start(rollout);
+      const { member } = await untilOne('one to begin', (one) => one.report?.phase != null);
+      await client.rollback(cluster, { member, reason: given });
+      const { report } = await untilOne('it to be back', (one) => one.report?.outcome != null);
+      if (report === null) throw new Error('it has reported');
+      await run.terminate(given);
+
+      await client.start(rollout);
+      await run.signal(memberReportSignal, report);
+      const again = await untilOne('its second try', ({ migrationId }) => migrationId === 'r-s2');
+      expect(again.member).toBe(member);
+    }),
+);

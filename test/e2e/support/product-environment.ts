@@ -1,0 +1,116 @@
+/**
+ * Quorumshift as its users run it: agents, control workers and commands, each a process of its own,
+ * against a Temporal server. What the tests' environments of a replica, a cluster and a fleet have
+ * in common.
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import type { Client } from '@temporalio/client';
+
+import { messageOf } from '../../../core/errors.ts';
+import {
+  connectClient,
+  type TemporalTarget,
+} from '../../../worker/temporal/temporal-connection.ts';
+import { eventually } from './eventually.ts';
+import { ReadyProcesses } from './ready-processes.ts';
+
+/** Steps wait for disks and each other. A test's time-out is longer, so it shows what it saw. */
+const patienceMs = 220_000;
+
+/** Of a status, enough to see where it stands. */
+const shownCharacters = 6000;
+
+/** What every environment begins with. */
+export interface Beginnings {
+  /** A directory of its own, removed at the end. */
+  readonly root: string;
+  readonly server: TemporalTarget;
+  readonly temporal: Client;
+}
+
+export async function begin(name: string, server: TemporalTarget): Promise<Beginnings> {
+  const root = await mkdtemp(join(tmpdir(), `quorumshift-${name}-`));
+  return { root, server, temporal: await connectClient(server) };
+}
+
+export abstract class ProductEnvironment {
+  readonly root: string;
+  readonly temporal: Client;
+  readonly #server: TemporalTarget;
+  readonly #processes = new ReadyProcesses();
+
+  protected constructor({ root, server, temporal }: Beginnings) {
+    this.root = root;
+    this.temporal = temporal;
+    this.#server = server;
+  }
+
+  get address(): string {
+    return this.#server.address;
+  }
+
+  /** What its processes and commands are given. */
+  get env(): Readonly<Record<string, string>> {
+    const { address, namespace } = this.#server;
+    return { TEMPORAL_ADDRESS: address, TEMPORAL_NAMESPACE: namespace, NO_COLOR: '1' };
+  }
+
+  path(...names: string[]): string {
+    return join(this.root, ...names);
+  }
+
+  /** `quorumshift <args>`, by a name of the test's own; returns what it says once it is ready. */
+  protected async launch(name: string, args: readonly string[], command?: string): Promise<string> {
+    return this.#processes.start(name, args, this.env, command);
+  }
+
+  /** kill -9, then waits for the end. */
+  async kill(name: string): Promise<void> {
+    await this.#processes.kill(name);
+  }
+
+  /** Everything that was launched, at once. */
+  async killAll(): Promise<void> {
+    await this.#processes.killAll();
+  }
+
+  /** The end of what all have printed. */
+  get log(): string {
+    return this.#processes.log;
+  }
+
+  /** The status once it is as `holds` says; a failure shows the last one, and the log. */
+  protected async statusOnce<Status>(
+    ask: () => Promise<{ readonly status: Status | null }>,
+    what: string,
+    holds: (status: Status) => boolean,
+  ): Promise<Status> {
+    let seen: unknown = null;
+    const look = async () => {
+      try {
+        const answer = await ask();
+        seen = answer;
+        return answer.status !== null && holds(answer.status) ? answer.status : null;
+      } catch (error) {
+        // A server that was killed is back in a moment.
+        seen = messageOf(error);
+        return null;
+      }
+    };
+    try {
+      return await eventually(what, look, patienceMs);
+    } catch (error) {
+      const shown = JSON.stringify(seen, null, 1).slice(0, shownCharacters);
+      throw new Error(`${messageOf(error)}\n${shown}\n${this.log}`, { cause: error });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.killAll();
+    await this.temporal.connection.close();
+    await rm(this.root, { recursive: true, force: true });
+  }
+}

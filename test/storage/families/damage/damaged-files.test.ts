@@ -1,0 +1,104 @@
+import { deepStrictEqual, ok } from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+
+import { afterAll, beforeAll, describe, test } from 'vitest';
+
+import type { StateDump } from '../../../../storage/testing/state-dump.ts';
+import { dumpModel } from '../../../../storage/testing/state-model.ts';
+import { isLong } from '../../../setup/long.ts';
+import {
+  damageFile,
+  filesBelow,
+  flipsOf,
+  isBeginningOf,
+  lossesOf,
+  opened,
+  type Damage,
+} from './damage-map.ts';
+import { damagedLife, finalModel, type LifeEnd } from './ended-life.ts';
+
+/** Another seed flips other bits of another instance; more of each file take longer. */
+const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? 1);
+const flips = Number(process.env['QUORUMSHIFT_FLIPS'] ?? (isLong ? 6 : 3));
+
+let root = '';
+
+beforeAll(async () => {
+  root = await mkdtemp(join(tmpdir(), 'quorumshift-damage-'));
+});
+
+afterAll(async () => {
+  await rm(root, { recursive: true, force: true });
+});
+
+async function endedLife(scheme: string, end: LifeEnd): Promise<string> {
+  const place = join(root, `${scheme}-${end}`);
+  const script = fileURLToPath(new URL('./ended-life.js', import.meta.url));
+  const life = spawn(process.execPath, [script, `${scheme}://${place}`, `${seed}`, '0', end], {
+    stdio: 'inherit',
+  });
+  deepStrictEqual(await once(life, 'exit'), [null, 'SIGKILL'], `seed ${seed}`);
+  return place;
+}
+
+/** braft's format has no checksum for these. */
+const isUnchecked = (scheme: string, name: string) =>
+  scheme === 'local' && /^(snapshot\/|log\/log_meta$|raft_meta\/raft_meta$)/.test(name);
+
+interface Case {
+  readonly place: string;
+  readonly scheme: string;
+  readonly damages: (bytes: number, seed: number) => readonly Damage[];
+  readonly isAllowed: (found: StateDump) => boolean;
+}
+
+/** Damages each file in each way, in a copy of the instance, and opens it: what it came to. */
+async function outcomes({ place, scheme, damages, isAllowed }: Case) {
+  const copy = `${place}-copy`;
+  const wrong: string[] = [];
+  let refused = 0;
+  for (const [i, name] of (await filesBelow(place)).entries()) {
+    if (isUnchecked(scheme, name)) continue;
+    const { length } = await readFile(join(place, name));
+    for (const [j, damage] of damages(length, seed + i).entries()) {
+      await cp(place, copy, { recursive: true });
+      if (await damageFile(join(copy, name), damage)) {
+        const mode = (i + j) % 3 === 0 ? 'read-only' : 'read-write';
+        const found = await opened(`${scheme}://${copy}`, mode);
+        if (found instanceof Error) refused += 1;
+        else if (!isAllowed(found)) {
+          const { firstIndex, lastIndex, meta } = found;
+          const what = `${damage.kind} at ${damage.at} of ${name}, ${mode}`;
+          wrong.push(`${what}: entries ${firstIndex} to ${lastIndex}, ${meta}`);
+        }
+      }
+      await rm(copy, { recursive: true });
+    }
+  }
+  return { wrong, refused };
+}
+
+describe.each(['rocksdb', 'sqlite', 'local'])('a %s instance', (scheme) => {
+  test.each(['stopped', 'killed'] as const)('%s, then damaged [FAM-11]', async (end) => {
+    const place = await endedLife(scheme, end);
+    const state = dumpModel(finalModel(damagedLife(seed, 0)));
+    const isSame = (found: StateDump) => isDeepStrictEqual(found, state);
+    const damages = (bytes: number, of: number) => flipsOf(bytes, { count: flips, seed: of });
+    const flipped = await outcomes({ place, scheme, damages, isAllowed: isSame });
+    deepStrictEqual(flipped.wrong, [], `a flipped bit, seed ${seed}`);
+    ok(flipped.refused > 0, 'no flipped bit was noticed');
+
+    // What no check can tell from an append that was never acknowledged (FAM-11).
+    const mayEndEarlier = end === 'killed' || scheme === 'local';
+    const isAllowed = mayEndEarlier ? (found: StateDump) => isBeginningOf(found, state) : isSame;
+    const lost = await outcomes({ place, scheme, damages: lossesOf, isAllowed });
+    deepStrictEqual(lost.wrong, [], `a lost part, seed ${seed}`);
+    ok(lost.refused > 0, 'no lost part was noticed');
+  });
+});

@@ -1,0 +1,31 @@
+/**
+ * The agent as a child process of `dev` or the quickstart: what agent-process.ts starts. Its first
+ * message says what to run; it answers once it is ready, or with what is in the way.
+ */
+import { once } from 'node:events';
+
+import { QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { processLog } from '../process-log.ts';
+import type { ChildAnswer, ChildOrder } from './agent-process.ts';
+import { runAgent } from './run-agent.ts';
+
+// Whoever started it was killed: it must not be in the way of the next one.
+process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+
+const [order] = (await once(process, 'message')) as [ChildOrder];
+let isReady = false;
+try {
+  const log = processLog('agent', order.logFormat);
+  await runAgent({ ...order, log }, (stop) => {
+    process.once('SIGTERM', stop);
+    isReady = true;
+    process.send?.({ ready: true } satisfies ChildAnswer);
+  });
+  process.exit(0);
+} catch (error) {
+  const message = messageOf(error);
+  const known =
+    error instanceof QuorumshiftError ? { code: error.code, details: error.details } : null;
+  if (isReady) process.stderr.write(`${message}\n`);
+  process.send?.({ ready: false, message, known } satisfies ChildAnswer, () => process.exit(1));
+}

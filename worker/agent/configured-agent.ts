@@ -1,0 +1,24 @@
+/** What the activities of this machine work with, by the agent's configuration. */
+import type { AgentContext } from '../../activities/agent-context.ts';
+import { configuredAdapters } from '../../activities/members/adapters/registry.ts';
+import type { Log } from '../../core/log.ts';
+import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { findHolders } from '../../storage/binding/fences/open-files.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { agentIdentity, computerIdentity, processText } from './agent-identity.ts';
+
+export async function agentContext(config: AgentConfig, log: Log): Promise<AgentContext> {
+  const agentId = await agentIdentity(nodeFileLayer, config.stateDir);
+  return {
+    config,
+    agentId,
+    runsOn: { computer: await computerIdentity(config.stateDir), process: processText() },
+    files: nodeFileLayer,
+    families: defaultFamilies(),
+    findHolders,
+    now: () => new Date(),
+    memberAdapter: configuredAdapters(config),
+    log,
+  };
+}

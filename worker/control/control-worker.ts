@@ -1,0 +1,98 @@
+/**
+ * The control worker: runs workflows, touches no machine. Any number of them may run. Each serves
+ * two task queues: new runs have the code in `workflows/`, and runs that an earlier release began
+ * have the code that they began with.
+ */
+import { Client } from '@temporalio/client';
+import { Worker, type NativeConnection } from '@temporalio/worker';
+
+import { createSignalActivities } from '../../activities/control/send-signals.ts';
+import { controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import { drain } from '../temporal/drain.ts';
+import { connectClient } from '../temporal/temporal-connection.ts';
+import { moveSchedules } from './move-schedules.ts';
+import { releasedWorkflows } from './released-workflows.ts';
+import { workflowBundle } from './workflow-bundle.ts';
+
+/**
+ * What is meant for a worker that was killed waits this long for it. Shorter, one that is only busy
+ * is passed over, and another worker has to replay the run's whole history.
+ */
+const stickyTimeoutMs = 5_000;
+
+/** What is under way may finish before a stop. */
+const shutdownGraceMs = 5_000;
+
+/** Each cached workflow holds some 100 kB. */
+const maxCachedWorkflows = 500;
+
+/** Released runs only become fewer. One that is not cached is replayed from its history. */
+const maxCachedReleased = 100;
+
+/** The fewest that the SDK allows: one for new tasks, one for those of cached workflows. */
+const releasedPollers = { type: 'simple-maximum', maximum: 2 } as const;
+
+/** Batches of signals that are sent at once: more would only wait in the server. */
+const signalBatches = 8;
+
+/** Each keeps a place for a batch. The other places are for those that come without a poll. */
+const signalPollers = { type: 'simple-maximum', maximum: 2 } as const;
+
+export interface ControlWorker {
+  /** Resolves when it has drained; rejects when it failed. */
+  run(): Promise<void>;
+  shutdown(): void;
+}
+
+export async function createControlWorker(options: {
+  readonly connection: NativeConnection;
+  readonly namespace: string;
+  readonly log: Log;
+  /** Of the server. Without it signals share the workers' connection, which retries too long. */
+  readonly address?: string;
+}): Promise<ControlWorker> {
+  const { connection, namespace, address } = options;
+  const client = address === undefined ? null : await connectClient({ address, namespace });
+  const shared = {
+    connection,
+    namespace,
+    stickyQueueScheduleToStartTimeout: stickyTimeoutMs,
+    shutdownGraceTime: shutdownGraceMs,
+  };
+  const workers = await Promise.all([
+    Worker.create({
+      ...shared,
+      taskQueue: controlTaskQueue,
+      workflowBundle: await workflowBundle(),
+      maxCachedWorkflows,
+      activities: createSignalActivities(client ?? new Client({ connection, namespace })),
+      activityTaskPollerBehavior: signalPollers,
+      maxConcurrentActivityTaskExecutions: signalBatches,
+    }),
+    Worker.create({
+      ...shared,
+      taskQueue: releasedTaskQueue,
+      workflowBundle: await releasedWorkflows(),
+      maxCachedWorkflows: maxCachedReleased,
+      workflowTaskPollerBehavior: releasedPollers,
+    }),
+  ]);
+  const shutdown = () => workers.forEach(drain);
+  return {
+    run: async () => {
+      const runs = workers.map((worker) => worker.run());
+      const stopMoving = moveSchedules(options);
+      try {
+        await Promise.all(runs);
+      } finally {
+        // One that has failed takes the other with it.
+        shutdown();
+        stopMoving();
+        await Promise.allSettled(runs);
+        await client?.connection.close();
+      }
+    },
+    shutdown,
+  };
+}

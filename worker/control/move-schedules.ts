@@ -1,0 +1,183 @@
+/**
+ * A schedule that an earlier release made begins its runs on that release's task queue. This points
+ * it at today's, so that its next run has today's code; runs under way stay as they are. Every
+ * control worker does so once it has started. Where nothing is left to do, or another worker is
+ * quicker, it changes nothing.
+ */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { status } from '@grpc/grpc-js';
+import {
+  Client,
+  isGrpcServiceError,
+  ServiceError,
+  WorkflowNotFoundError,
+  type WorkflowHandle,
+} from '@temporalio/client';
+import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+import type { NativeConnection } from '@temporalio/worker';
+
+import { messageOf } from '../../core/errors.ts';
+import {
+  controlTaskQueue,
+  releasedTaskQueue,
+  scheduleId,
+  scheduleWatchWorkflowId,
+} from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+
+/** A server that has just come back needs a moment for its schedules. */
+const retryMs = 30_000;
+
+/** An operator may change the schedule between our reading and writing it, but not each time. */
+const attempts = 10;
+
+const idPrefix = scheduleId('');
+
+/** In the background, until it is done. @returns what gives it up */
+export function moveSchedules(options: {
+  readonly connection: NativeConnection;
+  readonly namespace: string;
+  readonly log: Log;
+}): () => void {
+  const { connection, namespace, log } = options;
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  const move = async (): Promise<void> => {
+    try {
+      await moveAll(new Client({ connection, namespace }));
+    } catch (error) {
+      if (signal.aborted) return;
+      const reason = messageOf(error);
+      log(`schedules still run the code of an earlier release: ${reason}`, {}, 'warn');
+      if (await delay(retryMs, true, { signal }).catch(() => false)) await move();
+    }
+  };
+  void move();
+  return () => stopped.abort();
+}
+
+async function moveAll(client: Client): Promise<void> {
+  for (const schedule of await schedulesOf(client)) {
+    const countedAgain = await moveActions(client, schedule);
+    await moveWatcher(client, schedule, countedAgain);
+  }
+}
+
+async function schedulesOf(client: Client): Promise<string[]> {
+  const names: string[] = [];
+  try {
+    for await (const { scheduleId: id } of client.schedule.list()) {
+      if (id.startsWith(idPrefix)) names.push(id.slice(idPrefix.length));
+    }
+  } catch (error) {
+    // The test server that skips time has no schedules.
+    if (!hasStatus(error, status.UNIMPLEMENTED)) throw error;
+  }
+  return names;
+}
+
+/**
+ * Gives the server back what it has, with another queue: pause, note and times stay.
+ * @returns how many missed runs it then counts a second time: those since the last run
+ */
+async function moveActions(client: Client, schedule: string): Promise<number> {
+  const { workflowService } = client.connection;
+  const { namespace, identity } = client.options;
+  const named = { namespace, scheduleId: scheduleId(schedule) };
+  let missedBefore: number | undefined;
+  for (let attempt = 0; attempt < attempts; attempt += 1) {
+    try {
+      const present = await workflowService.describeSchedule(named);
+      const taskQueue = present.schedule?.action?.startWorkflow?.taskQueue;
+      const missed = Number(present.info?.missedCatchupWindow ?? 0);
+      if (present.schedule == null || taskQueue?.name !== releasedTaskQueue) {
+        return missed - (missedBefore ?? missed);
+      }
+      missedBefore ??= missed;
+      taskQueue.name = controlTaskQueue;
+      // Some servers ignore an update that conflicts, others refuse it: both are read again.
+      await workflowService.updateSchedule({
+        ...named,
+        schedule: present.schedule,
+        conflictToken: present.conflictToken,
+        identity,
+        requestId: randomUUID(),
+      });
+    } catch (error) {
+      if (hasStatus(error, status.NOT_FOUND)) return 0;
+      if (!hasStatus(error, status.FAILED_PRECONDITION)) throw error;
+    }
+  }
+  return 0;
+}
+
+/**
+ * Ends the workflow that reports the schedule's missed runs, and begins it on today's queue with
+ * the number that was reported. If this process dies in between, the next one begins it.
+ */
+async function moveWatcher(client: Client, schedule: string, countedAgain: number): Promise<void> {
+  const workflowId = scheduleWatchWorkflowId(schedule);
+  try {
+    const { taskQueue, runId } = await client.workflow.getHandle(workflowId).describe();
+    if (taskQueue !== releasedTaskQueue) return;
+    const run = client.workflow.getHandle(workflowId, runId);
+    await terminate(run);
+    await client.workflow.start('watchSchedule', {
+      workflowId,
+      taskQueue: controlTaskQueue,
+      args: [{ schedule, told: (await reportedBy(run)) + countedAgain }],
+      workflowIdConflictPolicy: 'USE_EXISTING',
+    });
+  } catch (error) {
+    // The server has forgotten it, as it forgets everything that ended long ago.
+    if (!(error instanceof WorkflowNotFoundError)) throw error;
+  }
+}
+
+async function terminate(run: WorkflowHandle): Promise<void> {
+  try {
+    await run.terminate('it goes on with the code of a newer release');
+  } catch (error) {
+    // It has ended already.
+    if (!(error instanceof WorkflowNotFoundError)) throw error;
+  }
+}
+
+/** The missed runs that its history shows as reported: those that it saw before its last notice. */
+async function reportedBy(run: WorkflowHandle): Promise<number> {
+  const { events } = await run.fetchHistory();
+  const activities = new Map<string, string>();
+  let reported = 0;
+  let seen = 0;
+  for (const event of events ?? []) {
+    const started = event.workflowExecutionStartedEventAttributes;
+    if (started != null) reported = countIn(started.input, 'told');
+    const scheduled = event.activityTaskScheduledEventAttributes;
+    if (scheduled != null)
+      activities.set(String(event.eventId), scheduled.activityType?.name ?? '');
+    const completed = event.activityTaskCompletedEventAttributes;
+    const activity = activities.get(String(completed?.scheduledEventId));
+    if (activity === 'describeSchedule') {
+      seen = countIn(completed?.result, 'missed');
+      reported = Math.min(reported, seen);
+    }
+    if (activity === 'notify') reported = seen;
+  }
+  return reported;
+}
+
+function countIn(
+  given: { readonly payloads?: readonly Payload[] | null } | null | undefined,
+  name: string,
+): number {
+  const [first] = given?.payloads ?? [];
+  if (first === undefined) return 0;
+  return defaultPayloadConverter.fromPayload<Record<string, number>>(first)[name] ?? 0;
+}
+
+function hasStatus(error: unknown, code: status): boolean {
+  const cause = error instanceof ServiceError ? error.cause : error;
+  return isGrpcServiceError(cause) && cause.code === code;
+}

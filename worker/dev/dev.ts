@@ -1,0 +1,192 @@
+/**
+ * Everything in one process tree: a Temporal server, the control worker, the store worker and this
+ * machine's agent, which is a process of its own.
+ */
+import { join } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import type { Log } from '../../core/log.ts';
+import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { controlConfigSchema, type ControlConfig } from '../../schemas/control-config.ts';
+import { AgentProcess, type AgentEnd } from '../agent/agent-process.ts';
+import { endsText } from '../agent/crash-counter.ts';
+import { createControlWorker } from '../control/control-worker.ts';
+import { createStoreWorker } from '../control/store-worker.ts';
+import type { LogFormat } from '../process-log.ts';
+import { requireListening } from '../temporal/require-listening.ts';
+import { temporalTarget, type TemporalTarget } from '../temporal/temporal-connection.ts';
+import { connectWorker } from '../temporal/worker-connection.ts';
+import { holdStateDir } from './state-dir-lock.ts';
+import { findTemporalBinary, resolveTemporalServer } from './temporal-server-source.ts';
+import { endLeftServer, isFreePort, startTemporalServer } from './temporal-server.ts';
+
+export interface DevEnvironment extends TemporalTarget {
+  /** Where the web UI is; null for a server that somebody else runs. */
+  readonly uiUrl: string | null;
+  /** Of the agent as it is now: it is started again when it ends unasked. */
+  readonly agentPid: () => number | undefined;
+  /** Resolves when everything has ended; rejects when a worker or the server failed. */
+  readonly ended: Promise<void>;
+  stop(): Promise<void>;
+}
+
+export interface DevOptions {
+  readonly config: AgentConfig;
+  readonly log: Log;
+  readonly logFormat?: LogFormat;
+  /** False: without the agent, for programs that start one themselves. */
+  readonly agent?: boolean;
+  /** Absent: a store in the agent's state directory, and no notices. */
+  readonly control?: ControlConfig;
+  /** Absent: free ones. */
+  readonly port?: number;
+  readonly uiPort?: number;
+  /** Takes what the agent logs; absent: this process's stderr. */
+  readonly agentOutput?: (text: string) => void;
+  /** Hears that the agent has ended unasked, besides the log. */
+  readonly onAgentEnd?: (end: AgentEnd) => void;
+}
+
+/** Its store lies in the agent's state directory. */
+export function devControlConfig({ stateDir }: AgentConfig): ControlConfig {
+  return controlConfigSchema.parse({ controlDir: join(stateDir, 'control') });
+}
+
+/**
+ * @throws `dev.running`, `dev.server-away`, `temporal.no-server`, `temporal.start-failed`,
+ *   `temporal.unavailable`, `agent.not-started`
+ */
+export async function startDev(options: DevOptions): Promise<DevEnvironment> {
+  const held = await holdStateDir(options.config.stateDir, options.log);
+  try {
+    const server = await startServer(options);
+    try {
+      const workers = await startWorkers(server, options);
+      return {
+        ...workers,
+        stop: async () => {
+          await held.ending();
+          await workers.stop();
+          await server.stop();
+          await held.release();
+        },
+      };
+    } catch (error) {
+      await server.stop();
+      throw error;
+    }
+  } catch (error) {
+    await held.release();
+    throw error;
+  }
+}
+
+async function startWorkers(server: RunningServer, options: DevOptions): Promise<DevEnvironment> {
+  const { config, log } = options;
+  const { address, namespace, uiUrl } = server;
+  const connection = await connectWorker(server, log);
+  const control = await createControlWorker({ connection, address, namespace, log });
+  const store = await createStoreWorker({
+    connection,
+    address,
+    namespace,
+    config: options.control ?? devControlConfig(config),
+    log,
+  });
+  const agent = options.agent === false ? null : await startAgent(server, options);
+  const ended = Promise.all([control.run(), store.run()]).then(() => {});
+  const endedOrFailed = Promise.race([ended, server.failed]);
+  // Its user may have something else to start first.
+  endedOrFailed.catch(() => {});
+  return {
+    address,
+    namespace,
+    uiUrl,
+    agentPid: () => agent?.pid,
+    ended: endedOrFailed,
+    stop: async () => {
+      control.shutdown();
+      store.shutdown();
+      await agent?.stop();
+      await ended.catch(() => {});
+      await connection.close();
+    },
+  };
+}
+
+function startAgent({ address, namespace }: TemporalTarget, options: DevOptions) {
+  const { config, log, logFormat = 'text', onAgentEnd } = options;
+  return AgentProcess.start({
+    config,
+    target: { address, namespace },
+    logFormat,
+    output: options.agentOutput ?? ((text) => void process.stderr.write(text)),
+    onEnd: (end) => {
+      const { why, ends, isMany } = end;
+      if (isMany) log(endsText(config.host, ends, why), {}, 'error');
+      else log(`the agent has ended and is started again: ${why}`, {}, 'warn');
+      onAgentEnd?.(end);
+    },
+  });
+}
+
+interface RunningServer extends TemporalTarget {
+  readonly uiUrl: string | null;
+  /** Rejects when it ends before it is stopped. */
+  readonly failed: Promise<never>;
+  stop(): Promise<void>;
+}
+
+/**
+ * Whether an address that is configured is where this `dev` is to start its own server: `dev` says
+ * that other shells need it in their environment, and is started there again itself.
+ */
+async function isOwnAddress(address: string, port = 0): Promise<boolean> {
+  const isHere = [`127.0.0.1:${port}`, `localhost:${port}`].includes(address);
+  return isHere && (await isFreePort(port));
+}
+
+async function startServer({ config, log, port, uiPort }: DevOptions): Promise<RunningServer> {
+  const { namespace } = temporalTarget();
+  const given = { env: process.env, install: true, log };
+  const configured = await resolveTemporalServer({ ...given, external: true });
+  const isOurs = configured.kind === 'external' && (await isOwnAddress(configured.address, port));
+  const found = isOurs ? await findTemporalBinary(given) : configured;
+  if (found.kind === 'external') {
+    const { address, foundBy } = found;
+    await requireListening(address).catch((cause: unknown) => {
+      throw fail('dev.server-away', { address, foundBy }, { cause });
+    });
+    log(`using the Temporal server at ${address} (${foundBy})`);
+    return { address, namespace, uiUrl: null, failed: new Promise(() => {}), stop: async () => {} };
+  }
+  const dbFile = join(config.stateDir, `temporal-${found.serverVersion}.db`);
+  const left = port === undefined ? null : await endLeftServer({ dbFile, port });
+  if (left !== null) log(`ended the Temporal server of process ${left}, which a killed dev left`);
+  const server = await startTemporalServer({
+    bin: found.binary,
+    dbFile,
+    namespace,
+    ...(port !== undefined && { port }),
+    ...(uiPort !== undefined && { uiPort }),
+  });
+  const { address, uiUrl } = server;
+  let isStopping = false;
+  const failed = server.exited.then(() => {
+    if (isStopping) return new Promise<never>(() => {});
+    const reason = `the server that dev had started, process ${server.pid}, has ended; see ${dbFile}.log`;
+    throw fail('temporal.unavailable', { address, reason });
+  });
+  // Nobody may be waiting yet.
+  failed.catch(() => {});
+  return {
+    address,
+    namespace,
+    uiUrl,
+    failed,
+    stop: async () => {
+      isStopping = true;
+      await server.stop();
+    },
+  };
+}

@@ -1,0 +1,247 @@
+/**
+ * Finishes on the machine itself what a migration has left in transition, while Temporal is gone:
+ * by the workflow's own decisions (`nextAction`) and the agent's own steps. It never finalizes.
+ *
+ * It takes the replica as a workflow does, so an earlier owner changes nothing any more, and a
+ * recovery that was killed is gone on with by the next one, or by the workflow
+ * (storage/binding/migration/operator-recovery.ts).
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+
+import {
+  presentView,
+  recordStore,
+  type AgentContext,
+  type Attempt,
+} from '../../activities/agent-context.ts';
+import type { StepAnswer, StepProgress, StepRequest } from '../../activities/contract.ts';
+import { decideToAccept, decideToRollBack } from '../../activities/control/record-decision.ts';
+import { own } from '../../activities/control/take-replica.ts';
+import { loggedStep } from '../../activities/step-runner/step-runner.ts';
+import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { choicesIn, type Loss } from '../../core/migration/losses.ts';
+import type { StepPhase } from '../../core/phases.ts';
+import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
+import { noteStandalone } from '../../storage/binding/migration/decisions.ts';
+import { holdRecovery, recoveryClaim } from '../../storage/binding/migration/operator-recovery.ts';
+import { writeControl } from '../../storage/binding/record/control-file.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import { nextAction, type ReplicaAction } from '../../workflows/replica/next-action.ts';
+import { afterFailure, afterOwn, afterStep, takeView } from '../../workflows/replica/results.ts';
+import { ReplicaState, isAtRisk, never, offeredLosses } from '../../workflows/replica/state.ts';
+import { nextStepRequest } from '../../workflows/replica/step-request.ts';
+import { recoveryObstacles, type RecoveryOrder } from './recovery-plan.ts';
+
+/** Of a step that may succeed without anybody's help; then the operator is asked. */
+const tries = 3;
+const retryMs = 1_000;
+
+/** The reason in the journal if the operator gives no note. */
+const withoutTemporal = 'recovery without Temporal';
+
+export interface RecoveryRun {
+  /** Ends the step that is under way; the next recovery goes on. */
+  readonly signal: AbortSignal;
+  readonly onProgress: (progress: StepProgress) => void;
+}
+
+/**
+ * Resolves when nothing is in transition any more, with the record as it is then.
+ * @throws `instance.locked` while another recovery runs; what `recoveryObstacles` names, before
+ *   anything has changed; `recovery.stopped`, `recovery.needs-approval`; `host.unreachable`;
+ *   `record.superseded` when a workflow has taken the replica
+ */
+export async function recoverReplica(
+  context: AgentContext,
+  { replica, ...order }: RecoveryOrder & { readonly replica: ReplicaName },
+  run: RecoveryRun,
+): Promise<BindingRecord> {
+  const store = recordStore(context, { replica });
+  await allowedRecord(store, order);
+  const lock = await holdRecovery(store);
+  try {
+    const { migration } = await allowedRecord(store, order);
+    if (migration !== null) await new Recovery({ context, store, order, run, migration }).run();
+    return await presentRecord(store);
+  } finally {
+    await lock.release();
+  }
+}
+
+async function allowedRecord(store: RecordStore, order: RecoveryOrder): Promise<BindingRecord> {
+  const record = await presentRecord(store);
+  const [obstacle] = recoveryObstacles(record, order);
+  if (obstacle !== undefined) throw obstacle;
+  return record;
+}
+
+async function presentRecord(store: RecordStore): Promise<BindingRecord> {
+  const record = await store.read();
+  if (record !== null) return record;
+  const { replica, directory } = store;
+  const of = { replica: replicaText(replica), path: directory.record };
+  throw fail('record.missing', { action: 'recover', ...of });
+}
+
+interface Given {
+  readonly context: AgentContext;
+  readonly store: RecordStore;
+  readonly order: RecoveryOrder;
+  readonly run: RecoveryRun;
+  readonly migration: MigrationState;
+}
+
+class Recovery {
+  readonly #given: Given;
+  readonly #state: ReplicaState;
+  /** Of the losses that the operator accepts, those that no step has asked for yet. */
+  readonly #unused: Set<Loss>;
+
+  constructor(given: Given) {
+    const { order, migration } = given;
+    const { input, inputDigest } = migration;
+    this.#given = given;
+    this.#unused = new Set(order.accepted);
+    this.#state = new ReplicaState({ input, inputDigest }, Date.now());
+    this.#state.machine.agentId = given.context.agentId;
+    if (order.isBack) {
+      const reason = order.standalone ?? withoutTemporal;
+      this.#state.rollback = { by: order.by, reason };
+    }
+    // Their workflows are gone: the operator answers for the groups.
+    this.#state.locks.groups = [];
+  }
+
+  async run(): Promise<void> {
+    const state = this.#state;
+    while (state.outcome === null && (state.view === null || isAtRisk(state))) {
+      this.#given.run.signal.throwIfAborted();
+      await this.#carryOut(nextAction(state, Date.now()));
+    }
+  }
+
+  async #carryOut(action: ReplicaAction): Promise<void> {
+    if (action.do === 'read-record') {
+      const record = await presentRecord(this.#given.store);
+      this.#state.machine.found = presentView(record);
+    } else if (action.do === 'own') await this.#own();
+    else if (action.do === 'change-direction') {
+      await this.#step((request, attempt) => this.#decide(request, attempt));
+    } else if (action.do === 'step') {
+      await this.#step((request, attempt) => this.#runPhase(action.phase, request, attempt));
+    } else {
+      assert(action.do === 'wait', `a recovery takes no part in "${action.do}"`);
+      const loss = offeredLosses(this.#state).find((offered) => this.#unused.has(offered));
+      if (loss === undefined)
+        throw this.#stopped(action.waiting?.kind, action.waiting?.reason ?? '');
+      await this.#accept(loss);
+    }
+  }
+
+  async #accept(loss: Loss): Promise<void> {
+    const { context, order } = this.#given;
+    const decision = { loss, by: order.by, reason: order.standalone ?? withoutTemporal };
+    this.#unused.delete(loss);
+    this.#state.problem = null;
+    await this.#step((request, attempt) =>
+      decideToAccept(context, { ...request, ...decision }, attempt),
+    );
+  }
+
+  async #own(): Promise<void> {
+    const { context, store, order } = this.#given;
+    const state = this.#state;
+    const { input, inputDigest, machine } = state;
+    const answer = await own(context, {
+      agentId: context.agentId,
+      input,
+      inputDigest,
+      claim: recoveryClaim(order.by),
+      expectedLease: machine.found?.lease ?? 0,
+    });
+    if (answer.kind === 'ended') {
+      state.outcome = answer.result;
+      return;
+    }
+    afterOwn(state, answer, Date.now());
+    // A step that was under way may have ended before the replica was taken.
+    const { migration, lease } = await allowedRecord(store, order);
+    const { standalone: reason, approved, by } = order;
+    const generation = migration?.proof?.generation;
+    if (approved !== null && generation !== undefined) {
+      state.approval = { digest: approved, generation, by, untilMs: never };
+    }
+    if (reason !== null) {
+      const { migrationId, step } = nextStepRequest(this.#state);
+      await noteStandalone(
+        store,
+        { migrationId, token: { lease, step, attempt: 1 } },
+        { by, reason },
+      );
+    }
+    // The operator who asks for a recovery ends a pause; the limit stays.
+    state.paused = false;
+    const { bytesPerSecond } = state;
+    await writeControl(store, { order: { lease, version: 0 }, paused: false, bytesPerSecond });
+  }
+
+  #decide(request: StepRequest, attempt: Attempt): Promise<StepAnswer> {
+    const { by, reason } = this.#state.rollback ?? { by: '', reason: '' };
+    return decideToRollBack(this.#given.context, { ...request, by, reason }, attempt);
+  }
+
+  #runPhase(phase: StepPhase, request: StepRequest, attempt: Attempt): Promise<StepAnswer> {
+    const { context, order } = this.#given;
+    const decidedBy = phase === 'swap' && request.approved ? { decidedBy: order.by } : {};
+    return loggedStep(context, { phase, request: { ...request, ...decidedBy }, attempt });
+  }
+
+  /** What fails for good is decided on by the record as it is then, as the workflow does. */
+  async #step(
+    call: (request: StepRequest, attempt: Attempt) => Promise<StepAnswer>,
+  ): Promise<void> {
+    const state = this.#state;
+    const { store, run } = this.#given;
+    const request = nextStepRequest(this.#state);
+    try {
+      afterStep(state, await this.#repeated((attempt) => call(request, attempt)), Date.now());
+    } catch (error) {
+      run.signal.throwIfAborted();
+      if (hasCode(error, 'record.superseded') || hasCode(error, 'host.unreachable')) throw error;
+      takeView(state, presentView(await presentRecord(store)), Date.now());
+      const known = error instanceof QuorumshiftError ? error : null;
+      const [remedy, choices] = [known?.definition.remedy ?? '', choicesIn(known?.details)];
+      const reason = messageOf(error).replaceAll(
+        /"quorumshift accept \S+ /g,
+        'this command with "--accept ',
+      );
+      const failure = { kind: 'other', reason, remedy, choices } as const;
+      afterFailure(state, failure, { isResumed: false, nowMs: Date.now() });
+    }
+  }
+
+  async #repeated(call: (attempt: Attempt) => Promise<StepAnswer>): Promise<StepAnswer> {
+    const { signal, onProgress } = this.#given.run;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        // No server waits for this attempt, so it has no task.
+        const taskToken = new Uint8Array();
+        return await call({ attempt, taskToken, signal, heartbeat: onProgress });
+      } catch (error) {
+        const isFinal = error instanceof QuorumshiftError && !error.definition.retryable;
+        if (isFinal || attempt === tries) throw error;
+        await delay(retryMs, undefined, { signal });
+      }
+    }
+  }
+
+  #stopped(kind: string | undefined, reason: string): QuorumshiftError {
+    const { view } = this.#state;
+    const replica = replicaText(this.#given.store.replica);
+    if (kind === 'approval') {
+      return fail('recovery.needs-approval', { replica, digest: view?.proof?.digest ?? '' });
+    }
+    return fail('recovery.stopped', { replica, phase: view?.phase ?? '', reason });
+  }
+}

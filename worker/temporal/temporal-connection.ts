@@ -1,0 +1,58 @@
+/**
+ * Connects clients with Temporal. Workers connect by worker-connection.ts: their package is a
+ * heavy one.
+ */
+import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporalio/client';
+import { NamespaceNotFoundError } from '@temporalio/common';
+import { loadClientConnectConfig } from '@temporalio/envconfig';
+
+import { messageOf } from '../../core/errors.ts';
+import { proxyChannelArgs, proxyVariableFor } from './grpc-proxy.ts';
+import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './temporal-target.ts';
+
+export { temporalTarget, unavailable, type TemporalTarget };
+
+/** A process that starts together with its server gives it a moment. */
+const connectTimeoutMs = 5_000;
+
+/**
+ * By itself gRPC waits the longer the longer a server has been away, up to two minutes, and fails
+ * every call until then, though the server is back.
+ */
+const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
+
+/**
+ * @param withinMs a server that does not answer until then is reported, not waited for
+ * @throws `temporal.unavailable`
+ */
+export async function connectClient(
+  target: TemporalTarget = temporalTarget(),
+  withinMs = connectTimeoutMs,
+): Promise<Client> {
+  const { connectionOptions } = loadClientConnectConfig();
+  const { address, namespace } = target;
+  const begunMs = performance.now();
+  try {
+    const channelArgs = { ...reconnectArgs, ...proxyChannelArgs(address) };
+    const options = { ...connectionOptions, address, channelArgs, connectTimeout: withinMs };
+    const connection = await Connection.connect(options);
+    return new Client({ connection, namespace });
+  } catch (cause) {
+    const proxy = proxyVariableFor(address);
+    if (proxy !== null) {
+      const reason = `the connection failed through the proxy that ${proxy} names (list the server in NO_PROXY to connect directly)`;
+      throw unavailable(address, new Error(`${reason}: ${messageOf(cause)}`, { cause }));
+    }
+    // gRPC speaks of a deadline, which nobody knows.
+    const isLate = performance.now() - begunMs >= withinMs;
+    throw isLate ? unanswered(address, withinMs) : unavailable(address, cause);
+  }
+}
+
+/** What Temporal, or the way to it, refused, as an error of the registry; others as they are. */
+export function temporalFailure({ address }: TemporalTarget, error: unknown): unknown {
+  if (error instanceof NamespaceNotFoundError) return unavailable(address, error);
+  if (!(error instanceof ServiceError) && !isGrpcServiceError(error)) return error;
+  const cause = isGrpcServiceError(error) ? error : error.cause;
+  return unavailable(address, isGrpcServiceError(cause) ? new Error(cause.details) : error);
+}

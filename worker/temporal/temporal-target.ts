@@ -1,0 +1,32 @@
+/**
+ * Where Temporal is: its own environment and profiles (TEMPORAL_ADDRESS, …) say so. Without its
+ * client, which is a heavy one.
+ */
+import { loadClientConnectConfig } from '@temporalio/envconfig';
+
+import { fail, messageOf } from '../../core/errors.ts';
+import { defaultAddress } from '../dev/dev-discovery.ts';
+
+export interface TemporalTarget {
+  readonly address: string;
+  readonly namespace: string;
+}
+
+/** The configured server; `overrides` come from the command line. */
+export function temporalTarget(overrides: Partial<TemporalTarget> = {}): TemporalTarget {
+  const { connectionOptions, namespace } = loadClientConnectConfig();
+  return {
+    address: overrides.address ?? connectionOptions.address ?? defaultAddress,
+    namespace: overrides.namespace ?? namespace ?? 'default',
+  };
+}
+
+export function unavailable(address: string, cause: unknown): Error {
+  const reason = messageOf(cause);
+  return fail('temporal.unavailable', { address, reason }, { cause });
+}
+
+export function unanswered(address: string, withinMs: number): Error {
+  const seconds = Math.round(withinMs / 100) / 10;
+  return unavailable(address, new Error(`no answer within ${seconds} s`));
+}
