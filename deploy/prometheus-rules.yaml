@@ -1,5 +1,5 @@
-# Alerts of Quorumshift. Prometheus reads them by "rule_files"; docs/operate/monitoring.md says what it
-# has to scrape.
+# Alert rules for Quorumshift. Add this file to Prometheus' "rule_files".
+# docs/operate/monitoring.md describes the scrape targets.
 groups:
   - name: quorumshift
     rules:
@@ -9,29 +9,29 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} of kind {{ $labels.kind }} cannot go on ({{ $labels.waits }})'
-          description: The web page of the API names them, with the reason and what to do.
+          summary: '{{ $value }} {{ $labels.kind }} migration(s) cannot continue ({{ $labels.waits }})'
+          description: The Quorumshift web page shows the reason and the remedy.
       - alert: QuorumshiftWaitsForApproval
         expr: sum by (kind) (quorumshift_waiting{waits=~"approval|wave-approval"}) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} of kind {{ $labels.kind }} wait for approval'
+          summary: '{{ $value }} {{ $labels.kind }} migration(s) waiting for approval'
       - alert: QuorumshiftNotFinalized
         expr: sum by (kind) (quorumshift_waiting{waits="finalize"}) > 0
         for: 2d
         labels:
           severity: info
         annotations:
-          summary: '{{ $value }} of kind {{ $labels.kind }} have soaked, and keep two storages'
+          summary: '{{ $value }} {{ $labels.kind }} migration(s) soaked but not finalized'
       - alert: QuorumshiftTemporalAway
         expr: quorumshift_temporal_up == 0
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: Temporal does not answer, so no migration goes on
+          summary: Temporal is unreachable, so no migration can make progress
       - alert: QuorumshiftReplicaRefused
         expr: quorumshift_host_replica_served == 0
         for: 1m
@@ -39,7 +39,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The storage host {{ $labels.instance }} does not serve {{ $labels.replica }}'
-          description: '"quorumshift replica show" gives the reason.'
+          description: '"quorumshift replica show" shows the reason.'
       - alert: QuorumshiftHostAlarm
         expr: quorumshift_host_alarm == 1
         labels:
@@ -52,4 +52,4 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Appends of {{ $labels.replica }} take {{ $value | humanizeDuration }} (p99)'
+          summary: 'Appends to {{ $labels.replica }} take {{ $value | humanizeDuration }} (p99)'
