@@ -94,8 +94,7 @@ function moveInto(family: string, judgement: Judgement): BenchmarkCase {
 const localMove = moveInto('local', {
   aim: { text: 0.6, random: 0.5 },
   limitedBy:
-    'The disk takes the bytes, and then gives them back for the comparison. The reference reads ' +
-    'nothing from the disk.',
+    'The validation reads the copy back from disk, whereas the reference reads nothing from disk.',
 });
 
 export const benchmarkCases: readonly BenchmarkCase[] = [
@@ -107,25 +106,25 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: exportPasses,
     aim: { text: 0.5, random: 0.25 },
     limitedBy:
-      'LZ4 takes nearly half of the processor time, where it gains something. Where it does not, ' +
-      'the disk limits.',
+      'LZ4 takes about half of the CPU time for compressible data. For other data, the disk is ' +
+      'the bottleneck.',
   },
   importInto('local', {
     aim: { text: 0.4, random: 0.3 },
-    limitedBy: 'The disk, and a sync for each segment. Decompression and the digest run beside it.',
+    limitedBy:
+      'The disk and one sync per segment are the bottleneck. Decompression and hashing run in ' +
+      'parallel.',
   }),
   importInto('sqlite', {
     aim: { text: 0.55, random: 0.6 },
-    limitedBy:
-      'One thread runs SQLite, which builds every page. Others decompress, check and compute ' +
-      'digests.',
+    limitedBy: 'SQLite builds every page on one thread. Other threads decompress, check and hash.',
   }),
   importInto('rocksdb', {
     aim: { text: 0.5, random: 0.5 },
     limitedBy:
-      'RocksDB writes everything twice, to its log and to a table, and copies it several times ' +
-      'on the way. Its Node package can neither leave out the log nor take finished tables. ' +
-      'Payloads that do not compress cost the most.',
+      'RocksDB writes everything to both its write-ahead log and a table, and copies it several ' +
+      'times in memory. Its Node package can neither disable the log nor ingest finished tables. ' +
+      'Incompressible payloads cost the most.',
   }),
   {
     name: 'verify local with local',
@@ -135,9 +134,9 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: verifyPasses,
     aim: { text: 1, random: 1 },
     limitedBy:
-      'Two copies are read and compared. Each header is checked, and payloads and digest once ' +
-      "for both, by two threads. The reference hashes one copy, by the processor's SHA " +
-      'instructions. The start of the program counts, too.',
+      'Two threads read and compare two copies. They check every header, and compute payload ' +
+      "checksums and the digest once for both. The reference hashes one copy with the CPU's SHA " +
+      'instructions. The time includes program startup.',
   },
   {
     name: 'verify local with rocksdb',
@@ -149,17 +148,18 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: { ...verifyPasses, read: 1, checksum: 2, unpack: 1 },
     aim: { text: 1.5, random: 1.5 },
     limitedBy:
-      "Two copies are read. RocksDB's package copies every value five times into new " +
-      'buffers, and the thread that checks also decompresses.',
+      "Two copies are read. RocksDB's Node package copies every value five times, and one " +
+      'thread both checks and decompresses.',
   },
   localMove,
   moveInto('rocksdb', {
     aim: { text: 0.7, random: 0.7 },
-    limitedBy: 'As import into rocksdb and verify with it, and LZ4 where it gains something.',
+    limitedBy:
+      'It has the costs of importing into and verifying rocksdb, plus LZ4 for compressible data.',
   }),
   moveInto('sqlite', {
     aim: { text: 0.8, random: 0.75 },
-    limitedBy: 'As import into sqlite, and the reading back.',
+    limitedBy: 'It has the costs of importing into sqlite, plus reading the copy back.',
   }),
   {
     ...localMove,
@@ -169,7 +169,8 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
       `${quorumshift(`import --image - "local://${output}"`)} && ` +
       quorumshift(`verify "local://${source}" "local://${output}"`),
     passes: { start: 3, read: 3, checksum: 3, digest: 3, pack: 1, unpack: 1 },
-    limitedBy: '`export`, `import` and `verify` each compute the digest, and LZ4 is for the pipe.',
+    limitedBy:
+      '`export`, `import` and `verify` each compute the digest, and the image is compressed.',
   },
   {
     ...localMove,

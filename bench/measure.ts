@@ -7,6 +7,7 @@ import { cpus, release } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { nativePart } from '../storage/bulk/native-addon.ts';
 import type { ProbeReport } from './probe.ts';
 
 export interface Measurement {
@@ -72,7 +73,9 @@ function readProbes(directory: string): ProbeReport | null {
 
 export function machineText(): string {
   const processors = `${cpus().length} × ${cpus()[0]?.model ?? 'unknown'}`;
-  return `${processors}, Linux ${release().split('-')[0]}, Node ${process.versions.node}`;
+  const software = `Linux ${release().split('-')[0]}, Node ${process.versions.node}`;
+  const addon = nativePart === null ? 'without' : 'with';
+  return `${processors}, ${software}, ${addon} the native addon`;
 }
 
 export function median(values: readonly number[]): number {

@@ -1,4 +1,4 @@
-/** docs/internals/benchmarks.md: every aim with today's figure, then what was measured. */
+/** docs/internals/benchmarks.md: each goal with its result, then the raw measurements. */
 import { parseByteSize } from './byte-size.ts';
 import type { BenchmarkCase } from './cases.ts';
 import type { FleetResult, FleetRun } from './fleet.ts';
@@ -30,7 +30,7 @@ export interface ReportedCase {
 export function resultLine(reported: ReportedCase): string {
   const [work, kind, today, cpu, aim, judgement, peak, delay] = aimCells(reported);
   return (
-    `${work} (${kind}): ${today}, aim ${aim}: ${judgement}; of processor time ${cpu}; ` +
+    `${work} (${kind}): ${today}, goal ${aim}: ${judgement}; CPU ratio ${cpu}; ` +
     `peak ${peak} MB, event loop ${delay} ms, wall s ${walls(reported.result)}`
   );
 }
@@ -109,19 +109,19 @@ function diskAlone(units: StoredResults['units'] = {}): string[] {
   const seconds = Object.values(units).map(({ diskSeconds }) => diskSeconds);
   if (seconds.length === 0) return [];
   return [
-    `The disk alone takes ${median(seconds).toFixed(2)} s for 1 GiB in one file, written ` +
-      'past the page cache and synced once.',
+    `For comparison, writing 1 GiB to one file takes ${median(seconds).toFixed(2)} s, ` +
+      'bypassing the page cache and syncing once.',
   ];
 }
 
 /** In the order of the table. */
 const unitNames = {
-  start: 'starting',
+  start: 'startup',
   read: 'reading logs',
   checksum: 'checksums',
   digest: 'digest',
-  pack: 'LZ4',
-  unpack: 'un-LZ4',
+  pack: 'compression',
+  unpack: 'decompression',
 } as const;
 
 /** How much of each case goes to the parts that it cannot do without. */
@@ -143,11 +143,11 @@ function processorTime(
     return [[benchmark.name, result.kind, ...figures]];
   });
   if (rows.length === 0) return [];
-  const headings = ['work', 'payload', 'all', ...names.map((name) => unitNames[name]), 'the rest'];
+  const headings = ['task', 'payload', 'total', ...names.map((name) => unitNames[name]), 'other'];
   return [
-    '## Processor seconds for each GiB',
-    'What limits each work. The parts were measured alone, each as often as the work needs it. The ' +
-      'rest is copying, writing, JavaScript and the database.',
+    '## CPU seconds per GiB',
+    'Each component was measured in isolation and multiplied by the number of passes that the ' +
+      'task makes. "Other" is the remainder: copying, writing, JavaScript and the database.',
     table(headings, 2, rows),
   ];
 }
@@ -161,9 +161,9 @@ function memorySection(memory: readonly MemoryResult[]): string[] {
   });
   return [
     '## Memory with a longer log',
-    `A log that is ${longerBy} times as long should take at most ${maxMoreMegabytes} MB more. Each ` +
-      'figure is of one run, by `npm run bench -- --only memory`.',
-    table(['work', 'payload', 'peak MB', 'with the longer log', 'more', 'judgement'], 2, rows),
+    `The goal is that a log ${longerBy} times as long needs at most ${maxMoreMegabytes} MB more. ` +
+      'Each figure comes from one run of `npm run bench -- --only memory`.',
+    table(['task', 'payload', 'peak MB', 'with the longer log', 'increase', 'result'], 2, rows),
   ];
 }
 
@@ -172,37 +172,42 @@ export function benchmarkDocument(
   { workload, fleet, units, memory, machine }: Omit<StoredResults, 'results'>,
 ): string {
   const aims = table(
-    ['work', 'payload', 'ratio', 'CPU ratio', 'aim', 'judgement', 'peak MB', 'event loop p99 ms'],
+    ['task', 'payload', 'ratio', 'CPU ratio', 'goal', 'result', 'peak MB', 'event loop p99 ms'],
     2,
     cases.map(aimCells),
   );
   const measured = table(
-    ['work', 'reference', 'payload', 'wall s', 'CPU s', 'ratio of each pair'],
+    ['task', 'reference', 'payload', 'wall s', 'CPU s', 'ratio of each pair'],
     3,
     cases.map(measuredCells),
   );
   const parts = [
-    '# Benchmarks',
-    'Written by `npm run bench` from docs/internals/benchmarks.json; do not edit by hand.',
-    '## Aims',
-    'Quorumshift is compared with the plain tool for the same job. The ratio is its wall time ' +
-      "divided by the tool's; below 1 Quorumshift is faster. The CPU ratio is the same of processor " +
-      'time, which depends less on the machine.\n\n' +
-      `Memory should stay below ${maxPeakMegabytes} MB and the event loop's delay below ` +
-      `${maxEventLoopMs} ms. Figures above that are bold.`,
+    '# Benchmarks of offline commands',
+    '`npm run bench` generates this page from benchmarks.json. Do not edit it by hand. See also ' +
+      'the benchmarks of the [storage host](benchmarks-host.md) and of ' +
+      '[large fleets](benchmarks-scale.md).',
+    '## Method',
+    `Measured on ${machine}.`,
+    howMeasured(workload),
+    '## Results',
+    "The ratio is Quorumshift's wall time divided by that of the " +
+      '[reference tool](#raw-times) for the same task, so below 1 Quorumshift is faster. The CPU ' +
+      'ratio compares CPU time, and depends less on the machine. A validated move is one ' +
+      '`quorumshift copy`, unless it goes through a pipe.\n\n' +
+      `The goals for memory and event loop delay are ${maxPeakMegabytes} MB and ` +
+      `${maxEventLoopMs} ms. Figures above them are bold.`,
     aims,
-    '## Why some miss their aim',
+    '## Why some goals are missed',
     ...diskAlone(units),
     limits(cases),
     ...processorTime(cases, { workload, units }),
     ...memorySection(memory),
-    '## Measured',
-    'Seconds are medians, of Quorumshift / of the reference. CPU is user and system time together.',
+    '## Raw times',
+    'Each cell has the median of Quorumshift, then that of the reference. CPU time is user plus ' +
+      'system time. The reference was measured again for each row, so compare times only within ' +
+      'a row.',
     measured,
-    ...(fleet === null ? [] : ['## Fleets', fleetSection(fleet)]),
-    '## How',
-    howMeasured(workload),
-    `Machine: ${machine}.`,
+    ...(fleet === null ? [] : ['## Overhead of a rollout', fleetSection(fleet)]),
   ];
   return `${parts.join('\n\n')}\n`;
 }
@@ -232,25 +237,27 @@ function fleetSection({ shape, pairs }: FleetResult): string {
     ),
   ];
   return (
-    `A rollout of ${clusters} clusters of ${members} members on ${machines} simulated machines, ` +
-    `${window} clusters at once: real workflows and activities, storage in memory. It is compared ` +
-    `with ${clusters} child workflows that run as many activities which do nothing. Both use the ` +
-    'same Temporal development server (SQLite in memory, synced on every commit). Figures are ' +
-    'medians of the pairs.\n\n' +
-    `${table(['run', 'activities', 'wall s', 'activities a second'], 1, rows)}\n\n` +
-    `Ratio of wall times: ${median(ratios).toFixed(2)}; of each pair: ` +
-    `${ratios.map((ratio) => ratio.toFixed(2)).join(', ')}.`
+    `This benchmark rolls out ${clusters} clusters of ${members} members on ${machines} ` +
+    `simulated machines, ${window} clusters at a time, with real workflows and activities and ` +
+    `with storage in memory. The reference is ${clusters} child workflows that run the same ` +
+    'number of no-op activities. Both use the same Temporal development server (SQLite in ' +
+    'memory, synced on every commit). The figures are medians.\n\n' +
+    `${table(['run', 'activities', 'wall s', 'activities per second'], 1, rows)}\n\n` +
+    `The median ratio of wall times is ${median(ratios).toFixed(2)} ` +
+    `(pairs: ${ratios.map((ratio) => ratio.toFixed(2)).join(', ')}).`
   );
 }
 
 function howMeasured({ size, entryBytes, seed }: Workload): string {
   return (
-    `- **Data**: ${size} of ${entryBytes}-byte entries, seed ${seed}. "text" looks like a ` +
-    'service\'s log and compresses about 3:1 by LZ4; "random" does not compress.\n' +
-    '- **Runs**: Quorumshift and the reference run in pairs of alternating order, after one ' +
-    'uncounted run of each. The page cache is warm for both. Every result is durable before the ' +
-    "clock stops. A ratio is the median of its pairs'.\n" +
-    "- **Memory** is the kernel's high-water mark of resident memory (VmHWM), program included. " +
-    "Memory and the event loop's delay are the largest of all pairs and all processes of a pipe."
+    `- **Data.** The log has ${size} of ${entryBytes}-byte entries (seed ${seed}). The "text" ` +
+    'payload resembles a service\'s log and compresses about 3:1 with LZ4. The "random" payload ' +
+    'is incompressible.\n' +
+    '- **Runs.** After one warm-up run each, Quorumshift and the reference run in pairs, in ' +
+    'alternating order and with a warm page cache. The clock stops when the result is durable. ' +
+    'Each pair gives one ratio, and the tables show the median.\n' +
+    "- **Memory** is the kernel's high-water mark of resident memory (VmHWM), including the " +
+    'program. Memory and event loop delay are the maximum over all pairs and all processes of a ' +
+    'pipeline.'
   );
 }

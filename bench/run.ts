@@ -80,7 +80,7 @@ try {
 
 /** After each case: a run that is stopped leaves those that it has measured. */
 function save(results: readonly CaseResult[], fleet: FleetResult | null): void {
-  const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
+  const docs = fileURLToPath(new URL('../../docs/internals/', import.meta.url));
   const stored = join(docs, 'benchmarks.json');
   const merged = mergedResults(stored, { ...measured, results, fleet });
   writeResults(stored, merged);

@@ -1,6 +1,6 @@
 /**
  * What the plug-in of integrations/braft costs a service: writes with plain braft, with the plug-in
- * while nothing moves, while a mirror is written too, and with the storage host on each family.
+ * while no migration, while a mirror is written too, and with the storage host on each family.
  * Three nodes, all of one machine.
  */
 import { readFile } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { alternating, type Setting } from './setting.ts';
 
 const storages = {
   plain: 'plain braft',
-  process: 'plug-in, nothing moves',
+  process: 'plug-in, no migration',
   moving: 'plug-in, in dual write with rocksdb',
   local: 'host, local',
   rocksdb: 'host, rocksdb',
@@ -80,7 +80,7 @@ async function changesOfHands(clusters: readonly BraftCluster[]): Promise<Figure
       }
     }
   }
-  const name = 'writes wait while the host takes the storage';
+  const name = 'write pause during the handover to the storage host';
   return { name, unit: 'ms', samples, aim: { atMost: 50 } };
 }
 
@@ -89,16 +89,22 @@ function figuresOf(
   results: ReadonlyMap<Storage, readonly LoadResult[]>,
 ): Figure[] {
   const many = writers === 1 ? '1 writer' : `${writers} writers`;
-  return names.map((storage) => {
+  const plain = results.get('plain') ?? [];
+  return names.map((storage): Figure => {
     const all = results.get(storage) ?? [];
     const middle = (of: (result: LoadResult) => number) => median(all.map(of));
     const p99 = middle(({ p99Ms }) => p99Ms).toFixed(2);
     const rate = middle(({ writesPerSecond }) => writesPerSecond).toFixed(0);
+    const name = `${storages[storage]}, ${many}: p50`;
+    const measured = `p99 ${p99} ms, ${rate} writes/s`;
+    if (storage === 'plain') {
+      return { name, unit: 'ms', samples: all.map(({ p50Ms }) => p50Ms), measured };
+    }
     return {
-      name: `${storages[storage]}, ${many}: p50`,
-      unit: 'ms',
-      samples: all.map(({ p50Ms }) => p50Ms),
-      measured: `p99 ${p99} ms, ${rate} writes/s`,
+      name: `${name}, relative to plain braft`,
+      unit: 'ratio',
+      samples: all.map(({ p50Ms }, round) => p50Ms / (plain[round]?.p50Ms ?? Number.NaN)),
+      measured: `p50 ${middle(({ p50Ms }) => p50Ms).toFixed(2)} ms, ${measured}`,
     };
   });
 }

@@ -30,9 +30,9 @@ export async function measureDisk({ work, quick }: Setting): Promise<Figure[]> {
   rmSync(directory, { recursive: true });
   const us = (which: 'one' | 'two') => rounds.map((round) => round[which] * 1000);
   return [
-    { name: 'one file, a durable write of 1 KiB, p50', unit: 'µs', samples: us('one') },
+    { name: 'durable write of 1 KiB to one file, p50', unit: 'µs', samples: us('one') },
     {
-      name: 'two files at once, until both are durable, against one: p50',
+      name: 'durable write to two files at once, relative to one, p50',
       unit: 'ratio',
       samples: rounds.map(({ one, two }) => two / one),
       measured: `${median(us('two')).toFixed(0)} / ${median(us('one')).toFixed(0)} µs`,

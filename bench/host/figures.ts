@@ -47,7 +47,7 @@ export function formatted({ unit }: Pick<Figure, 'unit'>, value: number): string
 
 export function figureLine(figure: Figure): string {
   const met = isMet(figure);
-  const aim = figure.aim === undefined ? '' : `, aim ${aimText(figure)}`;
+  const aim = figure.aim === undefined ? '' : `, goal ${aimText(figure)}`;
   const judged = met === null ? '' : met ? ': met' : ': missed';
   const measured = figure.measured === undefined ? '' : ` (${figure.measured})`;
   return `${figure.name}: ${formatted(figure, valueOf(figure))}${aim}${judged}${measured}`;

@@ -37,20 +37,20 @@ export async function measureGoStores(setting: Setting): Promise<Figure[]> {
     const many = await measureRounds(setting, [boltdb, host, wal], batch);
     return [
       {
-        name: 'appends of one entry, p50, against raft-wal',
+        name: 'append of one entry, relative to raft-wal, p50',
         ...ratios(single.get(host), single.get(wal), p50),
         aim: { atMost: 2 },
       },
       {
-        name: 'the same of a Node program that only writes each request and answers',
+        name: 'the same for a minimal Node server that only writes and responds',
         ...ratios(single.get(bare), single.get(wal), p50),
       },
       {
-        name: 'appends of 64 entries, p50, against raft-wal',
+        name: 'append of 64 entries, relative to raft-wal, p50',
         ...ratios(many.get(host), many.get(wal), p50),
       },
       {
-        name: 'appends of 64 entries, throughput, against raft-boltdb',
+        name: 'throughput with 64 entries per append, relative to raft-boltdb',
         ...ratios(many.get(host), many.get(boltdb), entryRate),
         aim: { atLeast: 2 },
       },

@@ -21,10 +21,10 @@ export async function measureIdleReplicas(setting: Setting): Promise<Figure[]> {
   const each = ((many.megabytes - one.megabytes) * 1000) / (count - 1);
   return [
     { name: `resident memory with ${count} replicas`, unit: 'MB', samples: [many.megabytes] },
-    { name: 'resident memory with one', unit: 'MB', samples: [one.megabytes] },
-    { name: 'each replica besides', unit: 'KB', samples: [each] },
-    { name: `processor time with ${count}, idle`, unit: '%', samples: [many.cpuShare] },
-    { name: `start with ${count} that were there`, unit: 's', samples: [many.startSeconds] },
+    { name: 'resident memory with one replica', unit: 'MB', samples: [one.megabytes] },
+    { name: 'memory per additional replica', unit: 'KB', samples: [each] },
+    { name: `CPU use with ${count} idle replicas`, unit: '%', samples: [many.cpuShare] },
+    { name: `startup with ${count} existing replicas`, unit: 's', samples: [many.startSeconds] },
   ];
 }
 

@@ -41,7 +41,7 @@ export async function measureLiveMigration(setting: Setting, size: string): Prom
     // A host that held proofs back for the appends' sake would take too long for so many.
     const settings = { appendGuard: null };
     const cutovers = await underLoad({ setting, size, directory, settings }, measureCutovers);
-    return [...begun, ...cutovers];
+    return [...cutovers, ...begun];
   } finally {
     rmSync(directory, { recursive: true });
   }
@@ -112,11 +112,13 @@ async function bootstraps(
     measured: `${middle(({ busy }) => busy.p99)} / ${middle(({ idle }) => idle.p99)} µs`,
   } as const;
   if (how.bytesPerSecond > 0) {
-    return [{ name: 'append p99 during bootstrap at 32 MiB/s, against idle', ...ratio }];
+    return [
+      { name: 'append p99 during a bootstrap at 32 MiB/s, relative to no bootstrap', ...ratio },
+    ];
   }
   return [
-    { name: 'append p99 during bootstrap without a limit, against idle', ...ratio },
-    { name: 'bootstrap, until dual write has begun', unit: 's', samples: seconds },
+    { name: 'append p99 during an unthrottled bootstrap, relative to no bootstrap', ...ratio },
+    { name: 'bootstrap, until dual write begins', unit: 's', samples: seconds },
     ...(drops.length > 0
       ? [{ name: 'rollback before a cutover (drop)', unit: 's', samples: drops } as const]
       : []),
@@ -160,26 +162,19 @@ async function measureCutovers({ host, load, setting, size }: Live): Promise<Fig
   const backs = ways.flatMap((way, i) => (i % 2 === 1 ? [(proofs[i] ?? 0) + way / 1000] : []));
   return [
     {
-      name: `pause of ${count} cutovers as the host counts it, p50`,
-      unit: 'ms',
-      samples: pauses,
-      aim: { atMost: 5 },
-    },
-    { name: 'the same, p99', unit: 'ms', samples: pauses, of: 'p99' },
-    {
-      name: 'longest append across a cutover, p50',
+      name: 'cutover pause that clients see, p50',
       unit: 'ms',
       samples: longest,
       aim: { atMost: 5 },
     },
     {
-      name: 'longest append of as long a time without a cutover, p50',
+      name: 'longest append without a cutover, p50',
       unit: 'ms',
       samples: without,
     },
     { name: 'the same, p99', unit: 'ms', samples: without, of: 'p99' },
     {
-      name: 'longest append across a cutover, p99, against append p99 in dual write',
+      name: 'p99 of the pause that clients see, relative to append p99 in dual write',
       unit: 'ratio',
       samples: longest.map((ms) => ms / p99),
       of: 'p99',
@@ -187,19 +182,26 @@ async function measureCutovers({ host, load, setting, size }: Live): Promise<Fig
       measured: `append p99 ${p99.toFixed(2)} ms`,
     },
     {
-      name: 'requests that failed: sessions opened again',
+      name: `pause inside the storage host, p50 of ${count} cutovers`,
+      unit: 'ms',
+      samples: pauses,
+      aim: { atMost: 5 },
+    },
+    { name: 'the same, p99', unit: 'ms', samples: pauses, of: 'p99' },
+    {
+      name: 'failed requests (reopened sessions)',
       unit: 'count',
       samples: [Number((await host.epoch(member)) - epoch)],
       aim: { atMost: 0 },
     },
     { name: 'proof', unit: 's', samples: proofs },
     {
-      name: 'append p99 during a proof without appendGuard, against no proof',
+      name: 'append p99 during a proof without appendGuard, relative to no proof',
       unit: 'ratio',
       samples: besides.map((ms, i) => ms / (p99s[i] ?? Number.NaN)),
       measured: `${median(besides).toFixed(2)} / ${p99.toFixed(2)} ms`,
     },
-    { name: 'rollback after a cutover: proof and second cutover', unit: 's', samples: backs },
+    { name: 'rollback after a cutover (proof and second cutover)', unit: 's', samples: backs },
   ];
 }
 

@@ -7,8 +7,39 @@ import { fileURLToPath } from 'node:url';
 
 import { aimText, formatted, isMet, valueOf, type Figure, type Section } from './figures.ts';
 
-const docs = fileURLToPath(new URL('../../../docs/', import.meta.url));
+const docs = fileURLToPath(new URL('../../../docs/internals/', import.meta.url));
 const stored = join(docs, 'benchmarks-host.json');
+
+const method = [
+  '- The storage host and the load generator are separate processes on one machine. The load ' +
+    'generator uses the store in integrations/go, or runs raft-wal or raft-boltdb in its own ' +
+    'process. Appended payloads are incompressible, and every append is durable when it is ' +
+    'acknowledged.',
+  '- Comparisons run in rounds, in alternating order. Each round gives one ratio, and the value ' +
+    'is the median unless the row says otherwise. Sections were measured separately, so compare ' +
+    'figures only within a section.',
+  '- In a live migration, one client appends 1 KiB entries, one at a time. **The cutover pause ' +
+    'that clients see** is the longest append during a cutover. The next rows show the longest ' +
+    'append in an interval of the same length without a cutover. The pause inside the storage ' +
+    'host is only the time for which it holds writes back.',
+  '- The braft cluster is examples/braft, with one process for each node and each storage host. ' +
+    'Its figures are for complete writes, which two of three nodes have made durable. All ' +
+    'variants of the cluster share one machine with other work, so compare them only with each ' +
+    'other.',
+].join('\n');
+
+const missedGoals = [
+  '- **Appends, relative to raft-wal and raft-boltdb.** These stores write inside the Raft ' +
+    'process. With a storage host, the request and the response cross a socket and wake several ' +
+    'threads. A minimal Node server already takes as long as the goal allows.',
+  '- **Dual write of single small appends.** Syncing two files at once takes longer than syncing ' +
+    'one.',
+  '- **Append p99 during a bootstrap.** The copy competes with the appends for CPU. Opening and ' +
+    "closing stores causes many small syncs, which share the file system's journal with the " +
+    'appends, and a second process starts.',
+  '- **The cutover pause that clients see.** Just before the cutover, the storage host compares ' +
+    'the writes since the proof and prepares the record, concurrently with the appends.',
+].join('\n');
 
 /** Sections of a run replace theirs; the others stay. `titles` is the order of all. */
 export function save(measured: readonly Section[], titles: readonly string[]): void {
@@ -25,20 +56,22 @@ export function save(measured: readonly Section[], titles: readonly string[]): v
 export function hostDocument(sections: readonly Section[]): string {
   const parts = [
     '# Benchmarks of the storage host',
-    'Written by `npm run bench:host` from docs/internals/benchmarks-host.json; do not edit by hand.',
+    '`npm run bench:host` generates this page from benchmarks-host.json. Do not edit it by hand.',
+    '## Method',
+    method,
     ...sections.flatMap(({ title, machine, figures }) => [
       `## ${title}`,
-      `On ${machine}.`,
+      `Measured on ${machine}.`,
       table(figures),
     ]),
-    '## How',
-    how(),
+    '## Why some goals are missed',
+    missedGoals,
   ];
   return `${parts.join('\n\n')}\n`;
 }
 
 function table(figures: readonly Figure[]): string {
-  const head = '| what | figure | aim | judgement | measured | of each |';
+  const head = '| measurement | value | goal | result | raw values | samples |';
   const ruler = '| --- | ---: | ---: | --- | --- | --- |';
   return [head, ruler, ...figures.map((figure) => `| ${cells(figure).join(' | ')} |`)].join('\n');
 }
@@ -63,19 +96,4 @@ function each(samples: readonly number[]): string {
   if (samples.length === 1) return '';
   if (samples.length <= 7) return samples.map(text).join(', ');
   return `${text(Math.min(...samples))} to ${text(Math.max(...samples))}`;
-}
-
-function how(): string {
-  return (
-    '- The storage host and the load generator (Go, with the store of integrations/go) are ' +
-    "processes of their own on one machine. raft-wal and raft-boltdb run in the load generator's " +
-    'process.\n' +
-    '- The braft cluster is examples/braft, with each node and each storage host a process of its ' +
-    'own. Its figures are of whole writes, which two nodes of three have made durable. All of ' +
-    'these clusters run at once, beside whatever else the machine does: compare them only with ' +
-    'one another.\n' +
-    '- Whatever is compared runs in rounds of alternating order. Each round gives one ratio, and ' +
-    'the figure is the median of all rounds, unless the table says otherwise.\n' +
-    '- Payloads do not compress, and every append is durable when it is answered.'
-  );
 }

@@ -37,15 +37,15 @@ const { values } = parseArgs({
 
 const { quick } = values;
 const sections: Readonly<Record<string, (setting: Setting) => Promise<Section['figures']>>> = {
-  'The disk alone': measureDisk,
-  'Dual write (local with rocksdb) against the slower family': measureDualWrite,
-  'The host (local family) against stores in the Raft process': measureGoStores,
-  'A live migration under load, 64 MiB, local and rocksdb': (setting) =>
+  'Live migration of 64 MiB from local to rocksdb': (setting) =>
     measureLiveMigration(setting, '64MiB'),
-  'A live migration under load, 1 GiB, local and rocksdb': (setting) =>
+  'Live migration of 1 GiB from local to rocksdb': (setting) =>
     measureLiveMigration(setting, quick ? '256MiB' : '1GiB'),
-  'Idle replicas (local family)': measureIdleReplicas,
-  'Writes of a braft cluster of three': measureBraftStorage,
+  'Storage host (local) relative to in-process stores': measureGoStores,
+  'Dual write (local and rocksdb) relative to the slower family': measureDualWrite,
+  'Writes to a braft cluster of three nodes': measureBraftStorage,
+  'Idle replicas (local)': measureIdleReplicas,
+  'The disk alone': measureDisk,
 };
 
 const begun = performance.now();
