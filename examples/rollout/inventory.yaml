@@ -1,33 +1,30 @@
 # yaml-language-server: $schema=../../docs/schemas/inventory.schema.json
-# What there is: Raft groups, their members, and the machines on which these lie.
+# The clusters that this command starts, on the machines n1, n2 and n3:
+#
+#   node examples/hashicorp-raft/run.mjs --data /data --clusters kv,orders
+#
+# docs/tutorials/cluster.md and fleet.md use this file, with a temporary directory for /data.
 version: 1
 
-# Optional. Once one is listed all are, so that a misspelt name shows.
+# Optional. If one machine is listed, all must be, so that a misspelt name is detected.
 machines:
-  m1: { agentId: 7b9f0f6e-55a5-4b0c-9d7a-0a4b0a5f6c11 } # only this agent is taken for m1
-  m2: {}
-  m3: {}
+  n1: {}
+  n2: {}
+  n3: {}
 
 clusters:
-  # Clusters begin in the order of this file: the first ones are the canary.
-  kv-staging:
-    labels: { env: staging }
+  # A fleet starts clusters in the order of this file, so the first one is the canary.
+  kv:
+    labels: { env: prod, team: platform }
     members:
-      n1: { host: m1, source: 'local:///data/kv-staging' }
-      n2: { host: m2, source: 'local:///data/kv-staging' }
-      n3: { host: m3, source: 'local:///data/kv-staging' }
+      # "host" is the member's machine, as its agent's configuration names it.
+      n1: { host: n1, source: 'local:///data/n1/kv/storage' }
+      n2: { host: n2, source: 'local:///data/n2/kv/storage' }
+      n3: { host: n3, source: 'local:///data/n3/kv/storage' }
 
-  kv-orders:
-    labels: { env: production, team: orders }
+  orders:
+    labels: { env: prod, team: shop }
     members:
-      # raftId: how the group's own configuration calls the member, if not by its name.
-      n1: { host: m1, source: 'local:///data/kv-orders', raftId: '10.0.0.1:7000:0' }
-      n2: { host: m2, source: 'local:///data/kv-orders', raftId: '10.0.0.2:7000:0' }
-      n3:
-        host: m3
-        raftId: '10.0.0.3:7000:0'
-        # The three URIs, where they are not those of the short form.
-        source:
-          log: local:///ssd/kv-orders/log
-          meta: local:///data/kv-orders/raft_meta
-          snapshot: local:///data/kv-orders/snapshot
+      n1: { host: n1, source: 'local:///data/n1/orders/storage' }
+      n2: { host: n2, source: 'local:///data/n2/orders/storage' }
+      n3: { host: n3, source: 'local:///data/n3/orders/storage' }

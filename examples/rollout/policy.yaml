@@ -1,22 +1,18 @@
 # yaml-language-server: $schema=../../docs/schemas/rollout-policy.schema.json
-# How carefully they move. What is not said here has a default: see docs/reference/inventory-and-policy.md.
-target: 'rocksdb:///data/{cluster}-rocksdb'
+# docs/reference/inventory-and-policy.md describes every setting and its default.
+target: 'rocksdb:///data/{host}/{cluster}/rocksdb'
 
-# One cluster, then a tenth of all, then all.
+# A fleet migrates one cluster first, and then all others.
 waves:
   - { name: canary, clusters: 1 }
-  - { name: tenth, clusters: '10%' }
   - { name: all, clusters: '100%' }
 
-concurrency: { perMachine: 1, clusters: 10, soaking: 50 }
-
-# Friday and Saturday night in Berlin; outside, no member begins and no cutover starts.
-windows:
-  - { days: [fri, sat], from: '22:00', to: '04:00', timeZone: Europe/Berlin }
-atWindowEnd: hold
-
-soakSeconds: 86400
+# An operator approves each wave after the first, or the cutovers of a single cluster's rollout.
 approval: per-wave
 finalize: manual
 onFailure: rollback-replica
-failureBudget: 1
+
+# Short, for the tutorials. In production, soak for hours or days, and consider a maintenance window.
+soakSeconds: 1
+# windows:
+#   - { days: [fri, sat], from: '22:00', to: '04:00', timeZone: Europe/Berlin }

@@ -142,11 +142,11 @@ describe('commands of the control plane', () => {
 
   test('an inventory is shown, all of it or what is selected', async () => {
     const file = 'examples/rollout/inventory.yaml';
-    const { stdout } = await run('inventory', 'show', file, '--label', 'env=production');
-    expect(stdout.split('\n')[1]).toMatch(/^kv-orders +n1 +m1 +local +local:\/\/\/data\/kv-orders/);
+    const { stdout } = await run('inventory', 'show', file, '--label', 'team=shop');
+    expect(stdout.split('\n')[1]).toMatch(/^orders +n1 +n1 +local +local:\/\/\/data\/n1\/orders/);
     const all = await run('inventory', 'show', file, '-o', 'json');
     expect(JSON.parse(all.stdout)).toMatchObject({
-      clusters: [{ cluster: 'kv-staging' }, { cluster: 'kv-orders' }],
+      clusters: [{ cluster: 'kv' }, { cluster: 'orders' }],
     });
   });
 });

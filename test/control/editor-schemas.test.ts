@@ -66,7 +66,7 @@ describe('what editors are given', () => {
       policy: await readPolicy(families, policyFile),
       name: { rolloutId: 'example', requestedBy: 'test' },
     });
-    expect(rollouts.map(({ cluster }) => cluster)).toEqual(['kv-staging', 'kv-orders']);
+    expect(rollouts.map(({ cluster }) => cluster)).toEqual(['kv', 'orders']);
     for (const file of [inventoryFile, policyFile]) {
       const [first = ''] = readFileSync(file, 'utf8').split('\n');
       const schema = /^# yaml-language-server: \$schema=(.+)$/.exec(first)?.[1] ?? '';

@@ -1,0 +1,53 @@
+/** The fenced blocks of a page that a reader follows from top to bottom. */
+import { mayBeMissing, toolchains, type Toolchain } from '../setup/toolchain.ts';
+
+export interface ShellBlock {
+  /** The heading above it, without its number. */
+  readonly section: string;
+  readonly script: string;
+}
+
+/** Languages of blocks that show output or a file. */
+const notCommands = ['text', 'json', 'yaml'];
+
+/**
+ * The gate itself runs these (.ci/run), and a test must not: they would replace `node_modules` and
+ * `dist` under the other tests.
+ */
+const runByTheGate = ['npm ci && npm run build', 'npm run quickstart', 'npm test'];
+
+const headingOrBlock =
+  /^#+ (?:\d+\. )?(?<heading>.*)|(?:^<!-- needs: (?<needs>\S+) -->\n+)?^ *(?<fence>```+|~~~+)(?<language>.*)\n(?<script>[^]*?)^ *\k<fence>/gm;
+
+/**
+ * The blocks to run, in order. `<!-- needs: braft -->` above a block excludes it.
+ * @throws Error for a block that may hold commands and would not be run
+ */
+export function shellBlocks(page: string): ShellBlock[] {
+  const blocks: ShellBlock[] = [];
+  let section = '';
+  for (const { groups = {} } of page.matchAll(headingOrBlock)) {
+    const { heading, needs, language = '', script = '' } = groups;
+    if (heading !== undefined) section = heading;
+    else if (needs !== undefined) requireMissingInCi(needs);
+    else if (language !== 'sh') requireNoCommands({ language, script });
+    else if (!isRunByTheGate(script)) blocks.push({ section, script });
+  }
+  return blocks;
+}
+
+function requireMissingInCi(program: string): void {
+  const isToolchain = (name: string): name is Toolchain => name in toolchains;
+  if (isToolchain(program) && mayBeMissing(program)) return;
+  throw new Error(`a block needs "${program}", which is not a program that CI lacks`);
+}
+
+function requireNoCommands({ language, script }: { language: string; script: string }): void {
+  if (notCommands.includes(language) && !/^(\$|quorumshift|node|npm|curl) /m.test(script)) return;
+  throw new Error(`this block would not be run, because it is not marked "sh":\n${script}`);
+}
+
+function isRunByTheGate(script: string): boolean {
+  const commands = script.trim().split('\n');
+  return commands.every((line) => runByTheGate.includes(line.replace(/ +#.*/, '')));
+}
