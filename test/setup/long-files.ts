@@ -57,6 +57,9 @@ export const gateAndAll: readonly string[] = [
   'integrations/cpp/mutations.test.ts',
   'integrations/cpp/own-storage.test.ts',
   'integrations/go/go-integration.test.ts',
+  // The commands of the manual.
+  'docs/api-example.test.ts',
+  'docs/tutorials.test.ts',
 ];
 
 /** Run only by `npm test -- --all`: more cases of the kinds that the gate has. */
@@ -65,7 +68,6 @@ export const onlyAll: readonly string[] = [
   'activities/steps/owners.test.ts',
   'api/busy-server.test.ts',
   'api/changes.test.ts',
-  'api/docs-examples.test.ts',
   'api/events.test.ts',
   'api/http-client.test.ts',
   'api/requests.test.ts',
