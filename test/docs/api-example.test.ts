@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ApiProcess } from '../api/api-process.ts';
 import { runCli } from '../cli/run-cli.ts';
-import { MigrationEnvironment } from '../e2e/migration-environment.ts';
+import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 

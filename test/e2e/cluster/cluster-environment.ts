@@ -52,26 +52,36 @@ export class ClusterEnvironment extends ProductEnvironment {
     readonly families?: string[];
     readonly learners?: number;
   } = {}): Promise<ClusterEnvironment> {
-    const [server, kv] = await Promise.all([
-      startTestServer(),
+    const server = await startTestServer();
+    let kv: KvCluster | undefined;
+    let environment: ClusterEnvironment | undefined;
+    try {
       // A machine that stands still for a moment changes no leader.
-      KvCluster.start({ ...given, spares: learners, electionTimeout: '4s' }),
-    ]);
-    const environment = new ClusterEnvironment(await begin('cluster', server), server, kv);
-    const { controlDir, controlConfig } = environment;
+      kv = await KvCluster.start({ ...given, spares: learners, electionTimeout: '4s' });
+      environment = new ClusterEnvironment(await begin('cluster', server), server, kv);
+      await environment.#prepare(learners);
+      return environment;
+    } catch (error) {
+      // The caller gets nothing that it could close.
+      await (environment?.close() ?? Promise.all([kv?.stop(), server.kill()]));
+      throw error;
+    }
+  }
+
+  async #prepare(learners: number): Promise<void> {
+    const { kv, controlDir, controlConfig } = this;
     await writeFile(controlConfig, JSON.stringify({ controlDir }));
     const [first = ''] = kv.nodes;
     await kv.until('the cluster commits', () => kv.write(first, 'first', 'value of first'));
     for (let i = 0; i < learners; i += 1) await kv.addLearner();
     // All have opened: each has its record.
-    await environment.leader();
-    for (const member of environment.members) {
-      const agent = environment.#agentOf(member);
-      await changeHook(agent, 'probe', failingWhere(environment.#brokenOf(member)));
-      await changeHook(agent, 'probe', waitingWhere(environment.#heldOf(member)));
+    await this.leader();
+    for (const member of this.members) {
+      const agent = this.#agentOf(member);
+      await changeHook(agent, 'probe', failingWhere(this.#brokenOf(member)));
+      await changeHook(agent, 'probe', waitingWhere(this.#heldOf(member)));
     }
-    await Promise.all(['control', ...environment.members].map((name) => environment.run(name)));
-    return environment;
+    await Promise.all(['control', ...this.members].map((name) => this.run(name)));
   }
 
   private constructor(beginnings: Beginnings, server: TemporalServer, kv: KvCluster) {
@@ -307,9 +317,11 @@ export class ClusterEnvironment extends ProductEnvironment {
   }
 
   override async close(): Promise<void> {
-    await super.close();
-    await this.kv.stop();
-    await this.#server.kill();
+    try {
+      await super.close();
+    } finally {
+      await Promise.all([this.kv.stop(), this.#server.kill()]);
+    }
   }
 }
 
