@@ -1,11 +1,10 @@
-// What a Quorumshift agent asks of a member of a braft group, as commands of its "exec" adapter:
+// The commands of an agent's "exec" adapter for a member of a braft group:
 //
 //   node braft-member.mjs status   --peer 10.0.0.1:8100:0:0 --group kv
 //   node braft-member.mjs transfer --peer 10.0.0.1:8100:0:0 --group kv --braft-cli /opt/braft_cli
 //
-// braft_cli only gives orders; what a node says of itself it says on its own page, /raft_stat, as
-// text. Both are read here as braft's NodeImpl::describe prints them.
-// docs/integrate/cluster-adapters.md says what braft does not tell.
+// braft_cli cannot show a node's state, so this script parses the text of /raft_stat, as braft's
+// NodeImpl::describe prints it. docs/integrate/cluster-adapters.md lists the limits.
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 

@@ -1,8 +1,8 @@
-// The hooks of a node of run.mjs, as its agent runs them:
+// The hooks of a node that run.mjs supervises:
 //
 //   node node-hook.mjs stop|replace|start|probe <directory> <http>
 //
-// The launcher starts <directory>/program, a link, unless <directory>/down is there.
+// run.mjs starts the link <directory>/program, unless the file <directory>/down exists.
 import { once } from 'node:events';
 import {
   readFileSync,
@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 
 const pollMs = 50;
-/** A node that its host keeps waiting ends after 5 s by itself. */
+/** A node that waits for its storage host exits by itself after 5 s. */
 const endsWithinMs = 8000;
 
 const [hook, directory, http] = process.argv.slice(2);
@@ -26,7 +26,7 @@ const down = join(directory, 'down');
 
 await { stop, replace, start, probe }[hook]();
 
-/** Down until `start`, whatever ends it. */
+/** The node stays down until `start` runs. */
 async function stop() {
   writeFileSync(down, '');
   const until = Date.now() + endsWithinMs;
@@ -36,7 +36,7 @@ async function stop() {
   }
 }
 
-/** An operator has put the next program beside the one of before. */
+/** Points the link at program-next, which the operator has provided, or back at program-before. */
 function replace() {
   const wanted = process.env.QUORUMSHIFT_DIRECTION === 'back' ? 'before' : 'next';
   const link = join(directory, `program-${process.pid}`);
@@ -48,7 +48,7 @@ function start() {
   rmSync(down, { force: true });
 }
 
-/** Until it runs the program that is meant and knows its leader; the agent's time-out ends it. */
+/** Waits until the node runs the expected program and knows its leader, or the agent times out. */
 async function probe() {
   while (!(await hasRejoined())) await wait(pollMs);
 }
@@ -67,7 +67,7 @@ async function statusOf() {
   return JSON.parse(Buffer.concat(await response.toArray()).toString()).raft;
 }
 
-/** Of the node that runs; null where none does. A pid may have been given to another process. */
+/** Null if the node is not running. Checks the command, because a pid can be reused. */
 function nodePid() {
   try {
     const pid = Number(readFileSync(join(directory, 'node.pid'), 'utf8'));

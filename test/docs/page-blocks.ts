@@ -16,8 +16,10 @@ const notCommands = ['text', 'json', 'yaml'];
  */
 const runByTheGate = ['npm ci && npm run build', 'npm run quickstart', 'npm test'];
 
-const headingOrBlock =
-  /^#+ (?:\d+\. )?(?<heading>.*)|(?:^<!-- needs: (?<needs>\S+) -->\n+)?^ *(?<fence>```+|~~~+)(?<language>.*)\n(?<script>[^]*?)^ *\k<fence>/gm;
+const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
+const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;
+const fenced = /^ *(?<fence>```+|~~~+)(?<language>.*)\n(?<script>[^]*?)^ *\k<fence>/.source;
+const headingOrBlock = new RegExp(`${headingLine}|(?:${marker})?${fenced}`, 'gm');
 
 /**
  * The blocks to run, in order. `<!-- needs: braft -->` above a block excludes it.
