@@ -133,7 +133,7 @@ describe('commands of the control plane', () => {
       ]),
     });
     const collides = join(root, 'policy.yaml');
-    await writeFile(collides, 'target: "local:///data/{host}/{cluster}"');
+    await writeFile(collides, 'target: "local:///data/{host}/kv/storage"');
     const refused = await run('inventory', 'validate', good, '--policy', collides);
     expect(refused.code).toBe(2);
     expect(refused.stderr).toContain('error [rollout.invalid]');
