@@ -27,7 +27,7 @@ export class ApiMetrics {
     }
     this.#requests = new Histogram({
       name: 'quorumshift_api_request_seconds',
-      help: 'From a request to its answer, by route',
+      help: 'Time from a request to its response, by route',
       labelNames: ['method', 'route', 'status'],
       buckets: requestBuckets,
       registers,
@@ -41,9 +41,9 @@ export class ApiMetrics {
           this.set(value());
         },
       });
-    gauge('streams', 'Streams of events that are open', () => measured.streams());
-    gauge('requests_under_way', 'Requests being answered', () => measured.requests());
-    gauge('operations_under_way', 'Changes that have not ended', () => measured.operations());
+    gauge('streams', 'Open event streams', () => measured.streams());
+    gauge('requests_under_way', 'Requests in progress', () => measured.requests());
+    gauge('operations_under_way', 'Changes in progress', () => measured.operations());
   }
 
   /** What is under way, and what waits for a person, read for each answer. */
@@ -59,7 +59,7 @@ export class ApiMetrics {
     };
     addGauge({
       name: 'quorumshift_temporal_up',
-      help: 'Whether Temporal says what is under way',
+      help: 'Whether Temporal reports the runs in progress',
       registers,
       async collect() {
         this.set((await overview()) === null ? 0 : 1);
@@ -67,7 +67,7 @@ export class ApiMetrics {
     });
     addGauge({
       name: 'quorumshift_runs',
-      help: 'Migrations and rollouts under way; members of a rollout are not counted besides it',
+      help: 'Migrations and rollouts in progress; members of a rollout are not counted separately',
       labelNames: ['kind'],
       registers,
       async collect() {
@@ -80,7 +80,7 @@ export class ApiMetrics {
     });
     addGauge({
       name: 'quorumshift_waiting',
-      help: 'Those of them that wait for a person, by what they wait for',
+      help: 'Migrations and rollouts that wait for an operator, by reason',
       labelNames: ['kind', 'waits'],
       registers,
       async collect() {

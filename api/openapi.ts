@@ -43,7 +43,7 @@ export async function addOpenApi(app: ApiApp): Promise<void> {
         title: 'Quorumshift',
         version: apiVersion,
         description:
-          'Moves the storage of live Raft groups: single replicas, clusters, fleets. See docs/reference/api.md.',
+          'Migrates the storage of Raft groups: single replicas, clusters and fleets. See docs/reference/api.md.',
         license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
       },
       components: {
@@ -51,7 +51,8 @@ export async function addOpenApi(app: ApiApp): Promise<void> {
           token: {
             type: 'http',
             scheme: 'bearer',
-            description: 'made by "quorumshift token create"; its role says what it may do',
+            description:
+              'An API token from "quorumshift token create". Its role determines what it may do.',
           },
         },
       },

@@ -17,8 +17,8 @@ export const problemType = 'application/problem+json';
 /** A defect of ours: what it was is in the log alone. */
 const unexpected = {
   code: 'unexpected',
-  detail: 'Cannot answer request: the server has met a defect of its own',
-  remedy: 'Report it, with what the log says under the name in "instance".',
+  detail: 'The server hit an internal error',
+  remedy: 'Report it, and include the log lines with the id in "instance".',
 } as const;
 
 /** A request that no schema takes: made by the validator, mapped below. */
@@ -26,7 +26,7 @@ export class UnfitRequest extends Error {
   readonly issues: readonly z.core.$ZodIssue[];
 
   constructor(issues: readonly z.core.$ZodIssue[]) {
-    super('the request does not fit its schema');
+    super('the request does not match its schema');
     this.issues = issues;
   }
 }
@@ -85,7 +85,7 @@ function known(error: QuorumshiftError, instance: string): Problem {
 /** Only a cursor is handed to Temporal as it came. */
 function ofTemporal(thrown: unknown, address: string): unknown {
   if (isGrpcServiceError(thrown) && thrown.code === status.INVALID_ARGUMENT) {
-    return fail('request.invalid', { reason: `Temporal refuses it: ${thrown.details}` });
+    return fail('request.invalid', { reason: `Temporal refused it: ${thrown.details}` });
   }
   return temporalFailure({ address, namespace: '' }, thrown);
 }
@@ -110,7 +110,7 @@ export function requestProblem(
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
       return {
         error: fail('request.media-type', {
-          actual: request.headers['content-type'] ?? 'of no stated type',
+          actual: request.headers['content-type'] ?? 'sent without a content type',
         }),
       };
     case 'FST_ERR_MAX_PARAM_LENGTH':
@@ -140,7 +140,7 @@ export function fieldProblems(
   return issues.flatMap((issue) => {
     const path = [...above, ...issue.path];
     if (issue.code === 'unrecognized_keys') {
-      const detail = 'is not known';
+      const detail = 'is not a known field';
       return issue.keys.map((key) => ({ in: place, pointer: pointerOf([...path, key]), detail }));
     }
     if (issue.code === 'invalid_union' && issue.errors.length > 0) {

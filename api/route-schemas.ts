@@ -11,21 +11,21 @@ import { problemType } from './problems.ts';
 
 /** Each status of the registry that a request may be answered with, in words. */
 const problemTexts = {
-  400: 'The request is not what the document says',
-  401: 'No valid token came with it',
-  403: 'The role of the token does not suffice',
-  404: 'There is no such thing',
-  409: 'A rule forbids it now, or the first call with this key is under way',
-  412: 'It is another one than If-Match names',
+  400: 'The request does not match this document',
+  401: 'The request has no valid API token',
+  403: 'The token’s role does not allow this',
+  404: 'The resource does not exist',
+  409: 'The current state does not allow this, or the first request with this key is still in progress',
+  412: 'The resource does not match If-Match',
   413: 'The body is too large',
   414: 'The URL is too long',
-  415: 'The body is no JSON',
-  422: 'The Idempotency-Key came with another request, or stored bytes are damaged',
-  423: 'Someone else holds it',
+  415: 'The body is not JSON',
+  422: 'The Idempotency-Key was used for another request, or stored data is damaged',
+  423: 'Another process holds the resource',
   429: 'Too many requests',
   431: 'The headers are too large',
-  500: 'A defect of the server',
-  502: 'What was called upon failed',
+  500: 'An internal error of the server',
+  502: 'A service that the server called has failed',
   503: 'Temporal, a control worker, an agent or the store does not answer',
 } as const;
 
@@ -38,16 +38,18 @@ const keyHeader = z.looseObject({
   'idempotency-key': z
     .string()
     .regex(/^[\x21-\x7e]{1,200}$/)
-    .describe('new for each change, the same when it is repeated; kept for a day'),
+    .describe(
+      'A new value for each change, and the same value for a retry. Keys are kept for a day.',
+    ),
 });
 
 /** Of a change that may be bound to what it replaces. */
 export const conditionalHeaders = keyHeader.extend({
-  'if-match': z.string().max(200).exactOptional().describe('ETag of what is to be replaced'),
+  'if-match': z.string().max(200).exactOptional().describe('ETag of the version to replace'),
 });
 
 export const eventHeader = z.looseObject({
-  'last-event-id': z.string().max(200).exactOptional().describe('id of the last event seen'),
+  'last-event-id': z.string().max(200).exactOptional().describe('Id of the last event received'),
 });
 
 const nothing = z.strictObject({});
@@ -78,8 +80,8 @@ export function completeSchema(
 }
 
 const answerTexts: Readonly<Record<string, string>> = {
-  200: 'What was asked for',
-  202: 'It was taken: its operation, done or under way; Location names it',
+  200: 'The requested resource',
+  202: 'The request was accepted. The body is its operation, done or in progress, and Location is its URL.',
 };
 
 /** Says of each answer that has no words of its own what it is. */

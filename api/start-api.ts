@@ -30,12 +30,12 @@ export async function startApi(options: {
   const { authentication, listen, proxy, requestsPerMinute: perMinute } = config;
   const place = placeOf(listen);
   if (authentication === 'off' && !isLoopback(place.host)) {
-    const reason = `without tokens the API listens on the loopback interface alone: not on ${listen}`;
+    const reason = `without tokens the API may listen only on the loopback interface, not on ${listen}`;
     throw fail('usage.invalid', { reason });
   }
   if (authentication === 'off' && proxy !== null) {
     const reason =
-      'without tokens everybody may do everything: "proxy" needs authentication: tokens';
+      '"proxy" requires authentication: tokens, because everybody has full access otherwise';
     throw fail('usage.invalid', { reason });
   }
   const temporal = await connectClient(target);

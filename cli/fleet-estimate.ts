@@ -50,9 +50,9 @@ export async function planFleet(given: {
     bytes: rollouts.reduce((sum, rollout) => sum + bytesOf(rollout), 0),
     assumptions: [
       known.length === 0
-        ? 'no agent was asked for sizes, or none answered: times count soaks alone'
-        : `sizes of ${known.length} clusters are measured, the others taken to be like them: ${bytesText(meanBytes)} each`,
-      'times assume that members go one after the other, and that nothing waits for an operator or a window',
+        ? 'no agent reported sizes, so the times include only the soaks'
+        : `${known.length} clusters were measured, and the others are assumed to be similar: ${bytesText(meanBytes)} each`,
+      'times assume that members migrate one at a time, and that nothing waits for an operator or a window',
     ],
   };
 

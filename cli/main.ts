@@ -13,15 +13,15 @@ import { printError, type OutputFormat } from './text/output.ts';
 
 const firstSteps = `${purpose}
 
-What to do next, for node n1 of cluster kv on machine m1:
+To migrate node n1 of cluster kv on machine m1:
 
   1. Start a Temporal server and this machine's agent, and leave them running:
        quorumshift dev --config agent.json
-  2. Check. This changes nothing:
+  2. Run the checks, which change nothing:
        quorumshift plan kv/n1 --host m1 \\
          --source local:///data/a --target rocksdb:///data/b
-  3. Migrate, and watch it: "start --wait" in place of "plan".
-  4. Stay on the target, or go back:
+  3. Migrate: run the same command with "start --wait" instead of "plan".
+  4. Keep the target, or roll back:
        quorumshift finalize kv/n1
        quorumshift rollback kv/n1
 

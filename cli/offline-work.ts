@@ -20,7 +20,7 @@ export async function offlineTarget(
   const family = target.families.familyOf(uris);
   if (family.places(uris).length === 0) {
     throw fail('usage.invalid', {
-      reason: `the target "${uris.log}" keeps nothing: ${family.name} ends with its process`,
+      reason: `the target "${uris.log}" is not durable: ${family.name} loses its data when the process exits`,
     });
   }
   await requireUnnamed({ ...target, stateDir });

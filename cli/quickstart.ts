@@ -102,15 +102,15 @@ async function quickstart(): Promise<void> {
     await dev.stop();
   }
   const run = `node ${relative(process.env['INIT_CWD'] ?? process.cwd(), program)}`;
-  title('Go on with');
+  title('What to try next');
   process.stdout.write(
     [
       `${run} inspect ${target}`,
-      pc.dim('  what RocksDB holds now'),
+      pc.dim('  shows what RocksDB holds now'),
       `${run} journal kv/n1 --state-dir ${settings.stateDir}`,
-      pc.dim('  what was done to the replica, when, and who asked for it'),
+      pc.dim('  shows what was done to the replica, when, and who requested it'),
       `${run} dev --config ${configFile}`,
-      pc.dim('  the same server and agent again, with web pages: migrate it further'),
+      pc.dim('  starts the same server and agent with the web page, for further migrations'),
       '',
     ].join('\n'),
   );
@@ -135,15 +135,15 @@ async function tell(client: MigrationClient, story: Story): Promise<void> {
     await client.throttle(replica, null);
   });
 
-  title('Change your mind: until it is finalized, a rollback loses nothing');
-  await client.rollback(replica, 'the quickstart shows it');
+  title('Roll back, which loses nothing until the migration is finalized');
+  await client.rollback(replica, 'a demonstration in the quickstart');
   await follow(client, 'end');
   await requireDigest(source, before);
 
-  title('Migrate it again, for good');
+  title('Migrate it again, and finalize');
   await start(client, story, 'second');
   await follow(client, 'soak');
-  await client.complete(replica);
+  await client.finalize(replica);
   await follow(client, 'end');
   await requireDigest(target, before);
 }

@@ -24,6 +24,7 @@ export type Clusters = Pick<
   | 'throttle'
   | 'skip'
   | 'rollback'
+  | 'finalize'
   | 'complete'
   | 'abandon'
 >;
@@ -41,6 +42,7 @@ export type Fleets = Pick<
   | 'stop'
   | 'skip'
   | 'rollback'
+  | 'finalize'
   | 'complete'
 >;
 

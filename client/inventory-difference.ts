@@ -102,7 +102,7 @@ class Comparison {
     const elsewhere = hosts.flatMap((other): InventoryDifference[] => {
       const hosted = other === host ? undefined : this.#reported.get(other)?.get(replica);
       if (hosted?.primary == null) return [];
-      const note = `declared on ${host}, ${other} has it too`;
+      const note = `it is declared on ${host}, but ${other} has it too`;
       const { log: reported } = hosted.primary;
       return [{ ...base, kind: 'other-machine', host: other, reported, phase: hosted.phase, note }];
     });
@@ -121,13 +121,14 @@ class Comparison {
   ): InventoryDifference[] {
     if (hosted?.problem != null) return [{ ...base, kind: 'unreadable', note: hosted.problem }];
     if (hosted?.primary == null) {
-      const note = 'its machine has no record of it: never migrated, nor served by a storage host';
+      const note =
+        'its machine has no record of it, so it was never migrated or served by a storage host';
       return [{ ...base, kind: 'no-record', note }];
     }
     const { log: reported } = hosted.primary;
     if (base.declared !== null && samePlace(this.#families, base.declared, reported)) return [];
     const { phase } = hosted;
-    const note = phase === null || phase === 'ended' ? 'it lies there' : `it is in "${phase}"`;
+    const note = phase === null || phase === 'ended' ? 'it is stored there' : `it is in "${phase}"`;
     return [{ ...base, kind: 'elsewhere', reported, phase, note }];
   }
 
@@ -137,7 +138,7 @@ class Comparison {
       for (const [replica, { primary, phase, problem }] of replicas) {
         if (this.#declared.has(replica)) continue;
         const reported = primary?.log ?? null;
-        const note = problem ?? 'the inventory does not name it';
+        const note = problem ?? 'it is not in the inventory';
         found.push({ kind: 'undeclared', replica, host, declared: null, reported, phase, note });
       }
     }

@@ -104,6 +104,8 @@ export interface Migrations {
    * Finalizes: moves the source aside. No rollback is possible afterwards.
    * @throws `migration.illegal-action`
    */
+  finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  /** An alias of {@link finalize}. */
   complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
   abandon(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted>;

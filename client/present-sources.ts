@@ -82,7 +82,10 @@ function doubtOf(
     return { kind: 'in-transition', note: `its migration has not ended: it is in "${phase}"` };
   }
   if (uris !== undefined || of('elsewhere') === undefined) return null;
-  return { kind: 'unclear', note: 'its agent is of an older release, which says its log alone' };
+  return {
+    kind: 'unclear',
+    note: 'its agent runs an older release, which reports only the log URI',
+  };
 }
 
 function sameInstance(families: FamilyRegistry, a: InstanceUris, b: InstanceUris): boolean {

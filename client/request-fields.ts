@@ -24,5 +24,5 @@ interface SchemaError {
 export function unfit(subject: string, { issues: [issue] }: SchemaError): Error {
   const field = issue?.path.join('.') ?? '';
   const where = field === '' ? `the ${subject}` : `"${field}" of the ${subject}`;
-  return fail('usage.invalid', { reason: `${where}: ${issue?.message ?? 'it does not fit'}` });
+  return fail('usage.invalid', { reason: `${where}: ${issue?.message ?? 'it is invalid'}` });
 }

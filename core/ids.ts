@@ -23,7 +23,7 @@ export function parseReplica(text: string): ReplicaName {
   const [cluster = '', member = '', ...rest] = text.split('/');
   if (rest.length > 0 || !isName(cluster) || !isName(member)) {
     throw fail('usage.invalid', {
-      reason: `"${text}" is no replica: it must be <cluster>/<member>, of letters, digits, ".", "_", "-"`,
+      reason: `"${text}" is not a replica name: use <cluster>/<member>, with letters, digits, ".", "_" and "-"`,
     });
   }
   return { cluster, member };

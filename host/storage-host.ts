@@ -145,7 +145,11 @@ export class StorageHost {
     );
     const late = await this.#hosted.close();
     for (const name of late) {
-      this.#log(`${name} was not closed: its disk has not answered`, { replica: name }, 'error');
+      this.#log(
+        `${name} was not closed, because its disk does not respond`,
+        { replica: name },
+        'error',
+      );
     }
     for (const server of this.#servers) server.forceShutdown();
     this.#clients.end();
@@ -274,7 +278,10 @@ async function freeSocket(path: string): Promise<void> {
     });
   });
   if (state === 'answers') {
-    throw fail('listen.failed', { address: path, reason: 'another host listens on this socket' });
+    throw fail('listen.failed', {
+      address: path,
+      reason: 'another storage host listens on this socket',
+    });
   }
   if (state === 'dead') await rm(path);
 }

@@ -13,7 +13,7 @@ const defaultHookTimeoutSeconds = 300;
 const execSchema = z
   .array(z.string().min(1))
   .min(1)
-  .describe('Program and arguments. No shell reads them.');
+  .describe('Program and arguments. They are not passed through a shell.');
 
 const hookSchema = z.union([
   z.literal('none'),
@@ -33,20 +33,20 @@ export const hooksSchema = z.strictObject({
   stop: hookSchema
     .default('none')
     .describe(
-      "Ends the replica's process. Fences keep a moved replica out afterwards; for a program upgrade it must stay down until start.",
+      "Stops the replica's process. In a migration, fences keep it from restarting. In a program upgrade it must stay down until the start hook.",
     ),
   repoint: hookSchema
     .default('none')
     .describe(
-      "Makes the replica's configuration name the URIs in QUORUMSHIFT_LOG_URI, QUORUMSHIFT_META_URI and QUORUMSHIFT_SNAPSHOT_URI.",
+      'Configures the replica with the URIs in QUORUMSHIFT_LOG_URI, QUORUMSHIFT_META_URI and QUORUMSHIFT_SNAPSHOT_URI.',
     ),
   replace: hookSchema
     .default('none')
     .describe(
-      'Program upgrade: makes start begin the new program, or the previous one if QUORUMSHIFT_DIRECTION is "back".',
+      'For a program upgrade: installs the new program, or the previous one if QUORUMSHIFT_DIRECTION is "back".',
     ),
   start: hookSchema.default('none').describe("Starts the replica's process."),
-  probe: hookSchema.default('none').describe('Ends with exit code 0 if the replica serves.'),
+  probe: hookSchema.default('none').describe('Exits with code 0 if the replica is serving.'),
 });
 
 /**
@@ -60,7 +60,7 @@ const adapterTimeout = z
   .positive()
   .max(longestAdapterSeconds)
   .default(longestAdapterSeconds)
-  .describe('A later answer counts as none.');
+  .describe('A response that takes longer counts as a failure.');
 
 const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
 
@@ -84,7 +84,7 @@ export const adapterSchema = z.discriminatedUnion('kind', [
       .nullable()
       .default(null)
       .describe(
-        'Tells the leader, this member, to transfer its leadership to the member in QUORUMSHIFT_TO. null: not possible, so a rollout waits for the leader to change.',
+        'Makes this member, the leader, transfer its leadership to the member in QUORUMSHIFT_TO. With null, a rollout waits for the leader to change.',
       ),
   }),
 ]);
@@ -138,10 +138,10 @@ export const agentConfigSchema = z.strictObject({
     .enum(['refuse', 'pass-over'])
     .default('refuse')
     .describe(
-      'The search for open files cannot inspect every process. refuse: migrate only if the kernel confirms that no file is open. pass-over: you know that these processes have none open.',
+      'What to do if the search for open files cannot inspect every process. refuse: migrate only if the kernel confirms that no file is open. pass-over: assume that these processes have none open.',
     ),
   schemes: schemesSchema.describe(
-    'The storage that the Raft processes of this machine can open by themselves, by URI scheme: ["local"] for plain braft. A stopped replica is not moved to any other. Absent: not checked.',
+    'URI schemes that the Raft processes of this machine can open themselves: ["local"] for plain braft. A stopped replica is not moved to any other scheme. If absent, nothing is checked.',
   ),
   hooks: hooksSchema
     .prefault({})
@@ -150,7 +150,9 @@ export const agentConfigSchema = z.strictObject({
     .record(
       nameSchema,
       z.strictObject({
-        adapter: adapterSchema.describe("How this machine's member of the cluster is asked."),
+        adapter: adapterSchema.describe(
+          "The status adapter of this machine's member of the cluster.",
+        ),
       }),
     )
     .default({})

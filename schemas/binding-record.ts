@@ -19,7 +19,7 @@ import {
 const counter = z.number().int().min(0);
 
 const phaseSchema = z.custom<Phase>((value) => phaseNames.some((phase) => phase === value), {
-  message: 'is no phase',
+  message: 'is not a phase',
 });
 
 /**

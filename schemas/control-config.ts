@@ -10,7 +10,7 @@ const timeoutSeconds = z
   .min(1)
   .max(60)
   .default(10)
-  .describe('A notice that is not taken by then is sent again later.');
+  .describe('A notification that is not acknowledged in this time is sent again later.');
 
 const notifySchema = z.union([
   z.strictObject({
@@ -18,7 +18,7 @@ const notifySchema = z.union([
       .array(z.string().min(1))
       .min(1)
       .describe(
-        'Program and arguments, without a shell. It gets the notice as JSON on its standard input, and takes it by exit code 0.',
+        'Program and arguments, without a shell. It receives the notification as JSON on standard input, and acknowledges it with exit code 0.',
       ),
     timeoutSeconds,
   }),
@@ -26,7 +26,7 @@ const notifySchema = z.union([
     webhook: z
       .url({ protocol: /^https?$/ })
       .describe(
-        'Gets the notice by POST, as JSON, and takes it by any 2xx. Redirects are not followed.',
+        'Receives the notification as JSON by POST, and acknowledges it with any 2xx status. Redirects are not followed.',
       ),
     timeoutSeconds,
   }),
@@ -47,14 +47,14 @@ const proxySchema = z.strictObject({
   addresses: z
     .array(z.union([z.ipv4(), z.ipv6()]))
     .min(1)
-    .describe('Where the proxy sends its requests from. Headers of others do not count.'),
+    .describe('Addresses of the proxy. The headers are ignored in requests from other addresses.'),
   origin: z
     .url({ protocol: /^https?$/ })
     .refine((text) => URL.canParse(text) && new URL(text).origin === text, 'must be an origin')
-    .describe('At which people open the page, such as https://quorumshift.example.com.'),
+    .describe('The origin at which people open the page, such as https://quorumshift.example.com.'),
   userHeader: headerName
     .default('x-forwarded-user')
-    .describe('Header with the name of whoever is signed in.'),
+    .describe('Header with the name of the signed-in user.'),
   roleHeader: headerName
     .default('x-forwarded-role')
     .describe('Header with the role: view, operate, approve or admin. Without it: view.'),
@@ -63,21 +63,23 @@ const proxySchema = z.strictObject({
 const apiConfigSchema = z.strictObject({
   listen: placeSchema
     .default('127.0.0.1:8240')
-    .describe('Where the HTTP API listens: <host>:<port>. Port 0 is a free one.'),
+    .describe('Where the HTTP API listens: <host>:<port>. Port 0 chooses a free port.'),
   authentication: z
     .enum(['tokens', 'off'])
     .default('tokens')
-    .describe('off: everybody who reaches the API may do everything; on the loopback interface.'),
+    .describe(
+      'With off, everybody who can connect has full access, so only the loopback interface is allowed.',
+    ),
   requestsPerMinute: z
     .number()
     .int()
     .min(1)
     .default(1200)
-    .describe('Limit for each token, and for each address that sends none.'),
+    .describe('Rate limit for each token, and for each address that sends no token.'),
   proxy: proxySchema
     .nullable()
     .default(null)
-    .describe('Signs people in, in place of tokens. null: nobody does.'),
+    .describe('An authenticating proxy that signs people in, instead of tokens. null: no proxy.'),
 });
 
 export const controlConfigSchema = z.strictObject({

@@ -28,13 +28,13 @@ const snapshotStreamsSchema = z.strictObject({
     .int()
     .min(1)
     .default(60_000)
-    .describe('A stream in which the client moves nothing for so long is ended.'),
+    .describe('A stream is closed after this time without activity.'),
   most: z
     .number()
     .int()
     .min(1)
     .default(64)
-    .describe('Streams open at once, reads and writes of all replicas together.'),
+    .describe('Maximum number of open streams, for reads and writes of all replicas together.'),
 });
 
 const appendGuardSchema = z.strictObject({
@@ -42,13 +42,15 @@ const appendGuardSchema = z.strictObject({
     .number()
     .min(1)
     .default(1.5)
-    .describe('Bulk work slows down while the append p99 is above so many times its usual value.'),
+    .describe('Bulk work slows down while the append p99 exceeds its usual value by this factor.'),
   floorBytesPerSecond: z
     .number()
     .int()
     .min(1)
     .default(8 * 1024 * 1024)
-    .describe('Bulk work is never slower than this, nor than twice what the replica writes.'),
+    .describe(
+      'Bulk work never runs slower than this rate, or than twice the replica’s write rate.',
+    ),
 });
 
 const slowMirrorSchema = z.strictObject({
@@ -60,7 +62,7 @@ const slowMirrorSchema = z.strictObject({
     .number()
     .int()
     .min(1)
-    .describe('A mirror that is slower than that for so long is detached.'),
+    .describe('A mirror that stays slower than that for this long is detached.'),
 });
 
 const metricsSchema = z.union([
@@ -74,12 +76,12 @@ const servedReplicaSchema = replicaNameSchema.extend({
   uri: z
     .union([z.string().min(1), instanceUrisSchema])
     .describe(
-      "Where its storage is, until the state directory has a record of it: a short URI, or the URIs log, meta and snapshot ('' for none).",
+      "The replica’s storage, used until the state directory has a record of it: a short URI, or the URIs log, meta and snapshot ('' for none).",
     ),
   create: z
     .boolean()
     .default(false)
-    .describe('Make an empty instance if there is neither data nor a record of the replica.'),
+    .describe('Create an empty instance if the replica has neither data nor a record.'),
 });
 
 const settingsSchema = z.strictObject({
@@ -100,7 +102,7 @@ const settingsSchema = z.strictObject({
     .enum(['detach', 'fail'])
     .default('detach')
     .describe(
-      'If a mirror fails: detach it and go on with the primary, or fail the operation until it is repaired.',
+      'If a mirror fails: detach it and continue with the primary, or fail writes until it is repaired.',
     ),
   mirrorLimitMs: z
     .number()
@@ -114,18 +116,20 @@ const settingsSchema = z.strictObject({
   slowMirror: slowMirrorSchema
     .nullable()
     .default(null)
-    .describe('With detach: when a mirror that is slow for long is detached. null: never.'),
+    .describe('With detach: when a persistently slow mirror is detached. null: never.'),
   appendGuard: appendGuardSchema
     .nullable()
     .prefault({})
-    .describe("How copies and proofs give way to the replica's appends. null: not at all."),
+    .describe(
+      "How copies and validations slow down to protect the replica's appends. null: they do not.",
+    ),
   fullValidationEverySeconds: z
     .number()
     .int()
     .min(0)
     .default(86_400)
     .describe(
-      'How often a validation reads both sides whole; those between read what has changed. 0: always whole.',
+      'How often a validation reads both sides completely. The others read only what has changed. 0: always read everything.',
     ),
   snapshotStreams: snapshotStreamsSchema
     .prefault({})
@@ -138,12 +142,14 @@ const settingsSchema = z.strictObject({
     .array(z.string().startsWith('/'))
     .default([])
     .describe(
-      'Raft processes may register replicas whose storage lies below these directories. []: they may register none.',
+      'Raft processes may register replicas whose storage is below these directories. An empty list disables registration.',
     ),
   replicas: z
     .array(servedReplicaSchema)
     .default([])
-    .describe('The replicas that this host serves, besides those that register themselves.'),
+    .describe(
+      'The replicas that this storage host serves, besides those that register themselves.',
+    ),
 });
 
 export const hostConfigSchema = settingsSchema.refine(

@@ -101,7 +101,8 @@ export const rolloutPolicySchema = z
   })
   .refine(({ shape, target }) => shape === 'binary' || target !== null, {
     path: ['target'],
-    message: 'is missing: where the state goes, such as "rocksdb:///data/{cluster}/{member}"',
+    message:
+      'is missing: give the URI of the new storage, such as "rocksdb:///data/{cluster}/{member}"',
   });
 
 export type RolloutPolicy = z.infer<typeof rolloutPolicySchema>;

@@ -72,7 +72,7 @@ function reference(command) {
   return [
     `### \`${[fullName(command), ...given].join(' ')}\``,
     cell(command.description()),
-    ...command.aliases().map((name) => `Also called \`${name}\`.`),
+    ...command.aliases().map((name) => `Alias: \`${name}\`.`),
     ...(own.length === 0 ? [] : [table('option', own.map(optionRow))]),
     ...(also === '' ? [] : [`Common options: ${also}.`]),
   ].join('\n\n');
@@ -91,7 +91,7 @@ const common = [...uses].filter(([, count]) => count >= commonFrom).map(([row]) 
 const [written] = readFileSync(page, 'utf8').split(marker);
 const document = `${[
   `${written}${marker}`,
-  '## What `--until` takes',
+  '## Values of `--until`',
   stateTable,
   '## Common options',
   table('option', common),

@@ -10,20 +10,20 @@ import { errorRegistry, exitCodes } from '../dist/core/error-registry.js';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 const exitMeanings = {
-  ok: 'done; for `verify`: equivalent',
-  unexpected: 'a fault of the machine or of quorumshift itself',
+  ok: 'success; for `verify`, the states are equal; for `plan`, every check passed',
+  unexpected: 'an unexpected failure of the machine or of Quorumshift',
   usage: 'the command line, a URI or a configuration file is wrong',
-  refused: 'a rule forbids it now; nothing was changed',
+  refused: 'refused in the current state, or a check of `plan` failed; nothing was changed',
   notEquivalent: 'the states differ',
   corrupt: 'stored bytes are damaged',
-  busy: 'someone else holds it; the same command may succeed later',
-  unreachable: 'Temporal or the agent of a machine does not answer',
-  needsOperator: 'a migration failed, or waits for a person to repair something',
-  rolledBack: 'watched until its end: it was rolled back',
-  abandoned: 'watched until its end: it was abandoned, or another run took it over',
-  partly: 'watched until its end: a rollout left something out, or some of it was rolled back',
-  timedOut: 'watched: the time of `--timeout` is over; what was watched goes on',
-  missed: 'watched: it has ended without coming to what `--until` names',
+  busy: 'another process holds the resource; the same command may succeed later',
+  unreachable: 'Temporal, the API, a control worker or an agent does not answer',
+  needsOperator: 'a run failed, was terminated, or waits for an operator to fix something',
+  rolledBack: 'the watched run was rolled back',
+  abandoned: 'the watched run was abandoned, or another run replaced it',
+  partly: 'the watched rollout skipped or rolled back some members or clusters',
+  timedOut: '`--timeout` has expired; the watched run continues',
+  missed: 'the watched run ended without reaching the `--until` state',
 };
 
 function exitCodeRows() {
@@ -35,7 +35,7 @@ function exitCodeRows() {
 }
 
 function section([code, { message, retryable, httpStatus, exitCode, remedy }]) {
-  const retry = retryable ? 'may succeed when tried again' : 'does not succeed by trying again';
+  const retry = retryable ? 'a retry may succeed' : 'a retry alone does not help';
   return [
     `### ${code}`,
     `> ${message}`,
@@ -46,11 +46,11 @@ function section([code, { message, retryable, httpStatus, exitCode, remedy }]) {
 
 const document = `${[
   '# Errors and exit codes',
-  'Generated from `core/errors.ts` by `node scripts/write-errors-doc.mjs`; do not edit by hand.',
+  'Generated from `core/error-codes/` by `node scripts/write-errors-doc.mjs`; do not edit by hand.',
   '## Exit codes',
   ['| exit code | meaning |', '| --- | --- |', ...exitCodeRows()].join('\n'),
   '## Errors',
-  'Every error has a code, a message that says the action, the required state and the actual one, and a remedy. `{name}` stands for a value.',
+  'Every error has a code, a message and a remedy. `{name}` stands for a value, which the API also returns in `details`. Programs should match the code, because messages can change between releases.',
   ...Object.entries(errorRegistry)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(section),

@@ -194,13 +194,13 @@ export function parseCanonicalRun(
   const expected = new IndexHalves(firstIndex);
   let at = 0;
   while (at < bytes.length) {
-    if (bytes.length - at < entryHeaderBytes) throw malformed(at, 'a header is cut short');
+    if (bytes.length - at < entryHeaderBytes) throw malformed(at, 'a header is truncated');
     if ((bytes.readUInt32BE(at + 8) & 0xffffff) !== 0)
       throw malformed(at, 'reserved bytes are set');
     if (!expected.isAt(bytes, at + 16))
       throw malformed(at, `its index is not ${firstIndex + BigInt(offsets.length - 1)}`);
     at += entryHeaderBytes + bytes.readUInt32BE(at + 12);
-    if (at > bytes.length) throw malformed(at, 'a payload is cut short');
+    if (at > bytes.length) throw malformed(at, 'a payload is truncated');
     offsets.push(at);
     expected.increment();
   }

@@ -204,7 +204,7 @@ export function checkVote(
 ): void {
   const actual = votedFor && limits.votedFor(votedFor);
   if (actual === null) return;
-  const [what, limit] = ['the vote', 'in the form that the family keeps'];
+  const [what, limit] = ['the vote', 'in a form that the family can store'];
   throw fail('limit.exceeded', { family, what, limit, actual });
 }
 

@@ -95,7 +95,7 @@ export class StateJudge {
     const [part, highest] =
       this.#lastTerm >= ofSnapshot ? ['log', this.#lastTerm] : ['snapshot', ofSnapshot];
     if (term < highest) {
-      this.#problems.push(`the term on record is ${term}, but the ${part} has term ${highest}`);
+      this.#problems.push(`the stored term is ${term}, but the ${part} has term ${highest}`);
     }
   }
 

@@ -18,7 +18,7 @@ export class Refusal extends Error {
   constructor(problem: Problem | null) {
     super(problem?.detail ?? 'The server does not answer');
     this.problem = problem;
-    this.remedy = problem?.remedy ?? 'Check the connection, and that "quorumshift api" runs.';
+    this.remedy = problem?.remedy ?? 'Check the connection, and that "quorumshift api" is running.';
   }
 
   /** The same may be answered in a moment. */
@@ -50,7 +50,7 @@ async function authorized(asked: Request): Promise<Response> {
   const token = sessionToken();
   if (token !== null) asked.headers.set('authorization', `Bearer ${token}`);
   const response = await fetch(asked);
-  if (response.status === 401) signOut('The token is not valid, or no longer.');
+  if (response.status === 401) signOut('The token is invalid, expired or revoked.');
   return response;
 }
 

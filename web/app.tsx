@@ -83,7 +83,7 @@ function Unknown() {
     <>
       <h1>There is no such page</h1>
       <p>
-        <a href="#/">To the overview</a>
+        <a href="#/">Go to the overview</a>
       </p>
     </>
   );
@@ -102,7 +102,7 @@ function toMain(event: Event): void {
 const connections = {
   connecting: 'Connecting',
   live: 'Live',
-  lost: 'Connection lost, trying again',
+  lost: 'Connection lost, reconnecting',
   ended: 'Ended',
 } as const;
 

@@ -54,7 +54,7 @@ async function recognize(refusal: string): Promise<void> {
     if (response.ok) {
       identity.value = (await response.json()) as Identity;
       signInReason.value = null;
-    } else signOut(response.status === 401 ? refusal : 'The server refuses to say who you are.');
+    } else signOut(response.status === 401 ? refusal : 'The server refused to identify you.');
   } catch {
     signInReason.value = 'The server does not answer. Is "quorumshift api" running?';
   }

@@ -37,7 +37,7 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
   if (inputDigest(input) !== request.inputDigest) {
     throw fail('migration.conflict', {
       migration: input.migrationId,
-      actual: 'the digest given is not that of the input given',
+      actual: 'the digest does not match the input',
     });
   }
   const store = recordStore(context, input);

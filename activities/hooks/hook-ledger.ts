@@ -46,7 +46,7 @@ export async function readLedger(files: FileLayer, path: string): Promise<HookLe
     if (ledger.format === 'quorumshift-hooks/1') return ledger;
   } catch (cause) {
     if (hasCode(cause, 'format.newer')) throw cause;
-    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is no JSON' }, { cause });
+    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is not JSON' }, { cause });
   }
   throw fail('data.corrupt', { file: path, offset: 0, reason: 'its format is unknown' });
 }

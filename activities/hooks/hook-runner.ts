@@ -125,7 +125,7 @@ async function launchHook(run: HookRun, output: HookOutput): Promise<Launched> {
   await started(run, child);
   try {
     const identity = await identify(child.pid ?? -1);
-    if (identity === null) throw failed(run, 'it ended before it began');
+    if (identity === null) throw failed(run, 'it exited before it started');
     const ledger = {
       format: 'quorumshift-hooks/1',
       hook,

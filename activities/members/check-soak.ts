@@ -48,7 +48,7 @@ async function slowness(
     client.show(replicaText(input.replica)),
   );
   if (appendP99Ms <= limit) return null;
-  return `append p99 of the last minute is ${appendP99Ms.toFixed(1)} ms, the limit ${limit} ms`;
+  return `the append p99 of the last minute is ${appendP99Ms.toFixed(1)} ms, and the limit is ${limit} ms`;
 }
 
 function soaking(record: BindingRecord | null, request: SoakRequest): MigrationState {

@@ -41,9 +41,14 @@ export async function transferLeadership(
   checkMemberAddressee(context, request);
   const { to } = request;
   const replica = replicaText(request.replica);
-  const action = 'hand over the leadership of';
+  const action = 'transfer the leadership of';
   const adapter = context.memberAdapter(request.replica);
-  if (adapter === null) throw fail('member.no-adapter', { action, replica, actual: 'no adapter' });
+  if (adapter === null)
+    throw fail('member.no-adapter', {
+      action,
+      replica,
+      actual: 'no status adapter is configured for this cluster',
+    });
   if (adapter.transferLeadership === null) {
     const actual = 'its adapter has no "transferLeadership"';
     throw fail('member.no-adapter', { action, replica, actual });

@@ -34,22 +34,22 @@ export function gatherFindings(): { readonly findings: readonly Finding[]; reado
 /** What to do where a check itself refuses, rather than what it calls. */
 const remedies: Readonly<Record<string, string>> = {
   root: 'create or mount it, or correct "roots" in the agent’s configuration',
-  'places durable': 'name directories: local, rocksdb or sqlite',
+  'places durable': 'use a durable family: local, rocksdb or sqlite',
   'target empty':
-    'choose an empty place; "import --discard" and "discard" remove what an import or a rolled-back migration left there',
+    'choose an empty path; "import --discard" and "discard" remove what an import or a rolled-back migration left there',
   'owner kept': 'run the agent as that user, or as root',
   'target can be opened':
-    'choose a target that it can open; or let the process keep its state in a storage host, which opens each (docs/operate/storage-host.md); or correct "schemes" in the agent’s configuration',
+    'choose a target that the process can open, store its state in a storage host (docs/operate/storage-host.md), or correct "schemes" in the agent’s configuration',
   'hooks configured':
-    'configure them for the replica in the agent’s configuration; "replace" puts the program in place',
+    'configure these hooks for the replica in the agent’s configuration; "replace" installs the program',
   'hooks runnable':
-    'correct "exec" in the agent’s configuration, or make the program executable; then start the agent anew',
-  'instance present': 'name its primary as the source ("status --local" shows it)',
+    'correct "exec" in the agent’s configuration, or make the program executable; then restart the agent',
+  'instance present': 'use its primary as the source ("status --local" shows it)',
   'replica free':
-    'take its primary as the source ("status --local" shows it); a migration that owns it must end first',
+    'use its primary as the source ("status --local" shows it); if a migration owns the replica, that must end first',
   'state consistent':
-    'do not start the replica on it: a node would refuse it, or lose something; restore it from its peers or a backup, or choose a target whose limits hold it',
-  'free space': 'free some, or choose a target on another disk',
+    'do not start a node on this state, because it would fail or lose data; restore it from its peers or a backup, or choose a target whose limits allow it',
+  'free space': 'free some space, or choose a target on another disk',
   'free inodes': 'delete files there, or choose a target on another file system',
 };
 
@@ -66,7 +66,7 @@ async function finding(
     const error = systemFailure(thrown) ?? thrown;
     const measured = messageOf(error);
     const known = error instanceof QuorumshiftError;
-    const remedy = known ? error.definition.remedy : (remedyOf(check) ?? 'repair it first');
+    const remedy = known ? error.definition.remedy : (remedyOf(check) ?? 'fix this first');
     const code = known && { code: error.code };
     return { check, ok: false, measured: measured.slice(0, 500), limit, remedy, ...code };
   }

@@ -29,8 +29,8 @@ export async function checkMachine(context: AgentContext): Promise<readonly Find
 async function checkRoot(context: AgentContext, root: string, check: Check): Promise<void> {
   const { files, findHolders, config } = context;
   const isThere = await check(`root ${root}`, 'a directory', async () => {
-    if ((await files.stat(root))?.kind !== 'directory') throw new Error('there is none');
-    return 'is there';
+    if ((await files.stat(root))?.kind !== 'directory') throw new Error('it does not exist');
+    return 'it exists';
   });
   if (!isThere) return;
   await check(`atomic exchange in ${root}`, 'renameat2 RENAME_EXCHANGE works', async () => {
@@ -45,7 +45,7 @@ async function checkRoot(context: AgentContext, root: string, check: Check): Pro
   );
   await check(`may look for open files in ${root}`, 'of every process', async () => {
     const file = await anyFile(root);
-    if (file === null) return 'there are none yet';
+    if (file === null) return 'there are no files yet';
     await findHolders([file], { mayNotLook: config.mayNotLook, inUse: true });
     return 'it may';
   });

@@ -49,7 +49,7 @@ export async function preflight(
     checkRoots(context, [input.source, input.target]).then(() => 'all are'),
   );
   if (!known) return { findings, ...nothing };
-  const durable = await check('places durable', 'directories that outlive every process', () =>
+  const durable = await check('places durable', 'storage that survives a process’s exit', () =>
     requirePlaces(context, input),
   );
   if (!durable) return { findings, ...nothing };
@@ -71,7 +71,7 @@ export async function preflight(
     for (const parent of parents) await probeExchange(files, parent);
     return `${parents.size} directories`;
   });
-  await check('target empty', 'nothing there', async () => {
+  await check('target empty', 'an empty or missing directory', async () => {
     const family = families.familyOf(input.target);
     const found =
       family.targetProblem?.(input.target) ?? (await family.occupied(input.target, { files }));
@@ -83,15 +83,15 @@ export async function preflight(
   await checkAcls(context, input, check);
   if (mode === 'live') {
     let entries = 0n;
-    const limit = 'it serves the replica, and holds no mirror';
+    const limit = 'it serves the replica, which has no mirror';
     const serves = await check('storage host', limit, async () => {
       const { primary, firstIndex, lastIndex, withProcess } = await requireServed(context, input);
-      if (withProcess) return 'its process has it, and gives it when the migration begins';
+      if (withProcess) return 'its process owns it, and hands it over when the migration starts';
       entries = lastIndex - firstIndex + 1n;
       return `${primary?.family}, entries ${firstIndex}..${lastIndex}`;
     });
     if (serves) {
-      await check('snapshots in the host', 'all that its log follows', () =>
+      await check('snapshots in the host', 'every snapshot that its log depends on', () =>
         requireHostedSnapshots(context, input),
       );
     }
@@ -105,11 +105,15 @@ export async function preflight(
     if (problem !== null) throw new Error(problem);
     return access === null ? 'nothing is there' : `user ${access.uid}, group ${access.gid}`;
   });
-  await check('may look for open files', 'of every process, or the kernel tells', async () => {
-    const { mayNotLook } = context.config;
-    const holders = await context.findHolders(sources, { mayNotLook, inUse: true });
-    return `${holders.length} open files now (the stop hook must end them)`;
-  });
+  await check(
+    'may look for open files',
+    'of every process, or confirmed by the kernel',
+    async () => {
+      const { mayNotLook } = context.config;
+      const holders = await context.findHolders(sources, { mayNotLook, inUse: true });
+      return `${holders.length} files are open now (the stop hook must close them)`;
+    },
+  );
   return { findings, mode, ...(await checkSource(context, input, check)) };
 }
 
@@ -146,7 +150,7 @@ async function checkSource(
   const { files, families } = context;
   let source: Instance | undefined;
   let isRunning = false;
-  const limit = 'opens read-only, unlocked, or a stop hook ends who holds it';
+  const limit = 'it opens read-only, and is unlocked or the stop hook stops its holder';
   await check('source readable', limit, async () => {
     try {
       source = await openNamed(families, input.source, { files });
@@ -154,7 +158,7 @@ async function checkSource(
       isRunning =
         hasCode(error, 'instance.locked') && hooksOf(context, input.replica).stop !== 'none';
       if (!isRunning || !hasCode(error, 'instance.locked')) throw error;
-      return `held by ${error.details['holder'] ?? '?'}: the stop hook must end it`;
+      return `held by ${error.details['holder'] ?? '?'}: the stop hook must stop that process`;
     }
     const { firstIndex, lastIndex } = source.state();
     return `${source.family}, entries ${firstIndex}..${lastIndex}`;
@@ -168,7 +172,7 @@ async function checkSource(
     const target = families.familyOf(input.target);
     const isSound = await check(
       'state consistent',
-      `what a node starts on, and ${target.name} holds`,
+      `a state that a node can start on and that ${target.name} can store`,
       () => checkState(instance, [families.familyOf(input.source), target]),
     );
     // A state that a node would refuse may not be readable.

@@ -16,7 +16,7 @@ export interface PreflightRequest extends Addressee {
   readonly input: MigrationInput;
 }
 
-const freeLimit = 'the source is its primary, nobody else names either';
+const freeLimit = 'the source is its primary, and no other replica uses the source or the target';
 
 /**
  * Whether the replica is at its source and not yet at its target, as far as its machine knows.

@@ -72,22 +72,26 @@ async function checkPresent(
 ): Promise<bigint> {
   const { files, families } = context;
   let entries = 0n;
-  await check('instance present', 'what a node starts on, or one runs on', async () => {
-    const instance = await families
-      .open(input.source, 'read-only', { files })
-      .catch((error: unknown) => {
-        if (hasCode(error, 'instance.locked')) return error;
-        throw error;
-      });
-    if (instance instanceof Error) return `held by ${instance.details['holder'] ?? '?'}`;
-    try {
-      await checkState(instance, [families.familyOf(input.source)]);
-      const { firstIndex, lastIndex } = instance.state();
-      entries = lastIndex - firstIndex + 1n;
-      return `${instance.family}, entries ${firstIndex}..${lastIndex}`;
-    } finally {
-      await instance.close();
-    }
-  });
+  await check(
+    'instance present',
+    'a state that a node can start on, or is running on',
+    async () => {
+      const instance = await families
+        .open(input.source, 'read-only', { files })
+        .catch((error: unknown) => {
+          if (hasCode(error, 'instance.locked')) return error;
+          throw error;
+        });
+      if (instance instanceof Error) return `held by ${instance.details['holder'] ?? '?'}`;
+      try {
+        await checkState(instance, [families.familyOf(input.source)]);
+        const { firstIndex, lastIndex } = instance.state();
+        entries = lastIndex - firstIndex + 1n;
+        return `${instance.family}, entries ${firstIndex}..${lastIndex}`;
+      } finally {
+        await instance.close();
+      }
+    },
+  );
   return entries;
 }

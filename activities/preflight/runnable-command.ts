@@ -19,7 +19,7 @@ const interpreters = /^(?:(?:ba|da|a|k|z)?sh|python[\d.]*|perl|ruby|node)$/;
 export async function commandProblem(exec: readonly string[]): Promise<string | null> {
   const [command = '', script = ''] = exec;
   const program = await locate(command);
-  if (program === null) return `"${command}" is in no directory of PATH`;
+  if (program === null) return `"${command}" is not on PATH`;
   const problem = (await fileProblem(program)) ?? (await scriptProblem(program));
   if (problem !== null) return problem;
   const runs = interpreters.test(basename(program)) && script.startsWith('/');
@@ -42,11 +42,11 @@ function fileProblem(path: string): Promise<string | null> {
 
 async function unlessThere(path: string, mode: number, what: string): Promise<string | null> {
   try {
-    if (!(await stat(path)).isFile()) return `${path} is no file`;
+    if (!(await stat(path)).isFile()) return `${path} is not a file`;
     await access(path, mode);
     return null;
   } catch (error) {
-    if (isErrno(error, 'ENOENT') || isErrno(error, 'ENOTDIR')) return `${path} is not there`;
+    if (isErrno(error, 'ENOENT') || isErrno(error, 'ENOTDIR')) return `${path} does not exist`;
     if (isErrno(error, 'EACCES')) return `${path} may not ${what} by the agent's user`;
     throw error;
   }
@@ -58,13 +58,13 @@ async function scriptProblem(path: string): Promise<string | null> {
   if (line === null) return null;
   const [interpreter = '', argument = ''] = line.trim().split(/[ \t]+/);
   if (interpreter.endsWith('\r') || argument.endsWith('\r') || line.endsWith('\r')) {
-    return `the lines of ${path} end in CR LF: its interpreter is not found`;
+    return `the lines of ${path} end in CR LF, so its interpreter is not found`;
   }
   const problem = await fileProblem(interpreter);
   if (problem !== null) return `the interpreter of ${path}: ${problem}`;
   const named = basename(interpreter) === 'env' && /^(?!-)[^=]+$/.test(argument) ? argument : null;
   if (named === null || (await locate(named)) !== null) return null;
-  return `the interpreter of ${path}: "${named}" is in no directory of PATH`;
+  return `the interpreter of ${path}, "${named}", is not on PATH`;
 }
 
 /** After `#!`; null for what is no script, or may be executed and not read. */

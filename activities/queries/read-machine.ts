@@ -94,7 +94,7 @@ async function ownerOnly(check: string, path: string): Promise<Finding | null> {
     check: `permissions of the ${check}`,
     ok,
     measured: `${path}: mode ${mode.toString(8).padStart(4, '0')}, owner ${found.uid}`,
-    limit: `written by its owner alone, who is the agent's user (${uid})`,
+    limit: `writable only by its owner, the agent's user (${uid})`,
     remedy: ok ? '' : `chown ${uid} ${path}; chmod go-w ${path}`,
   };
 }

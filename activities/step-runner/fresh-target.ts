@@ -9,7 +9,7 @@ export function withFreshTarget(record: BindingRecord, migration: MigrationState
   const { lease, step, attempt } = record.token;
   const tag = `${migration.id}-again-${lease}_${step}_${attempt}`;
   const { target, targetTag } = migration;
-  const why = 'it differed from what it was copied from';
+  const why = 'it differed from its source';
   return {
     ...migration,
     target: { ...target, parkedTag: tag },

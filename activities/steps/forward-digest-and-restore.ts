@@ -29,7 +29,7 @@ export const forwardDigest: StepBody = async (step) => {
   const read = await readAll(step, copyOf(migration, 'target'));
   const digest = 'digest' in read ? read.digest.root : null;
   if (digest !== null && digest === fenced) return { outcome: 'done', info: { digest } };
-  const reason = 'the target changed after it was fenced: the reversal goes on';
+  const reason = 'the target changed after it was fenced, so the rollback continues';
   return {
     outcome: 'different',
     info: { digest, fenced, reason },

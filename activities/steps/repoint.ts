@@ -29,7 +29,7 @@ export function repoint(to: Side): StepBody {
     await hookStep('stop', from)(step);
     const written = await writtenSince(step, from);
     if (written !== null) return turnBack(step, written);
-    const reason = `stopped once more, because ${step.guard.migration[from].uris.log} is not fenced`;
+    const reason = `stopped again, because ${step.guard.migration[from].uris.log} is not fenced`;
     return { ...ending, info: { ...ending.info, reason } };
   };
 }

@@ -71,7 +71,7 @@ async function copyBack(
   await pointFences(step, uris, tag);
   const isSound = source.fit === 'proven';
   const why = isSound
-    ? 'the source from before the cutover: it lacks what was written since'
+    ? 'the source from before the cutover, without the writes since then'
     : 'the source from before the migration: it is damaged, gone, or differs from the proof';
   const primary = { ...migration.target, parkedTag: migration.targetTag };
   return {

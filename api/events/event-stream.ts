@@ -78,7 +78,7 @@ export class EventStreams {
     let own = 0;
     for (const other of this.#places) if (other.by === by) own += 1;
     if (own >= streamsOfOne) {
-      throw fail('api.overloaded', { most: streamsOfOne, what: 'streams of one token' });
+      throw fail('api.overloaded', { most: streamsOfOne, what: 'streams per token' });
     }
     const place = { by };
     this.#places.add(place);

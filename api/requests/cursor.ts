@@ -18,7 +18,7 @@ export function placeOf(filters: unknown, cursor: string | undefined): string | 
   if (cursor === undefined) return null;
   const content = contentSchema.safeParse(jsonOf(cursor));
   if (content.success && content.data.of === digestOf(filters)) return content.data.at;
-  const reason = 'its cursor must be "next" of the page before, under the same filters';
+  const reason = 'the cursor must be the "next" value of the previous page, with the same filters';
   throw fail('request.invalid', { reason });
 }
 

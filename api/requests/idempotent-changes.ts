@@ -195,10 +195,10 @@ export function requireKey(request: FastifyRequest): void {
 function keyOf(request: FastifyRequest): string {
   const key = request.headers['idempotency-key'];
   if (typeof key !== 'string') {
-    throw fail('idempotency.key-missing', { actual: 'there is none' });
+    throw fail('idempotency.key-missing', { actual: 'the header is missing' });
   }
   if (keyPattern.test(key)) return key;
-  const actual = 'it is not 1 to 200 visible ASCII letters';
+  const actual = 'it must be 1 to 200 visible ASCII characters';
   throw fail('idempotency.key-missing', { actual });
 }
 

@@ -60,7 +60,7 @@ function textOf(body: Buffer): string {
 export function bodyText(body: Buffer): string {
   const { text } = decodeText(body);
   if (!isDeeper(text, limits.jsonDepth)) return text;
-  throw new Error(`its body must not be deeper than ${limits.jsonDepth} objects and arrays`);
+  throw new Error(`the body is nested deeper than ${limits.jsonDepth} objects and arrays`);
 }
 
 /** Before parsing, which takes its stack from the process. */

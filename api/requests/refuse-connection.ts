@@ -33,8 +33,8 @@ function refusal({ code }: NodeJS.ErrnoException): QuorumshiftError {
     return fail('request.headers-too-large', { bytes: limits.headerBytes });
   }
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
-    const reason = `it must have come wholly within ${limits.requestMs / 1000} s`;
+    const reason = `it did not arrive completely within ${limits.requestMs / 1000} s`;
     return fail('request.invalid', { reason });
   }
-  return fail('request.invalid', { reason: 'it is no HTTP request' });
+  return fail('request.invalid', { reason: 'it is not an HTTP request' });
 }

@@ -35,6 +35,6 @@ async function presentInventory(store: ApiContext['store']): Promise<DeclaredInv
   if (found !== null) return found.inventory;
   throw fail('rollout.invalid', {
     subject: 'the inventory',
-    reason: 'there is none: give one by PUT /v1/inventory',
+    reason: 'no inventory is stored; set one with PUT /v1/inventory',
   });
 }

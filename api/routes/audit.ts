@@ -50,7 +50,7 @@ export function addAudit(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'Check the whole audit log, and its end against audit.head',
+        summary: 'Verify the whole audit log, and compare its end with audit.head',
         operationId: 'verifyAudit',
         response: { 200: auditVerificationSchema },
       },
@@ -66,7 +66,7 @@ export function addAudit(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The whole audit log, one line of JSON each, oldest first',
+        summary: 'Export the whole audit log as JSON lines, oldest first',
         description: '"quorumshift audit verify" reads it.',
         operationId: 'exportAudit',
         response: {
@@ -92,5 +92,5 @@ async function* ndjson(store: ControlStore): AsyncGenerator<string> {
 function lineNumber(place: string): number {
   const seq = Number(place);
   if (Number.isSafeInteger(seq) && seq >= 1) return seq;
-  throw fail('request.invalid', { reason: 'its cursor names no line' });
+  throw fail('request.invalid', { reason: 'the cursor refers to no line' });
 }

@@ -41,7 +41,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List rollouts of clusters, newest first; it lags by a moment',
+        summary: 'List cluster rollouts, newest first; the list can lag by a moment',
         operationId: 'listClusters',
         querystring: rolloutFilterSchema,
         response: { 200: clusterPageSchema },
@@ -55,7 +55,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: "The state of a cluster's rollout: each member, and the reason for every wait",
+        summary:
+          "Get the state of a cluster's rollout, with each member and the reason for every wait",
         operationId: 'getCluster',
         params: clusterParamsSchema,
         response: { 200: clusterSchema },
@@ -88,8 +89,9 @@ function addStart(app: ApiApp, context: ApiContext): void {
       config: { role: 'operate' },
       schema: {
         tags,
-        summary: 'Migrate a cluster of the present inventory, member by member, the leader last',
-        description: 'With dryRun=true it is planned: every check of every member, and the order.',
+        summary: 'Migrate a cluster of the current inventory, member by member, the leader last',
+        description:
+          'With dryRun=true, the response is a plan with the order and every member’s checks.',
         operationId: 'startCluster',
         querystring: dryRunSchema,
         body: startClusterSchema,
@@ -151,52 +153,53 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   });
   steer('pause', {
     role: 'operate',
-    summary: 'Begin nothing; copies stop at once',
+    summary: 'Start no further step, and suspend copies immediately',
     body: mayReasonSchema,
     run: ({ clusters }, { cluster }, { options }) => clusters.pause(cluster, options),
   });
   steer('resume', {
     role: 'operate',
-    summary: 'End a pause, and try again what failed',
+    summary: 'Continue after a pause, and retry what failed',
     body: mayReasonSchema,
     run: ({ clusters }, { cluster }, { options }) => clusters.resume(cluster, options),
   });
   steer('throttle', {
     role: 'operate',
-    summary: 'Limit copies and comparisons of each member',
+    summary: 'Limit the rate of each member’s copies and comparisons',
     body: throttleSchema,
     run: ({ clusters }, { cluster }, { options, body }) =>
       clusters.throttle(cluster, body.bytesPerSecond, options),
   });
   steer('approve', {
     role: 'approve',
-    summary: 'Allow the cutovers',
+    summary: 'Approve the cutovers',
     body: mayReasonSchema,
     run: ({ clusters }, { cluster }, { options }) => clusters.approve(cluster, options),
   });
   steer('skip', {
     role: 'approve',
-    summary: 'Leave out a member that is not under way',
+    summary: 'Skip a member that is not in progress',
     body: skipMemberSchema,
     run: ({ clusters }, { cluster }, { options, body }) =>
       clusters.skip(cluster, body.member, options),
   });
   steer('rollback', {
     role: 'approve',
-    summary: 'Roll back one member, or all, the newest first',
+    summary: 'Roll back one member, or all members, the most recent first',
     body: rollbackClusterSchema,
     run: ({ clusters }, { cluster }, { options, body }) =>
       clusters.rollback(cluster, body, options),
   });
-  steer('complete', {
+  steer('finalize', {
+    formerName: 'complete',
     role: 'approve',
-    summary: 'Finalize all members that soak',
+    summary: 'Finalize all soaking members',
     body: mayReasonSchema,
-    run: ({ clusters }, { cluster }, { options }) => clusters.complete(cluster, options),
+    run: ({ clusters }, { cluster }, { options }) => clusters.finalize(cluster, options),
   });
   steer('abandon', {
     role: 'approve',
-    summary: "End the rollout; its members' migrations go on by themselves",
+    summary: "End the rollout; its members' migrations continue independently",
     body: mustReasonSchema,
     run: ({ clusters }, { cluster }, { options, body }) =>
       clusters.abandon(cluster, body.reason, options),

@@ -8,11 +8,11 @@ import type { Seen } from '../events/event-subject.ts';
 import { eventHeader } from '../route-schemas.ts';
 
 const text =
-  'Server-sent events, each of type "state" with the whole state as JSON; its id is the ' +
-  "state's digest. With patches=true, a state that follows another one comes as type " +
-  '"patch": a JSON Patch (RFC 6902) of the state before. ' +
-  'Who comes back with Last-Event-ID gets the newest state, or waits for one. ' +
-  'A comment comes every 10 s. The stream ends with the last state; for who has that, 204.';
+  'Server-sent events of type "state" carry the whole state as JSON. An event’s id is the ' +
+  "state's digest. With patches=true, later states arrive as events of type " +
+  '"patch", each a JSON Patch (RFC 6902) of the previous state. ' +
+  'A client that reconnects with Last-Event-ID gets the newest state, or waits for the next. ' +
+  'A comment is sent every 10 s. The stream ends with the final state; a client that already has it gets 204.';
 
 /** Other parameters were always passed over here. */
 const querySchema = z.object({ patches: z.enum(['true', 'false']).default('false') });
@@ -46,7 +46,7 @@ export function addEvents<Params extends z.ZodType>(
       config: { role: 'view', stream: true },
       schema: {
         tags: [...tags],
-        summary: 'Follow it by server-sent events',
+        summary: 'Follow the state as server-sent events',
         description: text,
         operationId,
         params,
@@ -54,7 +54,7 @@ export function addEvents<Params extends z.ZodType>(
         headers: eventHeader,
         response: {
           200: { description: text, content: { 'text/event-stream': { schema: z.string() } } },
-          204: z.null().describe('It has ended, and its last state was seen'),
+          204: z.null().describe('The run has ended, and the client has its final state'),
         },
       },
     },

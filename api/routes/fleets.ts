@@ -39,7 +39,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List rollouts of fleets, newest first; it lags by a moment',
+        summary: 'List fleet rollouts, newest first; the list can lag by a moment',
         operationId: 'listFleets',
         querystring: rolloutFilterSchema,
         response: { 200: fleetPageSchema },
@@ -53,7 +53,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: "The state of a fleet's rollout: waves, counts, clusters under way",
+        summary:
+          "Get the state of a fleet's rollout, with its waves, counts and clusters in progress",
         operationId: 'getFleet',
         params: fleetParamsSchema,
         response: { 200: fleetSchema },
@@ -83,8 +84,9 @@ function addStart(app: ApiApp, context: ApiContext): void {
       bodyLimit: limits.selectionBytes,
       schema: {
         tags,
-        summary: 'Migrate clusters of the present inventory, in waves',
-        description: 'With dryRun=true the waves are counted; POST /v1/clusters plans a cluster.',
+        summary: 'Migrate clusters of the current inventory in waves',
+        description:
+          'With dryRun=true, the response lists the waves. POST /v1/clusters plans a single cluster.',
         operationId: 'startFleet',
         querystring: dryRunSchema,
         body: startFleetSchema,
@@ -159,51 +161,52 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   });
   steer('stop', {
     role: 'operate',
-    summary: 'Emergency stop: nothing begins, everything pauses; resume ends it',
+    summary: 'Emergency stop: start nothing and pause everything until resume',
     body: mustReasonSchema,
     run: ({ fleets }, { fleet }, { options, body }) => fleets.stop(fleet, body.reason, options),
   });
   steer('pause', {
     role: 'operate',
-    summary: 'Begin nothing; copies stop at once',
+    summary: 'Start no further step, and suspend copies immediately',
     body: mayReasonSchema,
     run: ({ fleets }, { fleet }, { options }) => fleets.pause(fleet, options),
   });
   steer('resume', {
     role: 'operate',
-    summary: 'End a pause or a stop, and try again what failed',
+    summary: 'Continue after a pause or a stop, and retry what failed',
     body: mayReasonSchema,
     run: ({ fleets }, { fleet }, { options }) => fleets.resume(fleet, options),
   });
   steer('throttle', {
     role: 'operate',
-    summary: 'Limit copies and comparisons of each member',
+    summary: 'Limit the rate of each member’s copies and comparisons',
     body: throttleSchema,
     run: ({ fleets }, { fleet }, { options, body }) =>
       fleets.throttle(fleet, body.bytesPerSecond, options),
   });
   steer('approve', {
     role: 'approve',
-    summary: 'Allow the next wave',
+    summary: 'Approve the next wave',
     body: mayReasonSchema,
     run: ({ fleets }, { fleet }, { options }) => fleets.approve(fleet, options),
   });
   steer('skip', {
     role: 'approve',
-    summary: 'Leave out a cluster that has not begun, or has failed',
+    summary: 'Skip a cluster that has not started or has failed',
     body: skipClusterSchema,
     run: ({ fleets }, { fleet }, { options, body }) => fleets.skip(fleet, body.cluster, options),
   });
   steer('rollback', {
     role: 'approve',
-    summary: 'Roll back every cluster that is not final, the latest first',
+    summary: 'Roll back every cluster that is not finalized, the most recent first',
     body: mustReasonSchema,
     run: ({ fleets }, { fleet }, { options, body }) => fleets.rollback(fleet, body.reason, options),
   });
-  steer('complete', {
+  steer('finalize', {
+    formerName: 'complete',
     role: 'approve',
-    summary: 'Finalize all clusters that soak',
+    summary: 'Finalize all soaking clusters',
     body: mayReasonSchema,
-    run: ({ fleets }, { fleet }, { options }) => fleets.complete(fleet, options),
+    run: ({ fleets }, { fleet }, { options }) => fleets.finalize(fleet, options),
   });
 }

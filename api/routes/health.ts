@@ -19,7 +19,7 @@ export function addHealth(app: ApiApp, { temporal, store, metrics }: ApiContext)
       config: { role: 'public', always: true, rateLimit: false },
       schema: {
         tags,
-        summary: 'The process answers',
+        summary: 'Check that the process responds',
         operationId: 'isAlive',
         response: { 200: z.object({ alive: z.literal(true) }) },
       },
@@ -32,12 +32,12 @@ export function addHealth(app: ApiApp, { temporal, store, metrics }: ApiContext)
       config: { role: 'public' },
       schema: {
         tags,
-        summary: 'Temporal and the store answer too',
+        summary: 'Check that Temporal and the store respond too',
         operationId: 'isReady',
         response: {
           200: readySchema,
           503: {
-            description: 'One of them does not answer',
+            description: 'Temporal or the store does not respond',
             content: { 'application/json': { schema: readySchema } },
           },
         },

@@ -11,7 +11,7 @@ export function addHosts(app: ApiApp, { clients, store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List the machines of the present inventory',
+        summary: 'List the machines of the current inventory',
         operationId: 'listHosts',
         response: { 200: hostListSchema },
       },
@@ -33,7 +33,7 @@ export function addHosts(app: ApiApp, { clients, store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'What the agent of a machine reports, and its replicas',
+        summary: 'Get a machine’s replicas and its agent’s report',
         operationId: 'getHost',
         params: hostParamsSchema,
         response: { 200: hostSchema },

@@ -49,10 +49,11 @@ function addPut(app: ApiApp, { store, changes }: ApiContext): void {
       bodyLimit: limits.inventoryBytes,
       schema: {
         tags,
-        summary: 'Replace the present inventory; rollouts under way keep theirs',
+        summary:
+          'Replace the current inventory; rollouts in progress keep their pinned configuration',
         description:
-          'With dryRun=true only the difference is answered. With If-Match, the ETag of the ' +
-          'present inventory as the client knows it, another one is not replaced (412).',
+          'With dryRun=true, the response only lists the differences. If If-Match is not the ETag of the ' +
+          'current inventory, the request fails with 412.',
         operationId: 'putInventory',
         querystring: dryRunSchema,
         headers: conditionalHeaders,
@@ -104,7 +105,7 @@ function addComparison(app: ApiApp, { store, changes, clients }: ApiContext): vo
       config: { role: 'operate' },
       schema: {
         tags,
-        summary: 'Compare the present inventory with what the machines report; changes nothing',
+        summary: 'Compare the current inventory with what the machines report; changes nothing',
         operationId: 'compareInventory',
         body: z.strictObject({}),
         response: { 202: compareInventoryOperationSchema },
@@ -121,7 +122,7 @@ function addComparison(app: ApiApp, { store, changes, clients }: ApiContext): vo
 
   async function compare(by: string) {
     const found = await store.inventories.current();
-    const { revision, inventory } = present(found, 'the present inventory');
+    const { revision, inventory } = present(found, 'the current inventory');
     const members = inventory.clusters.flatMap((cluster) => cluster.members);
     const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
     const asked = await clients(by).machines.replicas(hosts);
@@ -143,14 +144,14 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The present inventory, with all defaults',
+        summary: 'Get the current inventory, with all defaults',
         operationId: 'getInventory',
         response: { 200: storedInventorySchema, 404: problemAnswer(404) },
       },
     },
     async (_request, reply) => {
       const found = await store.inventories.currentText();
-      return sendStored(reply, present(found, 'the present inventory'));
+      return sendStored(reply, present(found, 'the current inventory'));
     },
   );
   app.get(
@@ -159,7 +160,7 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List the revisions of the inventory, newest first: when, and by whom',
+        summary: 'List the inventory’s revisions with their time and author, newest first',
         operationId: 'listInventoryRevisions',
         querystring: revisionFilterSchema,
         response: { 200: revisionPageSchema },
@@ -181,7 +182,7 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The inventory of this revision',
+        summary: 'Get one revision of the inventory',
         operationId: 'getInventoryRevision',
         params: revisionParamsSchema,
         response: { 200: storedInventorySchema },
@@ -195,7 +196,7 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'Which clusters differ between this inventory and another one',
+        summary: 'List the clusters that differ between two revisions',
         operationId: 'diffInventory',
         params: revisionParamsSchema,
         querystring: revisionDifferenceFilterSchema,
@@ -207,7 +208,7 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
       const { to } = request.query;
       const other =
         to === undefined
-          ? present(await store.inventories.current(), 'the present inventory')
+          ? present(await store.inventories.current(), 'the current inventory')
           : await atRevision(store, to);
       return answer(inventoryChanges(from.inventory, other.inventory));
     },
@@ -238,5 +239,5 @@ function present<Found>(found: Found | null, what: string): Found {
 function revisionNumber(place: string): number {
   const revision = Number(place);
   if (Number.isSafeInteger(revision) && revision >= 1) return revision;
-  throw fail('request.invalid', { reason: 'its cursor names no revision' });
+  throw fail('request.invalid', { reason: 'the cursor refers to no revision' });
 }

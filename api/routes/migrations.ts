@@ -49,7 +49,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List migrations of replicas, newest first; it lags by a moment',
+        summary: 'List migrations of replicas, newest first; the list can lag by a moment',
         operationId: 'listMigrations',
         querystring: migrationFilterSchema,
         response: { 200: migrationPageSchema },
@@ -67,7 +67,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The state of a migration: its step, why it waits, what is safe to do',
+        summary: 'Get the state of a migration: its phase, why it waits, and what is safe to do',
         operationId: 'getMigration',
         params: replicaParamsSchema,
         response: { 200: migrationSchema },
@@ -81,7 +81,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The proof and the comparisons that the workflow knows; "proofs" has the files',
+        summary:
+          'Get the proof and the comparisons that the workflow knows; "proofs" has the files',
         operationId: 'getMigrationProof',
         params: replicaParamsSchema,
         response: { 200: migrationProofSchema },
@@ -126,8 +127,8 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
       config: { role: 'operate' },
       schema: {
         tags,
-        summary: 'Migrate a replica: live if a storage host serves it, else stopped',
-        description: 'With dryRun=true it is planned, as by POST /v1/plans.',
+        summary: 'Migrate a replica: live if a storage host serves it, otherwise stopped',
+        description: 'With dryRun=true, the response is a plan, as from POST /v1/plans.',
         operationId: 'startMigration',
         querystring: dryRunSchema,
         body: startMigrationSchema,
@@ -145,7 +146,7 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
       config: { role: 'operate' },
       schema: {
         tags: ['plans'],
-        summary: 'Show what a start would do, with every check; changes nothing',
+        summary: 'Run every check and show what a start would do; changes nothing',
         operationId: 'planMigration',
         body: startMigrationSchema,
         response: { 202: planOperationSchema },
@@ -195,19 +196,19 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   });
   steer('pause', {
     role: 'operate',
-    summary: 'Stop before the next step; copies stop at once',
+    summary: 'Stop before the next step, and suspend copies immediately',
     body: mayReasonSchema,
     run: ({ migrations }, replica, { options }) => migrations.pause(replica, options),
   });
   steer('resume', {
     role: 'operate',
-    summary: 'End a pause, or try again what waits for an operator',
+    summary: 'Continue after a pause, or retry a failed step',
     body: mayReasonSchema,
     run: ({ migrations }, replica, { options }) => migrations.resume(replica, options),
   });
   steer('throttle', {
     role: 'operate',
-    summary: 'Limit copies and comparisons',
+    summary: 'Limit the rate of copies and comparisons',
     body: throttleSchema,
     run: ({ migrations }, replica, { options, body }) =>
       migrations.throttle(replica, body.bytesPerSecond, options),
@@ -222,7 +223,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   });
   steer('rollback', {
     role: 'approve',
-    summary: 'Go back to the source; loses nothing',
+    summary: 'Return to the source without losing writes',
     body: mustReasonSchema,
     run: ({ migrations }, replica, { options, body }) =>
       migrations.rollback(replica, body.reason, options),
@@ -241,15 +242,16 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     audited: ({ loss, reason }) => `${loss}: ${reason}`,
     run: ({ migrations }, replica, { options, body }) => migrations.accept(replica, body, options),
   });
-  steer('complete', {
+  steer('finalize', {
+    formerName: 'complete',
     role: 'approve',
-    summary: 'Finalize: move the source aside; ends rollback',
+    summary: 'Keep the target and move the source aside; no rollback is possible afterwards',
     body: mayReasonSchema,
-    run: ({ migrations }, replica, { options }) => migrations.complete(replica, options),
+    run: ({ migrations }, replica, { options }) => migrations.finalize(replica, options),
   });
   steer('abandon', {
     role: 'approve',
-    summary: 'End the workflow and leave the machine as it is; resume --from-record continues',
+    summary: 'End the workflow and leave the machine unchanged; resume --from-record continues it',
     body: mustReasonSchema,
     run: ({ migrations }, replica, { options, body }) =>
       migrations.abandon(replica, body.reason, options),

@@ -11,7 +11,7 @@ export function addOperations(app: ApiApp, { changes }: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags: ['operations'],
-        summary: 'The state of a change; kept for a day',
+        summary: 'Get the state of a change; operations are kept for a day',
         operationId: 'getOperation',
         params: z.strictObject({ id: z.uuid() }),
         response: { 200: operationSchema },

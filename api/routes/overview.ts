@@ -18,7 +18,8 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'Everything under way, what waits for a person first; it lags by some seconds',
+        summary:
+          'List everything in progress, with runs that wait for an operator first; it can lag by seconds',
         operationId: 'getOverview',
         response: { 200: overviewSchema },
       },
@@ -39,7 +40,7 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'Who asks, and with which role',
+        summary: 'Get the caller’s name and role',
         operationId: 'getIdentity',
         response: { 200: identitySchema },
       },

@@ -23,8 +23,8 @@ export function addProofs(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: "List a replica's proofs and reports of differences, the newest first",
-        description: 'Asked of the agent of the machine that the replica lies on, at that moment.',
+        summary: "List a replica's proofs and difference reports, newest first",
+        description: 'The API fetches them from the agent on the replica’s current machine.',
         operationId: 'listProofs',
         params: replicaParamsSchema,
         querystring: proofFilterSchema,
@@ -47,8 +47,8 @@ export function addProofs(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'A proof, or a report of differences, as it is on the machine',
-        description: '"quorumshift verify --proof" takes a proof that was saved from here.',
+        summary: 'Get a proof or a difference report, as stored on the machine',
+        description: '"quorumshift verify --proof" accepts a proof that was saved from here.',
         operationId: 'getProof',
         params: proofParamsSchema,
         response: { 200: proofAnswerSchema, 422: problemAnswer(422) },

@@ -18,7 +18,7 @@ export function addReplicas(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'What was done to a replica on its machine, and for whom, the newest first',
+        summary: 'List the replica’s journal from its machine, newest first',
         operationId: 'listJournal',
         params: replicaParamsSchema,
         querystring: journalFilterSchema,
@@ -37,7 +37,7 @@ export function addReplicas(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'How long the appends of a live replica took in the last minute',
+        summary: 'Get the append latency of a live replica over the last minute',
         operationId: 'getLatency',
         params: replicaParamsSchema,
         response: { 200: latencySchema },

@@ -48,7 +48,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'The next, recent and missed runs of a schedule',
+        summary: 'Get the next, recent and missed runs of a schedule',
         operationId: 'getSchedule',
         params: scheduleParamsSchema,
         response: { 200: scheduleSchema },
@@ -67,7 +67,7 @@ function addCreation(app: ApiApp, context: ApiContext): void {
       bodyLimit: limits.selectionBytes,
       schema: {
         tags,
-        summary: 'Migrate a fleet at set times; each run follows one snapshot',
+        summary: 'Migrate a fleet at set times; each run follows one pinned configuration',
         operationId: 'createSchedule',
         body: createScheduleSchema,
         response: { 202: scheduleOperationSchema },
@@ -115,22 +115,22 @@ async function createOnce(schedules: ScheduleClient, given: FleetSchedule): Prom
 
 function addSteering(app: ApiApp, { changes, clients }: ApiContext): void {
   act('POST', 'pause', {
-    summary: 'Begin no run; one that is under way goes on',
+    summary: 'Start no further run; a run in progress continues',
     body: mayReasonSchema,
     run: (schedules, schedule, reason) => schedules.pause(schedule, reason),
   });
   act('POST', 'resume', {
-    summary: 'Begin runs again',
+    summary: 'Start scheduled runs again',
     body: mayReasonSchema,
     run: (schedules, schedule, reason) => schedules.resume(schedule, reason),
   });
   act('POST', 'trigger', {
-    summary: 'Begin a run now, within its overlap policy',
+    summary: 'Start a run now, subject to the overlap policy',
     body: mayReasonSchema,
     run: (schedules, schedule) => schedules.trigger(schedule),
   });
   act('DELETE', 'delete', {
-    summary: 'Delete it; rollouts that it has started go on',
+    summary: 'Delete the schedule; rollouts that it has started continue',
     run: (schedules, schedule) => schedules.delete(schedule),
   });
 

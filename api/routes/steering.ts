@@ -18,7 +18,11 @@ interface Steered<Params extends z.ZodType> {
   readonly workflowId: (params: z.output<Params>) => string;
 }
 
+type ReasonBody = z.ZodType<{ readonly reason?: string }>;
+
 interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
+  /** Its name in earlier releases: a deprecated alias, and still the action in the audit log. */
+  readonly formerName?: string;
   readonly role: Role;
   readonly summary: string;
   readonly body: Body;
@@ -39,10 +43,7 @@ export function steering<Params extends z.ZodType>(
   steered: Steered<Params>,
 ) {
   const { url, kind, tags, params, workflowId } = steered;
-  return <Body extends z.ZodType<{ readonly reason?: string }>>(
-    name: string,
-    route: SteeringRoute<Params, Body>,
-  ): void => {
+  const add = <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
     app.post(
       `${url}/${name}`,
       {
@@ -50,6 +51,7 @@ export function steering<Params extends z.ZodType>(
         schema: {
           tags,
           summary: route.summary,
+          ...(name === route.formerName && { deprecated: true }),
           operationId: camelCase(`${name}-${kind}`),
           params,
           body: route.body,
@@ -60,7 +62,7 @@ export function steering<Params extends z.ZodType>(
         const given = request.params as z.output<Params>;
         const body = request.body as z.output<Body>;
         return changes.take(request, reply, ({ operationId, by }) => ({
-          action: `${kind}.${name}`,
+          action: `${kind}.${route.formerName ?? name}`,
           subject: workflowId(given),
           reason: route.audited?.(body) ?? body.reason,
           does: {
@@ -70,6 +72,10 @@ export function steering<Params extends z.ZodType>(
         }));
       },
     );
+  };
+  return <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
+    add(name, route);
+    if (route.formerName !== undefined) add(route.formerName, route);
   };
 }
 

@@ -58,10 +58,10 @@ export async function verify(options: VerifyOptions): Promise<void> {
   const shown = `${head.seq}:${head.hash}`;
   print(options.output, { t: 'audit', ok, lines, head: shown, explained }, () =>
     [
-      ...explained.map(({ line, reason }) => `line ${line} is whole: ${reason}`),
-      `${pc.green('ok')}  ${lines} lines follow each other`,
+      ...explained.map(({ line, reason }) => `line ${line} is intact: ${reason}`),
+      `${pc.green('ok')}  the chain of ${lines} lines is intact`,
       `head: ${shown}`,
-      'keep this head elsewhere: "--expect" compares the log with it later',
+      'store this head elsewhere, and pass it to "--expect" in later checks',
     ].join('\n'),
   );
 }
@@ -108,6 +108,6 @@ export async function exportLines(options: FilterOptions): Promise<void> {
 function expectedHead(text: string): AuditHead {
   const head = parseHead(text);
   if (head !== null) return head;
-  const reason = `--expect "${text}" must be as "audit verify" prints it: <seq>:<hash>`;
+  const reason = `--expect "${text}" must have the form <seq>:<hash>, as "audit verify" prints it`;
   throw fail('usage.invalid', { reason });
 }

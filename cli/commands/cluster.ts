@@ -110,10 +110,13 @@ export async function list(options: ClusterOptions & { readonly limit: number })
   });
 }
 
-export async function complete(cluster: string, options: SteerOptions): Promise<void> {
+export async function finalize(cluster: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(cluster);
-  await steer((client, name) => client.complete(name))(cluster, options);
+  await steer((client, name) => client.finalize(name))(cluster, options);
 }
+
+/** The name in earlier releases. @public */
+export const complete: typeof finalize = (...args) => finalize(...args);
 
 function steer(
   call: (client: Clusters, cluster: string, options: SteerOptions) => Promise<Accepted>,

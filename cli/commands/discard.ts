@@ -18,7 +18,7 @@ export async function discard(short: string | undefined, options: DiscardOptions
   const removed = await discardFences({ families, files: nodeFileLayer, stateDir, uris });
   print(options.output, { t: 'discarded', instance: uris.log, fences: removed }, () =>
     removed.length === 0
-      ? `no fence stands at ${uris.log}`
+      ? `there is no fence at ${uris.log}`
       : `removed the fences at ${removed.join(', ')}`,
   );
 }

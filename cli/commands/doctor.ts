@@ -34,8 +34,8 @@ export async function doctor(options: DoctorOptions): Promise<void> {
 
 /** No problem either way: without the native part, the same takes longer. */
 function bulkWork(): string {
-  if (nativePartMissing === null) return 'Bulk work here is done by the native part.';
-  return `Bulk work here is done in TypeScript, which is slower: ${nativePartMissing}.`;
+  if (nativePartMissing === null) return 'The native addon does bulk work on this machine.';
+  return `Bulk work on this machine runs in TypeScript, which is slower: ${nativePartMissing}.`;
 }
 
 /** Where none is named: that of the `dev` that runs beside this command. */

@@ -63,7 +63,7 @@ export async function startFleet(
   const { snapshot, fresh, rolloutId } = started;
   print(options.output, { t: 'started', ...started }, () =>
     [
-      `${fresh ? 'started' : 'already started'}: rollout ${rolloutId} of ${count} clusters, by snapshot ${snapshot}`,
+      `${fresh ? 'started' : 'already started'}: rollout ${rolloutId} of ${count} clusters, with pinned configuration ${snapshot}`,
       ...(options.wait === true ? [] : [`watch it: quorumshift fleet status -w ${fleet}`]),
     ].join('\n'),
   );
@@ -119,10 +119,13 @@ export async function list(options: FleetOptions & { readonly limit: number }): 
   });
 }
 
-export async function complete(fleet: string, options: SteerOptions): Promise<void> {
+export async function finalize(fleet: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(fleet);
-  await steer((client, name) => client.complete(name))(fleet, options);
+  await steer((client, name) => client.finalize(name))(fleet, options);
 }
+
+/** The name in earlier releases. @public */
+export const complete: typeof finalize = (...args) => finalize(...args);
 
 function steer(call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>) {
   return async (fleet: string, options: SteerOptions): Promise<void> => {

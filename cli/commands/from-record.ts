@@ -48,7 +48,7 @@ export async function rollbackFromRecord(text: string, options: FromRecordOption
     return found;
   });
   const paused = await isPaused(text, options.stateDir);
-  const says = migration.rollback === null ? 'it goes back' : 'it was going back already';
+  const says = migration.rollback === null ? 'it is rolling back' : 'it was already rolling back';
   print(options.output, { t: 'adopted', ...started, paused }, () =>
     [`${adoptedText(migration, started)}: ${says}`, ...(paused ? [pausedText(text)] : [])].join(
       '\n',
@@ -57,7 +57,7 @@ export async function rollbackFromRecord(text: string, options: FromRecordOption
 }
 
 function adoptedText({ id, phase }: MigrationState, { fresh }: StartedMigration): string {
-  return fresh ? `adopted migration ${id} in phase ${phase}` : `migration ${id} is running already`;
+  return fresh ? `adopted migration ${id} in phase ${phase}` : `migration ${id} is already running`;
 }
 
 /** @throws `migration.illegal-action` once it is final */
@@ -67,7 +67,7 @@ function requireWayBack(replica: string, migration: MigrationState): void {
   throw fail('migration.illegal-action', {
     action: 'roll back',
     replica,
-    required: 'it must not be final',
+    required: 'it must not be finalized',
     actual: `it is in phase ${phase}`,
   });
 }

@@ -47,11 +47,11 @@ function resultText(
 ): string {
   const lines = moved.map(({ replica, from, to }) => `${replica}  ${from.log} → ${to.log}`);
   for (const { replica, host, note } of unsettled) {
-    lines.push(`${pc.yellow('left')}  ${replica} on ${host} stays as it is: ${note}`);
+    lines.push(`${pc.yellow('left')}  ${replica} on ${host} is unchanged: ${note}`);
   }
-  const places = `${moved.length} of its places ${moved.length === 1 ? 'has' : 'have'} changed`;
-  if (written) lines.push(`${pc.green('ok')}  ${file} is written: ${places}`);
-  else if (moved.length > 0) lines.push(`nothing is written: ${places}`);
+  const places = `${moved.length} ${moved.length === 1 ? 'location has' : 'locations have'} changed`;
+  if (written) lines.push(`${pc.green('ok')}  wrote ${file}: ${places}`);
+  else if (moved.length > 0) lines.push(`nothing was written: ${places}`);
   else lines.push(`${file} needs no change`);
   return lines.join('\n');
 }

@@ -35,7 +35,7 @@ export async function put(
 ): Promise<void> {
   const plane = byApi(options);
   if (plane === null) {
-    const reason = 'only an API has an inventory of its own: give --api, or set QUORUMSHIFT_API';
+    const reason = 'only the API stores an inventory: use --api, or set QUORUMSHIFT_API';
     throw fail('usage.invalid', { reason });
   }
   const { dryRun = false } = options;
@@ -48,9 +48,11 @@ export async function put(
     );
     const head =
       revision === null
-        ? 'nothing is changed; it would be'
-        : `${pc.green('ok')}  revision ${revision.revision} is the present inventory`;
-    return [head, ...(changes.length === 0 ? ['as the one before'] : changes)].join('\n');
+        ? 'nothing was changed; it would be'
+        : `${pc.green('ok')}  revision ${revision.revision} is the current inventory`;
+    return [head, ...(changes.length === 0 ? ['the same as the previous one'] : changes)].join(
+      '\n',
+    );
   });
 }
 
@@ -117,7 +119,7 @@ export async function diff(
 ): Promise<void> {
   const plane = byApi(options);
   if (plane !== null) return diffByApi(plane, file, options);
-  if (file === undefined) throw fail('usage.invalid', { reason: 'name the inventory’s file' });
+  if (file === undefined) throw fail('usage.invalid', { reason: 'name the inventory file' });
   const inventory = await readSelected(file, options);
   const members = inventory.clusters.flatMap((cluster) => cluster.members);
   const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
@@ -149,7 +151,7 @@ async function diffByApi(
   const isPart = options.label !== undefined || options.clusters !== undefined;
   if (file !== undefined || isPart) {
     const reason =
-      'an API compares its present inventory, all of it: give no file, --clusters or --label; "inventory put --dry-run <file>" says how a file differs from that';
+      'the API compares its whole current inventory, so omit the file, --clusters and --label; "inventory put --dry-run <file>" compares a file with it';
     throw fail('usage.invalid', { reason });
   }
   const { revision, away, contradictions, differences } = await plane.compareInventory();

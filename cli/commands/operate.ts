@@ -28,7 +28,7 @@ export async function repair(text: string, options: OperateOptions): Promise<voi
   const found = await store.repair(identity());
   print(options.output, { t: found }, () =>
     found === 'sound'
-      ? `the record of ${text} can be read: nothing to repair`
+      ? `the record of ${text} is readable and needs no repair`
       : `restored the record of ${text}; see: quorumshift status --local ${text}`,
   );
 }
@@ -107,10 +107,13 @@ export async function accept(text: string, loss: Loss, options: OperateOptions):
   await steer((client, replica) => client.accept(replica, { loss, reason }))(text, options);
 }
 
-export async function complete(text: string, options: OperateOptions): Promise<void> {
+export async function finalize(text: string, options: OperateOptions): Promise<void> {
   if (options.yes !== true) await confirmName(text);
-  await steer((client, replica) => client.complete(replica))(text, options);
+  await steer((client, replica) => client.finalize(replica))(text, options);
 }
+
+/** The name in earlier releases. @public */
+export const complete: typeof finalize = (...args) => finalize(...args);
 
 export const pause = steer((client, replica) => client.pause(replica));
 export const abandon = steer((client, replica, options) =>

@@ -35,7 +35,8 @@ function planText(answer: PlanAnswer, { policy }: MigrationInput): string {
 }
 
 function timeText({ mode, bytes }: PlanAnswer, limit: number | null): string {
-  if (mode === 'binary') return 'which stay; it is stopped while its program is replaced';
+  if (mode === 'binary')
+    return 'which are not moved; the replica is stopped while its program is replaced';
   const time = planEstimateText(bytes, limit);
-  return `about ${time} ${mode === 'live' ? 'beside the running replica' : 'with the replica stopped'}`;
+  return `about ${time} ${mode === 'live' ? 'while the replica runs' : 'with the replica stopped'}`;
 }

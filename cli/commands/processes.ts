@@ -55,7 +55,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
     log(`Temporal is at ${address}`);
     if (address !== defaultAddress || namespace !== 'default') {
       const variables = `TEMPORAL_ADDRESS=${address} TEMPORAL_NAMESPACE=${namespace}`;
-      log(`commands in another shell find this by: export ${variables}`);
+      log(`for commands in another shell: export ${variables}`);
     }
     if (environment.uiUrl !== null) log(`Temporal UI: ${environment.uiUrl}`);
     log(apiText(served.url, api));

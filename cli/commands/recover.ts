@@ -62,7 +62,8 @@ function orderOf({ rollback, approve, accept, standalone, note }: RecoverOptions
   const reason = note?.trim() ?? '';
   if ((standalone === true) !== (reason !== '')) {
     throw fail('usage.invalid', {
-      reason: '--standalone and --note belong together: the note says why the group can bear it',
+      reason:
+        '--standalone and --note must be used together: the note explains why the group can lose this member',
     });
   }
   return {
@@ -131,7 +132,7 @@ async function carryOut(
     if (isBack && !order.isBack) process.exitCode = exitCodes.rolledBack;
   } catch (error) {
     if (!stop.signal.aborted) throw error;
-    log(`stopped: the same command goes on with ${replicaText(replica)}`);
+    log(`stopped: run the same command to continue with ${replicaText(replica)}`);
     process.exitCode = interruptedCode;
   } finally {
     progress.end();

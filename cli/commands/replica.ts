@@ -58,7 +58,7 @@ export async function prove(
   print(output, proof, () =>
     [
       `Both hold the same ${firstIndex}..${lastIndex}: ${digest} (proofs/${file})`,
-      `Read ${bytesText(Number(bytesRead))} of both. Everything that was compared was read since ${readSince}.`,
+      `Read ${bytesText(Number(bytesRead))} of both. All compared data has been read since ${readSince}.`,
       `Next: quorumshift replica cutover ${name}`,
     ].join('\n'),
   );
@@ -70,7 +70,7 @@ export async function cutover(name: string, { socket, output }: ReplicaOptions):
   print(output, done, () =>
     [
       `The primary is ${primaryLogUri}; writers waited ${pauseMs.toFixed(1)} ms.`,
-      `To go back: quorumshift replica prove ${name}, then cutover again. To end: finalize.`,
+      `To roll back, run "quorumshift replica prove ${name}" and cut over again. To keep it, finalize.`,
     ].join('\n'),
   );
 }
@@ -82,12 +82,11 @@ export async function finalize(
   const retired = await asked(socket, (client) =>
     client.finalize({ ...byHand(name), deletes, lost }),
   );
-  const gone =
-    lost === true ? 'Whatever is on a missing disk stays there.' : 'Nothing of one is left.';
+  const gone = lost === true ? 'Data on a missing disk was not removed.' : 'No files of it remain.';
   print(output, { replica: name, retired }, () =>
     [
-      `${name} has no mirror any more.`,
-      retired.length === 0 ? gone : `It lies at ${retired.join(', ')}.`,
+      `${name} no longer has a mirror.`,
+      retired.length === 0 ? gone : `It is stored at ${retired.join(', ')}.`,
     ].join(' '),
   );
 }
@@ -106,22 +105,22 @@ export async function promote(
   );
   print(output, { replica: name, primaryLogUri }, () =>
     [
-      `${name} is served from ${primaryLogUri} alone. The other side stays as it is.`,
-      `Next: quorumshift replica drop ${name} deletes it, then mirror makes a new one.`,
+      `${name} is served from ${primaryLogUri} alone. The other side was not changed.`,
+      `Next: "quorumshift replica drop ${name}" deletes it, and "replica mirror" creates a new one.`,
     ].join('\n'),
   );
 }
 
 export async function drop(name: string, { socket, output, lost }: LeavingOptions): Promise<void> {
   await asked(socket, (client) => client.drop({ ...byHand(name), lost }));
-  print(output, { replica: name, mirror: null }, () => `${name} has no mirror any more.`);
+  print(output, { replica: name, mirror: null }, () => `${name} no longer has a mirror.`);
 }
 
 export async function release(name: string, { socket, output }: ReplicaOptions): Promise<void> {
   const uris = await asked(socket, (client) => client.release(byHand(name)));
   print(output, { replica: name, uris }, () =>
     [
-      `${name} is no replica of the storage host any more. Its process can open it at`,
+      `The storage host no longer serves ${name}. Its process can open it at`,
       `  log ${uris?.log}`,
       `  meta ${uris?.meta}`,
       `  snapshot ${uris?.snapshot || 'none'}`,
@@ -140,15 +139,15 @@ export async function deleteReplica(
 ): Promise<void> {
   const before = 'All its data will be deleted';
   if (yes !== true) {
-    await confirmName(name, { command: 'delete', before, without: 'nothing is deleted' });
+    await confirmName(name, { command: 'delete', before, without: 'nothing was deleted' });
   }
   const kept = await asked(socket, (client) => client.delete({ ...byHand(name), reason }));
-  const done = kept.length === 0 ? `${name} is deleted` : `The storage host has forgotten ${name}`;
+  const done = kept.length === 0 ? `${name} was deleted` : `The storage host has forgotten ${name}`;
   print(output, { replica: name, deleted: true, kept }, () =>
     [
       `${done}. Its journal stays in the state directory.`,
       ...kept.map((line) => `${line}.`),
-      "If the host's configuration names it, remove it there: the next start would make it anew.",
+      "If the storage host's configuration lists it, remove it there. Otherwise the next start creates it again.",
     ].join('\n'),
   );
 }
@@ -193,7 +192,7 @@ function tableOf(replicas: readonly ReplicaStatus[]): string {
 }
 
 function refusalOf({ replica, refusal, withProcess }: ReplicaStatus): string {
-  if (withProcess) return `${replica} is with its process`;
+  if (withProcess) return `${replica} is owned by its process`;
   return `${replica} is not served: ${refusal}`;
 }
 

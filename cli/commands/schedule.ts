@@ -52,7 +52,7 @@ function scheduleOf(schedule: string, options: CreateOptions): ScheduleGiven {
   const parsed = givenSchema.safeParse(given, inPlainWords);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  const reason = `${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is wrong'}`;
+  const reason = `${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is invalid'}`;
   throw fail('usage.invalid', { reason });
 }
 
@@ -60,7 +60,7 @@ function timesOf({ cron, every, at }: CreateOptions): FleetSchedule['when'] {
   if (cron !== undefined) return { cron: [...cron] };
   if (every !== undefined) return { everySeconds: every, offsetSeconds: 0 };
   if (at !== undefined) return { at };
-  throw fail('usage.invalid', { reason: 'say when: --cron, --every or --at' });
+  throw fail('usage.invalid', { reason: 'give a time with --cron, --every or --at' });
 }
 
 export async function list(options: ScheduleOptions & { readonly limit: number }): Promise<void> {

@@ -124,6 +124,6 @@ async function recordedPrimary(
   if (record !== null) return record.primary.uris;
   const { record: path } = store.directory;
   throw fail('usage.invalid', {
-    reason: `--source is needed: no record at ${path} says what ${replicaText(replica)} is on`,
+    reason: `--source is required, because there is no record of ${replicaText(replica)} at ${path}`,
   });
 }

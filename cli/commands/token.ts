@@ -26,7 +26,7 @@ interface CreateOptions extends TokenOptions {
 
 export async function create(name: string, options: CreateOptions): Promise<void> {
   if (!isName(name)) {
-    const reason = `"${name}" is no name of a token: it must be of letters, digits, ".", "_", "-"`;
+    const reason = `"${name}" is not a valid token name: use letters, digits, ".", "_" and "-"`;
     throw fail('usage.invalid', { reason });
   }
   const { role, expires, reason = '' } = options;
@@ -41,7 +41,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
   print(options.output, { t: 'token', ...shown(token), secret }, () => {
     const until = expiresAt === null ? 'never expires' : `expires ${timeText(expiresAt)}`;
     return [
-      `token ${name} (${role}), ${until}; it is shown this once:`,
+      `token ${name} (${role}), ${until}; it is shown only once:`,
       '',
       secret,
       '',
@@ -82,7 +82,7 @@ export async function revoke(
     options.output,
     { t: 'token', ...shown(token) },
     () =>
-      `${pc.green('revoked')} token ${token.name} (${token.role}): no request takes it any more`,
+      `${pc.green('revoked')} token ${token.name} (${token.role}): requests with it are now refused`,
   );
 }
 

@@ -87,7 +87,7 @@ export async function importCommand(
   const target = await offlineTarget(uris, options);
   if (options.discard === true) return discardUnfinished(target, { ...options, what: 'import' });
   const { image } = options;
-  if (image === undefined) throw fail('usage.invalid', { reason: 'give --image, or --discard' });
+  if (image === undefined) throw fail('usage.invalid', { reason: 'use --image or --discard' });
   const begun = await beginImage(imageBytes(image));
   let imported: Awaited<ReturnType<typeof importImage>> | undefined;
   try {
@@ -152,11 +152,13 @@ export async function verifyCommand(
     const isAlone = first === undefined && options.image === undefined && !areWhole(options);
     const { verifyProof } = await import('./verify-proof.ts');
     if (isAlone) return verifyProof(options.proof, options.output);
-    throw fail('usage.invalid', { reason: 'a proof names its instances: give --proof alone' });
+    throw fail('usage.invalid', {
+      reason: 'a proof names its own instances, so use --proof alone',
+    });
   }
   const { one, other } = sides([first, second], options);
   if ((other === null) === (options.image === undefined)) {
-    throw fail('usage.invalid', { reason: 'give a second instance, or --image' });
+    throw fail('usage.invalid', { reason: 'name a second instance, or use --image' });
   }
   const { compareWithImage } = await comparing();
   const a = await openToCompare(one);
@@ -170,7 +172,7 @@ export async function verifyCommand(
     if (comparison.equal) {
       const { root } = comparison.a;
       const { problems } = judge;
-      if (options.force !== true) judge.require('vouch for', a.uris.log);
+      if (options.force !== true) judge.require('verify', a.uris.log);
       printProblems(problems);
       const value = {
         t: 'verified',

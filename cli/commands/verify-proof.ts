@@ -14,10 +14,10 @@ import { withProgress } from '../text/progress.ts';
 type SideVerdict = ProofVerdict | 'deleted';
 
 const said: Readonly<Record<SideVerdict, string>> = {
-  'as-proven': 'as it was proven',
-  'log-as-proven': 'its log up to the cut is as it was proven; it has been written since',
-  trimmed: 'cannot be said: entries of the cut have been dropped behind a snapshot since',
-  'log-differs': 'its log up to the cut is not what was proven: replaced by a leader, or damaged',
+  'as-proven': 'matches the proof',
+  'log-as-proven': 'its log matches the proof up to the cut, and has been written to since',
+  trimmed: 'cannot be checked, because a snapshot has replaced entries of the cut',
+  'log-differs': 'its log differs from the proof: a leader has replaced entries, or it is damaged',
   deleted: 'deleted since',
 };
 

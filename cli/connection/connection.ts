@@ -19,7 +19,7 @@ function apiUrl({ api = '' }: ConnectionOptions): string | null {
   if (api === '') return null;
   if (URL.canParse(api) && /^https?:/.test(api)) return api.replace(/\/+$/, '');
   throw fail('usage.invalid', {
-    reason: `the API's URL is "${api}" (--api, QUORUMSHIFT_API): it must be one such as http://127.0.0.1:8240`,
+    reason: `the API's URL "${api}" (--api, QUORUMSHIFT_API) is invalid: use one such as http://127.0.0.1:8240`,
   });
 }
 

@@ -14,14 +14,14 @@ interface Confirmed {
 /** Finalize ends every rollback. */
 const finalizing: Confirmed = {
   command: 'finalize',
-  before: 'Finalize ends rollback',
-  without: 'nothing is finalized',
+  before: 'You cannot roll back after finalize',
+  without: 'nothing was finalized',
 };
 
 /** The user has to type the name. @throws `usage.invalid` */
 export async function confirmName(name: string, asked: Confirmed = finalizing): Promise<void> {
   if (!process.stdin.isTTY) {
-    const reason = `${asked.command} asks for the name on a terminal; give --yes`;
+    const reason = `${asked.command} needs a terminal to ask for confirmation; use --yes`;
     throw fail('usage.invalid', { reason });
   }
   return askForName(name, asked);

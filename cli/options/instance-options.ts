@@ -15,21 +15,35 @@ export interface InstanceOptions {
 
 export function addInstanceOptions(command: Command): Command {
   return command
-    .addOption(new Option('--log <uri>', 'log URI, where it differs from the short form'))
-    .addOption(new Option('--meta <uri>', 'metadata URI, likewise'))
-    .addOption(new Option('--snapshot <uri>', 'snapshot URI, likewise; "" for none'))
+    .addOption(new Option('--log <uri>', 'log URI, if it differs from the short form'))
+    .addOption(new Option('--meta <uri>', 'metadata URI, if it differs from the short form'))
     .addOption(
-      new Option('--group <id>', 'group id, where a store is shared (braft: <group>_<idx>)'),
+      new Option(
+        '--snapshot <uri>',
+        'snapshot URI, if it differs from the short form; "" for none',
+      ),
+    )
+    .addOption(
+      new Option(
+        '--group <id>',
+        'group id, if several groups share a store (braft: <group>_<idx>)',
+      ),
     );
 }
 
 /** The same of one of two instances: `--<side>-log`, and so on. */
 export function addSideOptions(command: Command, side: Side): Command {
   return command
-    .option(`--${side}-log <uri>`, `log URI of the ${side}, where it differs from the short form`)
-    .option(`--${side}-meta <uri>`, `metadata URI of the ${side}, likewise`)
-    .option(`--${side}-snapshot <uri>`, `snapshot URI of the ${side}, likewise; "" for none`)
-    .option(`--${side}-group <id>`, `group id of the ${side}, where it is another one`);
+    .option(`--${side}-log <uri>`, `log URI of the ${side}, if it differs from the short form`)
+    .option(
+      `--${side}-meta <uri>`,
+      `metadata URI of the ${side}, if it differs from the short form`,
+    )
+    .option(
+      `--${side}-snapshot <uri>`,
+      `snapshot URI of the ${side}, if it differs from the short form; "" for none`,
+    )
+    .option(`--${side}-group <id>`, `group id of the ${side}, if it differs from --group`);
 }
 
 export type Side = 'source' | 'target' | 'other';

@@ -38,7 +38,7 @@ export async function withRollouts<T>(
   const { inventory: file } = options;
   const families = defaultFamilies();
   if (file === undefined && byApi(options) === null) {
-    throw fail('usage.invalid', { reason: '--inventory is missing: only an API has one itself' });
+    throw fail('usage.invalid', { reason: '--inventory is required without --api' });
   }
   const [declared, policy] = await Promise.all([
     file === undefined ? null : readInventory(families, file),
@@ -76,6 +76,6 @@ function requireSame(
   const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
   throw fail('rollout.invalid', {
     subject: `inventory ${file}`,
-    reason: `it is not the API's present one: they differ in ${shown}${more}; leave it out, or let an administrator give it ("quorumshift inventory put")`,
+    reason: `it differs from the API's current inventory in ${shown}${more}; omit --inventory, or have an administrator store it with "quorumshift inventory put"`,
   });
 }

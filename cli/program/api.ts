@@ -8,12 +8,10 @@ import { addTemporalOptions } from './shared-options.ts';
 const run = onDemand(() => import('../commands/api.ts'));
 
 export function addCommands(program: Command): void {
-  const command = program
-    .command('api')
-    .description('the HTTP API: migrations, rollouts, schedules, inventory, audit');
+  const command = program.command('api').description('serve the HTTP API and the web page');
   addTemporalOptions(command)
-    .option('--config <file>', 'configuration of the control plane')
-    .option('--listen <host:port>', 'where it listens; overrides the configuration')
+    .option('--config <file>', 'configuration file of the control plane')
+    .option('--listen <host:port>', 'address to listen on; overrides the configuration')
     .option('--no-tokens', 'accept requests without a token, on the loopback interface only')
     .addOption(logFormatOption())
     .addHelpText('after', '\nExample:\n  quorumshift api --config control.yaml')

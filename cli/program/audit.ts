@@ -10,37 +10,46 @@ const run = onDemand(() => import('../commands/audit.ts'));
 export function addCommands(program: Command): void {
   const audit = program
     .command('audit')
-    .description('the audit log of the control plane')
+    .description('read and verify the control plane’s audit log')
     .addHelpText('after', '\nExample:\n  quorumshift audit verify');
   addControlStoreOptions(audit.command('verify'))
     .description('check that no line was altered, removed, added or moved')
-    .option('--file <file>', 'an export, instead of the store')
+    .option('--file <file>', 'verify an exported file instead of the store')
     .option(
       '--expect <seq:hash>',
-      'last line as kept elsewhere: only this shows that the whole log was written anew',
+      'a head that you stored elsewhere; detects a log that was rewritten entirely',
     )
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift audit verify --file audit.jsonl')
     .action(run(({ verify }) => verify));
   addApiOption(addFilters(audit.command('list')))
-    .description('its lines, newest first')
-    .option('--limit <count>', 'how many at most', parseLimit, 50)
+    .description('list audit lines, newest first')
+    .option('--limit <count>', 'maximum number of results', parseLimit, 50)
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift audit list --subject cluster/kv')
     .action(run(({ list }) => list));
   addFilters(audit.command('export'))
-    .description('its lines as JSON, oldest first; "verify --file" checks a whole export')
+    .description(
+      'print audit lines as JSON, oldest first; "verify --file" checks a complete export',
+    )
     .addHelpText('after', '\nExample:\n  quorumshift audit export > audit.jsonl')
     .action(run(({ exportLines }) => exportLines));
 }
 
 function addFilters(command: Command): Command {
   return addControlStoreOptions(command)
-    .option('--subject <subject>', 'such as cluster/kv; replica/kv includes its members')
-    .option('--by <who>', 'lines of this person or token')
-    .option('--action <action>', 'lines of this action')
-    .option('--since <time>', 'written since: 2026-07-01, 2026-07-01T10:00Z', parseTime)
-    .option('--until <time>', 'written before', parseTime);
+    .option(
+      '--subject <subject>',
+      'only lines about this subject, such as cluster/kv; replica/kv includes its members',
+    )
+    .option('--by <who>', 'only lines of this person or token')
+    .option('--action <action>', 'only lines of this action')
+    .option(
+      '--since <time>',
+      'only lines written since this time, such as 2026-07-01 or 2026-07-01T10:00Z',
+      parseTime,
+    )
+    .option('--until <time>', 'only lines written before this time', parseTime);
 }
 
 function parseLimit(text: string): number {

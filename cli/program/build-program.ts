@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { packageVersion } from '../package-version.ts';
 import { commandSections, otherNames } from './command-list.ts';
 
-export const purpose = "Moves a Raft node's durable state from one storage family to another.";
+export const purpose = "Migrates a Raft node's durable state from one backend family to another.";
 
 /** All commands by name and summary; the one that `args` ask for with its options, too. */
 export async function buildProgram(args: readonly string[]): Promise<Command> {
@@ -19,7 +19,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
       // Without "help", which the last line of the overview makes needless.
       visibleCommands: ({ commands }) => [...commands],
     })
-    .addHelpText('after', '\nOptions and an example of each: quorumshift <command> --help');
+    .addHelpText('after', '\nFor options and examples, run: quorumshift <command> --help');
   const given = args.find((arg) => arg !== 'help' && !arg.startsWith('-')) ?? '';
   const asked = otherNames[given] ?? given;
   const listed = commandSections.flatMap(([, commands]) => commands);

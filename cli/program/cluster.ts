@@ -17,7 +17,10 @@ export function addCommands(program: Command): void {
       .addOption(outputOption())
       .addHelpText('after', `\nExample:\n  quorumshift cluster ${`${name} ${example}`.trim()}`);
   const onCluster = (name: string, description: string, rest = '') =>
-    command(name, description, `kv ${rest}`).argument('<cluster>', 'its name in the inventory');
+    command(name, description, `kv ${rest}`).argument(
+      '<cluster>',
+      'the cluster’s name in the inventory',
+    );
   const files = '--inventory inventory.yaml --policy policy.yaml';
   const withInput = (name: string, description: string) =>
     addRolloutInput(onCluster(name, description, files)).option(
@@ -25,10 +28,10 @@ export function addCommands(program: Command): void {
       'id of the rollout; the same id continues it',
     );
 
-  withInput('plan', 'show what a start would do, with every check; changes nothing').action(
+  withInput('plan', 'run every check and show what start would do; changes nothing').action(
     run(({ plan }) => plan),
   );
-  const starting = withInput('start', 'begin a rollout, or continue the one with the same id');
+  const starting = withInput('start', 'start a rollout, or continue the one with the same id');
   addWatchOptions(starting, { flags: '--wait', states: clusterStates }).action(
     run(({ start }) => start),
   );
@@ -40,27 +43,34 @@ export function addCommands(program: Command): void {
   addWatchOptions(watching, { flags: '-w, --watch', states: clusterStates }).action(
     run(({ status }) => status),
   );
-  command('list', 'rollouts, newest first', '--limit 10')
-    .option('--limit <n>', 'how many at most', parseListLimit, 50)
+  command('list', 'list cluster rollouts, newest first', '--limit 10')
+    .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
-  onCluster('pause', 'begin and cut over no member; copies stop').action(run(({ pause }) => pause));
-  onCluster('resume', 'end a pause, or try again what failed').action(run(({ resume }) => resume));
-  onCluster('approve', 'allow the cutovers').action(run(({ approve }) => approve));
-  onCluster('throttle', 'limit copies and comparisons', '50MiB')
+  onCluster('pause', 'start no further member or cutover, and suspend copies').action(
+    run(({ pause }) => pause),
+  );
+  onCluster('resume', 'continue after a pause, or retry what failed').action(
+    run(({ resume }) => resume),
+  );
+  onCluster('approve', 'approve the cutovers').action(run(({ approve }) => approve));
+  onCluster('throttle', 'limit the rate of copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
     .action(run(({ throttle }) => throttle));
-  onCluster('skip', 'leave out a member', 'n2')
+  onCluster('skip', 'skip a member', 'n2')
     .argument('<member>')
     .action(run(({ skip }) => skip));
-  onCluster('rollback', 'roll back all members, the newest first', '--reason "too slow"')
-    .option('--member <name>', 'only this one; the rollout then waits for your choice')
-    .option('--reason <text>', 'for the audit log', 'operator')
+  onCluster('rollback', 'roll back all members, the most recent first', '--reason "too slow"')
+    .option(
+      '--member <name>',
+      'roll back only this member; the rollout then waits for your decision',
+    )
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ rollback }) => rollback));
-  onCluster('complete', 'finalize all members that soak; ends rollback')
-    .alias('finalize')
-    .option('--yes', 'do not ask for the name')
-    .action(run(({ complete }) => complete));
-  onCluster('abandon', 'end the rollout; the migrations of its members go on by themselves')
-    .option('--reason <text>', 'for the audit log', 'operator')
+  onCluster('finalize', 'finalize all soaking members; no rollback is possible afterwards')
+    .alias('complete')
+    .option('--yes', 'do not ask for confirmation')
+    .action(run(({ finalize }) => finalize));
+  onCluster('abandon', 'end the rollout; its members’ migrations continue independently')
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ abandon }) => abandon));
 }

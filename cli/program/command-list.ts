@@ -12,32 +12,32 @@ const operations = () => import('./operate.ts');
 const transfers = () => import('./transfer.ts');
 const processes = () => import('./processes.ts');
 
-/** What a command is called too; its own declaration says so again. */
-export const otherNames: Readonly<Record<string, string>> = { finalize: 'complete' };
+/** Aliases of commands. Each command's own declaration repeats its alias. */
+export const otherNames: Readonly<Record<string, string>> = { complete: 'finalize' };
 
 /** Each heading with its commands, in the order of the help. */
 export const commandSections: readonly (readonly [string, readonly ListedCommand[]])[] = [
   [
     'A first migration:',
     [
-      ['dev', 'run everything it needs on this machine, to try it', processes],
-      ['plan', 'check everything that a start needs; changes nothing', () => import('./plan.ts')],
+      ['dev', 'run all components on this machine, for trying it out', processes],
+      ['plan', 'run every check of a migration; changes nothing', () => import('./plan.ts')],
       ['start', 'migrate a replica', () => import('./start.ts')],
-      ['status', 'show the step, why it waits, and what is safe to do', operations],
-      ['rollback', 'go back to the source; loses nothing', operations],
-      ['complete', 'finalize: move the source aside; ends rollback', operations],
+      ['status', 'show the phase, why it waits, and what is safe to do', operations],
+      ['rollback', 'return to the source without losing writes', operations],
+      ['finalize', 'keep the target; no rollback is possible afterwards', operations],
     ],
   ],
   [
-    'Steer a migration:',
+    'Control a migration:',
     [
-      ['list', 'all migrations, newest first', operations],
+      ['list', 'list migrations, newest first', operations],
       ['pause', 'stop before the next step', operations],
-      ['resume', 'end a pause, or try again what waits for you', operations],
-      ['throttle', 'limit copies and comparisons', operations],
-      ['approve', 'approve the cutover on its proof', operations],
+      ['resume', 'continue after a pause, or retry a failed step', operations],
+      ['throttle', 'limit the rate of copies and comparisons', operations],
+      ['approve', 'approve the cutover for a proof', operations],
       ['accept', 'continue although a disk was lost or restored', operations],
-      ['abandon', 'end the workflow; leave the machine as it is', operations],
+      ['abandon', 'end the workflow and leave the machine unchanged', operations],
     ],
   ],
   [
@@ -50,13 +50,13 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     ],
   ],
   [
-    'Find out what is wrong:',
+    'Troubleshoot:',
     [
       ['doctor', 'check server, workers and agents', () => import('./doctor.ts')],
-      ['journal', "a replica's history, from its machine", () => import('./journal.ts')],
-      ['audit', 'who did what through the control plane', () => import('./audit.ts')],
+      ['journal', "show a replica's history from its machine", () => import('./journal.ts')],
+      ['audit', 'show who did what through the control plane', () => import('./audit.ts')],
       ['repair-record', 'restore a damaged binding record', operations],
-      ['recover', 'finish what a migration left, without Temporal', () => import('./recover.ts')],
+      ['recover', 'finish an interrupted migration without Temporal', () => import('./recover.ts')],
     ],
   ],
   [
@@ -66,20 +66,24 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['verify', 'compare two instances, or an instance and an image', transfers],
       ['copy', 'copy an instance to any family, and compare both', transfers],
       ['export', 'write an instance to an image file', transfers],
-      ['import', 'make an instance from an image file', transfers],
-      ['discard', 'remove fences that nothing needs any more', () => import('./discard.ts')],
+      ['import', 'create an instance from an image file', transfers],
+      ['discard', 'remove fences that are no longer needed', () => import('./discard.ts')],
     ],
   ],
   [
-    'Run it in production:',
+    'Run in production:',
     [
-      ['agent', "carries out the steps on the replica's machine", processes],
-      ['control', 'the control worker: runs the workflows', processes],
-      ['api', 'the HTTP API', () => import('./api.ts')],
-      ['token', 'who may use the API', () => import('./token.ts')],
-      ['host', 'the storage host: migrates replicas while they run', () => import('./host.ts')],
-      ['replica', 'replicas that the storage host serves', () => import('./replica.ts')],
-      ['completion', 'for bash, zsh and fish', () => import('./completion.ts')],
+      ['agent', 'run the agent, which carries out steps on this machine', processes],
+      ['control', 'run a control worker, which runs the workflows', processes],
+      ['api', 'serve the HTTP API and the web page', () => import('./api.ts')],
+      ['token', 'manage API tokens', () => import('./token.ts')],
+      ['host', 'run the storage host, for live migrations', () => import('./host.ts')],
+      ['replica', 'manage the replicas that the storage host serves', () => import('./replica.ts')],
+      [
+        'completion',
+        'print a completion script for bash, zsh or fish',
+        () => import('./completion.ts'),
+      ],
     ],
   ],
 ];

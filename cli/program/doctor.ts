@@ -14,7 +14,7 @@ export function addCommands(program: Command): void {
     .option('--inventory <file>', 'check the agents of its machines')
     .option(
       '--host <names>',
-      'check the agents of these machines: m1,m2; by default that of a running "dev"',
+      'check the agents of these machines, such as m1,m2; by default, the agent of a running "dev"',
     )
     .addOption(outputOption())
     .addHelpText(

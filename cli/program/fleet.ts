@@ -26,14 +26,26 @@ export function addCommands(program: Command): void {
       .addOption(outputOption())
       .addHelpText('after', `\nExample:\n  quorumshift fleet ${`${name} ${example}`.trim()}`);
   const onFleet = (name: string, description: string, rest = '') =>
-    command(name, description, `prod ${rest}`).argument('<fleet>', 'a name of your choice');
+    command(name, description, `prod ${rest}`).argument(
+      '<fleet>',
+      'a name of your choice for the fleet',
+    );
   const files = '--inventory inventory.yaml --policy policy.yaml';
 
-  const planning = onFleet('plan', 'order, waves, machines, sizes, time; changes nothing', files);
+  const planning = onFleet(
+    'plan',
+    'show the order, waves, machines, sizes and time; changes nothing',
+    files,
+  );
   addSelection(addRolloutInput(planning))
-    .option('--measure <n>', 'ask the agents of so many clusters', parseCount, measuredClusters)
+    .option(
+      '--measure <n>',
+      'number of clusters whose agents are asked for sizes',
+      parseCount,
+      measuredClusters,
+    )
     .action(run(({ plan }) => plan));
-  const start = onFleet('start', 'begin a rollout, or continue the one with the same id', files);
+  const start = onFleet('start', 'start a rollout, or continue the one with the same id', files);
   const given = addControlStoreOptions(addSelection(addRolloutInput(start)));
   addWatchOptions(given, { flags: '--wait', states: fleetStates })
     .option('--id <id>', 'id of the rollout; the same id continues it')
@@ -46,28 +58,30 @@ export function addCommands(program: Command): void {
   addWatchOptions(watching, { flags: '-w, --watch', states: fleetStates }).action(
     run(({ status }) => status),
   );
-  command('list', 'rollouts of fleets, newest first', '--limit 10')
-    .option('--limit <n>', 'how many at most', parseListLimit, 50)
+  command('list', 'list fleet rollouts, newest first', '--limit 10')
+    .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
-  onFleet('pause', 'begin no cluster, and pause those under way').action(run(({ pause }) => pause));
-  onFleet('resume', 'end a pause or a stop, and try again what failed').action(
+  onFleet('pause', 'start no further cluster, and pause those in progress').action(
+    run(({ pause }) => pause),
+  );
+  onFleet('resume', 'continue after a pause or a stop, and retry what failed').action(
     run(({ resume }) => resume),
   );
-  onFleet('approve', 'allow the next wave').action(run(({ approve }) => approve));
-  onFleet('throttle', 'limit copies and comparisons of each member', '50MiB')
+  onFleet('approve', 'approve the next wave').action(run(({ approve }) => approve));
+  onFleet('throttle', 'limit the rate of each member’s copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
     .action(run(({ throttle }) => throttle));
-  onFleet('stop', 'emergency stop: nothing begins, everything pauses', '--reason "outage"')
-    .option('--reason <text>', 'for the audit log', 'operator')
+  onFleet('stop', 'emergency stop: start nothing and pause everything', '--reason "outage"')
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ stop }) => stop));
-  onFleet('skip', 'leave out a cluster that has not begun, or has failed', 'c17')
+  onFleet('skip', 'skip a cluster that has not started or has failed', 'c17')
     .argument('<cluster>')
     .action(run(({ skip }) => skip));
-  onFleet('rollback', 'roll back every cluster that is not final, the latest first')
-    .option('--reason <text>', 'for the audit log', 'operator')
+  onFleet('rollback', 'roll back every cluster that is not finalized, the most recent first')
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ rollback }) => rollback));
-  onFleet('complete', 'finalize all clusters that soak; ends their rollback')
-    .alias('finalize')
-    .option('--yes', 'do not ask for the name')
-    .action(run(({ complete }) => complete));
+  onFleet('finalize', 'finalize all soaking clusters; no rollback is possible afterwards')
+    .alias('complete')
+    .option('--yes', 'do not ask for confirmation')
+    .action(run(({ finalize }) => finalize));
 }

@@ -9,8 +9,12 @@ const run = onDemand(() => import('../commands/host.ts'));
 export function addCommands(program: Command): void {
   program
     .command('host')
-    .description("the storage host: keeps the durable state of this machine's replicas")
-    .option('--config <file>', "the host's configuration", '/etc/quorumshift/host.json')
+    .description("run the storage host, which stores the state of this machine's live replicas")
+    .option(
+      '--config <file>',
+      'configuration file of the storage host',
+      '/etc/quorumshift/host.json',
+    )
     .addHelpText('after', '\nExample:\n  quorumshift host --config host.json')
     .addOption(logFormatOption())
     .action(run(({ host }) => host));

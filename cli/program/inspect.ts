@@ -12,7 +12,7 @@ export function addCommands(program: Command): void {
     .command('inspect')
     .description('print what an instance holds; changes nothing')
     .argument('[instance]', 'short URI, such as local:///data/a')
-    .option('--entries', 'every entry, with the SHA-256 of its payload')
+    .option('--entries', 'print every entry, with the SHA-256 of its payload')
     .addOption(outputOption())
     .addHelpText(
       'after',

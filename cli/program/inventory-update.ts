@@ -11,9 +11,10 @@ const run = onDemand(() => import('../commands/inventory-update.ts'));
 const { away, 'in-transition': busy, unclear } = exitCodeOf;
 
 const help = `
-A member whose place is not settled stays as it is, and is named; all others are written.
-Exit code ${busy}: its migration has not ended; ${away}: no answer from its machine;
-${unclear}: its record is damaged, or another machine has one too.
+Members whose location is uncertain are listed and left unchanged. The exit code says why:
+  ${busy}  its migration has not ended
+  ${away}  its machine does not answer
+  ${unclear}  its record is damaged, or another machine has one too
 
 Examples:
   quorumshift inventory update inventory.yaml --dry-run
@@ -22,11 +23,11 @@ Examples:
 export function addInventoryUpdate(inventory: Command): void {
   const output = new Option(
     '-o, --output <file or format>',
-    'write to this file instead; text, json or jsonl: how the result is printed',
+    'write to this file instead; text, json or jsonl selects the output format',
   );
   addTemporalOptions(addSelection(inventory.command('update')))
-    .description('write the present places of members into the file, as after a rollout')
-    .argument('<file>', 'YAML, or JSON')
+    .description('write the members’ current locations into the file, for example after a rollout')
+    .argument('<file>', 'inventory file in YAML or JSON')
     .option('--dry-run', 'only show what would change')
     .addOption(output.default({ format: 'text', file: null }, 'text').argParser(parseOutput))
     .addHelpText('after', help)

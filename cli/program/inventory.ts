@@ -12,13 +12,13 @@ const run = onDemand(() => import('../commands/inventory.ts'));
 export function addCommands(program: Command): void {
   const inventory = program
     .command('inventory')
-    .description('clusters, members and machines, as a file declares them')
+    .description('manage the inventory of clusters, members and machines')
     .addHelpText('after', '\nExample:\n  quorumshift inventory validate inventory.yaml');
   inventory
     .command('validate')
-    .description('check an inventory, and a policy with it; starts nothing')
-    .argument('<file>', 'YAML, or JSON')
-    .option('--policy <file>', "a rollout's policy: its targets are made for every member")
+    .description('check an inventory, and optionally a policy; starts nothing')
+    .argument('<file>', 'inventory file in YAML or JSON')
+    .option('--policy <file>', 'also check this rollout policy and its target for every member')
     .addOption(outputOption())
     .addHelpText(
       'after',
@@ -26,8 +26,8 @@ export function addCommands(program: Command): void {
     )
     .action(run(({ validate }) => validate));
   addSelection(inventory.command('show'))
-    .description('its members, machines and storage')
-    .argument('<file>', 'YAML, or JSON')
+    .description('show the members, machines and storage of an inventory')
+    .argument('<file>', 'inventory file in YAML or JSON')
     .addOption(outputOption())
     .addHelpText(
       'after',
@@ -35,18 +35,21 @@ export function addCommands(program: Command): void {
     )
     .action(run(({ show }) => show));
   addConnectionOptions(addSelection(inventory.command('diff')))
-    .description("what it declares, against what the machines' agents report; changes nothing")
-    .argument('[file]', 'YAML, or JSON; through an API none: its present inventory is meant')
+    .description('compare an inventory with what the agents report; changes nothing')
+    .argument(
+      '[file]',
+      'inventory file in YAML or JSON; omit it with --api to use the current inventory',
+    )
     .addOption(outputOption())
     .addHelpText(
       'after',
-      `\nExit code ${exitCodes.notEquivalent}: they contradict each other; ${exitCodes.unreachable}: they do not, but some machine did not answer.\n\nExample:\n  quorumshift inventory diff inventory.yaml`,
+      `\nExit code ${exitCodes.notEquivalent}: they differ. Exit code ${exitCodes.unreachable}: no difference was found, but a machine did not answer.\n\nExample:\n  quorumshift inventory diff inventory.yaml`,
     )
     .action(run(({ diff }) => diff));
   addInventoryUpdate(inventory);
   addApiOption(inventory.command('put'))
-    .description("replace the API's inventory, which its rollouts follow")
-    .argument('<file>', 'YAML, or JSON')
+    .description('replace the inventory that the API uses for rollouts')
+    .argument('<file>', 'inventory file in YAML or JSON')
     .option('--dry-run', 'only show what would differ')
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift inventory put inventory.yaml --dry-run')

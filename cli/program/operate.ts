@@ -27,37 +27,43 @@ export function addCommands(program: Command): void {
 
   const status = onReplica(
     'status',
-    'show the step, why it waits, and what is safe to do',
+    'show the phase, why it waits, and what is safe to do',
     '--watch --timeout 30m',
   );
   addWatchOptions(status, { flags: '-w, --watch', states: replicaStates })
-    .option('--local', 'from the record on this machine, without Temporal')
-    .option('--config <file>', "the agent's configuration, in place of --state-dir and --socket")
+    .option('--local', 'read the record on this machine, without Temporal')
+    .option(
+      '--config <file>',
+      "the agent's configuration file, instead of --state-dir and --socket",
+    )
     .addOption(hostSocketOption())
     .addOption(stateDirOption())
     .action(onDemand(() => import('../commands/status.ts'))((module) => module.status));
-  command('list', 'migrations, newest first', '--limit 10')
-    .option('--limit <n>', 'how many at most', parseListLimit, 50)
+  command('list', 'list migrations, newest first', '--limit 10')
+    .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
-  onReplica('pause', 'stop before the next step; copies stop at once').action(
+  onReplica('pause', 'stop before the next step, and suspend copies immediately').action(
     run(({ pause }) => pause),
   );
-  onReplica('resume', 'end a pause, or try again what waits for you')
+  onReplica('resume', 'continue after a pause, or retry a failed step')
     .option(
       '--from-record',
-      'continue from the record on this machine by a new workflow; needs Temporal',
+      'start a new workflow that continues from the record on this machine; needs Temporal',
     )
     .addOption(stateDirOption())
     .action(run(({ resume }) => resume));
-  onReplica('approve', 'approve the cutover on the proof that status shows', '--proof <digest>')
+  onReplica('approve', 'approve the cutover for the proof that status shows', '--proof <digest>')
     .requiredOption('--proof <digest>', 'digest of the proof')
     .action(run(({ approve }) => approve));
-  onReplica('throttle', 'limit copies and comparisons', '50MiB')
+  onReplica('throttle', 'limit the rate of copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
     .action(run(({ throttle }) => throttle));
-  onReplica('rollback', 'go back to the source; loses nothing', '--reason "too slow"')
-    .option('--reason <text>', 'for the audit log', 'operator')
-    .option('--from-record', 'if its workflow is gone: go back by a new one; needs Temporal')
+  onReplica('rollback', 'return to the source without losing writes', '--reason "too slow"')
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
+    .option(
+      '--from-record',
+      'start a new workflow for the rollback, if the old one is gone; needs Temporal',
+    )
     .addOption(
       new Option(
         '--cancel',
@@ -71,19 +77,22 @@ export function addCommands(program: Command): void {
     'accept a loss that the status offers after a disk was lost, wiped or restored',
     'source-lost --reason "the old disk was replaced"',
   )
-    .addArgument(new Argument('<loss>', 'as the status names it').choices(lossNames))
-    .option('--reason <text>', 'for the audit log', 'operator')
+    .addArgument(new Argument('<loss>', 'a loss that the status offers').choices(lossNames))
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ accept }) => accept));
-  onReplica('complete', 'finalize: move the source aside; ends rollback')
-    .alias('finalize')
-    .option('--yes', 'do not ask for the name')
-    .action(run(({ complete }) => complete));
+  onReplica(
+    'finalize',
+    'keep the target and move the source aside; no rollback is possible afterwards',
+  )
+    .alias('complete')
+    .option('--yes', 'do not ask for confirmation')
+    .action(run(({ finalize }) => finalize));
   onReplica(
     'abandon',
-    'end the workflow and leave the machine as it is; resume --from-record continues',
+    'end the workflow and leave the machine unchanged; resume --from-record continues it',
   )
-    .option('--machine-lost <name>', 'the machine will not come back')
-    .option('--reason <text>', 'for the audit log')
+    .option('--machine-lost <name>', 'declare the machine permanently lost')
+    .option('--reason <text>', 'reason to record in the audit log')
     .action(run(({ abandon }) => abandon));
   program
     .command('repair-record')

@@ -9,7 +9,7 @@ const run = onDemand(() => import('../commands/plan.ts'));
 export function addCommands(program: Command): void {
   const command = program
     .command('plan')
-    .description('show what a start would do, with every check; changes nothing')
+    .description('run every check and show what start would do; changes nothing')
     .addHelpText(
       'after',
       '\nExample:\n  quorumshift plan kv/n1 --host m1 --source local:///data/a --target rocksdb:///data/b',

@@ -10,32 +10,36 @@ const run = onDemand(() => import('../commands/processes.ts'));
 
 export function addCommands(program: Command): void {
   const configured = (command: Command) =>
-    command.option('--config <file>', "the agent's configuration", defaultConfigFile);
+    command.option('--config <file>', "the agent's configuration file", defaultConfigFile);
   configured(program.command('dev'))
     .description(
-      'a Temporal server, the control worker, its store, the API, and this machine’s agent',
+      'run a Temporal server, the control worker, its store, the API and this machine’s agent',
     )
-    .option('--control-config <file>', 'configuration of the control plane')
-    .option('--port <port>', 'of the Temporal frontend', parsePort, 7233)
-    .option('--ui-port <port>', 'of the Temporal web UI', parsePort, 8233)
-    .option('--api-port <port>', 'of the HTTP API on 127.0.0.1', parsePort, 8240)
-    .option('--no-tokens', 'the API accepts requests without a token')
+    .option('--control-config <file>', 'configuration file of the control plane')
+    .option('--port <port>', 'port of the Temporal frontend', parsePort, 7233)
+    .option('--ui-port <port>', 'port of the Temporal web UI', parsePort, 8233)
+    .option('--api-port <port>', 'port of the HTTP API on 127.0.0.1', parsePort, 8240)
+    .option('--no-tokens', 'accept API requests without a token')
     .addOption(logFormatOption())
     .addHelpText('after', '\nExample:\n  quorumshift dev --config agent.json')
     .action(run(({ dev }) => dev));
   const measured = (command: Command) =>
     command
-      .option('--metrics-port <port>', 'of 127.0.0.1: Prometheus at /metrics', parsePort)
+      .option(
+        '--metrics-port <port>',
+        'serve Prometheus metrics at /metrics on this port of 127.0.0.1',
+        parsePort,
+      )
       .addOption(logFormatOption());
   measured(configured(addTemporalOptions(program.command('agent'))))
-    .description('the agent of this machine')
+    .description('run the agent, which carries out migration steps on this machine')
     .addHelpText('after', '\nExample:\n  quorumshift agent --config agent.json')
     .action(run(({ agent }) => agent));
   measured(addTemporalOptions(program.command('control')))
-    .description('a control worker: runs workflows, touches no machine')
+    .description('run a control worker, which runs the workflows and touches no storage')
     .option(
       '--config <file>',
-      'configuration of the control plane; its store worker then runs here too',
+      'configuration file of the control plane; also runs its store worker',
     )
     .addHelpText('after', '\nExample:\n  quorumshift control --config control.yaml')
     .action(run(({ control }) => control));

@@ -12,20 +12,23 @@ export function addCommands(program: Command): void {
   program
     .command('recover')
     .description(
-      'finish on this machine, without Temporal, what a migration left in transition; never finalizes',
+      'finish an interrupted migration on this machine, without Temporal; never finalizes',
     )
     .argument('<replica>', '<cluster>/<member>')
-    .option('--config <file>', "the agent's configuration", defaultConfigFile)
-    .option('--rollback', 'go back to the source')
-    .option('--approve <digest>', 'approve the cutover on this proof')
+    .option('--config <file>', "the agent's configuration file", defaultConfigFile)
+    .option('--rollback', 'roll back to the source')
+    .option('--approve <digest>', 'approve the cutover for this proof')
     .addOption(
       new Option('--accept <loss...>', 'accept a loss that an earlier run offered').choices(
         lossNames,
       ),
     )
-    .option('--standalone', 'the other voters of its group are healthy, and none is being moved')
-    .option('--note <why>', 'with --standalone: how you know; for the journal')
-    .option('--yes', 'carry it out; without it, only show what would be done')
+    .option(
+      '--standalone',
+      'confirm that the other voters are healthy and that none is being migrated',
+    )
+    .option('--note <why>', 'why --standalone is safe; recorded in the journal')
+    .option('--yes', 'make the changes; otherwise they are only shown')
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift recover kv/n1 --config agent.json')
     .action(run(({ recover }) => recover));

@@ -6,12 +6,12 @@ import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/replica.ts'));
 
-const lostHelp = "the previous primary's disk is lost for good: continue without it";
+const lostHelp = 'continue without the previous primary, whose disk is permanently lost';
 
 export function addCommands(program: Command): void {
   const replica = program
     .command('replica')
-    .description("replicas that this machine's storage host serves");
+    .description("manage the replicas that this machine's storage host serves");
   const command = (name: string, description: string, example: string) =>
     replica
       .command(name)
@@ -22,19 +22,21 @@ export function addCommands(program: Command): void {
   const named = (name: string, description: string, example = 'kv/n1') =>
     command(name, description, example).argument('<replica>', '<cluster>/<member>');
 
-  command('list', 'every replica, one line each: family, mirror, range, rate, lag', '').action(
-    run(({ list }) => list),
-  );
-  named('show', 'one replica: its place, mirror, range, term and epoch').action(
+  command(
+    'list',
+    'list the replicas with their family, mirror, range, write rate and lag',
+    '',
+  ).action(run(({ list }) => list));
+  named('show', 'show a replica’s location, mirror, range, term and epoch').action(
     run(({ show }) => show),
   );
   named(
     'mirror',
-    'copy it to a second instance while it is written, and begin dual write',
+    'copy a running replica to a second instance, and begin dual write',
     'kv/n1 rocksdb:///data/b',
   )
-    .argument('<uri>', 'place of the mirror')
-    .option('--limit <bytes>', 'bytes per second of the copy', parseBytes)
+    .argument('<uri>', 'URI of the mirror')
+    .option('--limit <bytes>', 'limit the copy to this many bytes per second', parseBytes)
     .action(run(({ mirror }) => mirror));
   named('prove', 'compare what has changed on both instances since the last proof')
     .option('--full', 'compare everything')
@@ -51,25 +53,25 @@ export function addCommands(program: Command): void {
     'continue from the mirror alone, after the primary was lost',
     'kv/n1 --reason "the disk of its primary is gone"',
   )
-    .requiredOption('--reason <text>', 'for the audit log')
+    .requiredOption('--reason <text>', 'reason to record in the audit log')
     .addOption(
       new Option('--side <side>', 'which side to continue from')
         .choices(['mirror', 'primary'])
         .default('mirror'),
     )
     .action(run(({ promote }) => promote));
-  named('drop', 'remove and delete the mirror, or what a failed one left')
+  named('drop', 'detach and delete the mirror, or the remains of a failed one')
     .option('--lost', lostHelp)
     .action(run(({ drop }) => drop));
-  named('release', 'give a replica back to its process for good, and print where it lies').action(
+  named('release', 'hand a replica back to its process permanently, and print its location').action(
     run(({ release }) => release),
   );
   named(
     'delete',
-    'delete a replica that no process uses, with all its data; its node starts empty then',
+    'delete an unused replica with all its data; its node then starts empty',
     'kv/n1 --reason "its group was removed"',
   )
-    .requiredOption('--reason <text>', 'for the audit log')
-    .option('--yes', 'do not ask for the name')
+    .requiredOption('--reason <text>', 'reason to record in the audit log')
+    .option('--yes', 'do not ask for confirmation')
     .action(run(({ deleteReplica }) => deleteReplica));
 }

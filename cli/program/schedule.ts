@@ -19,46 +19,50 @@ export function addCommands(program: Command): void {
       .addOption(outputOption())
       .addHelpText('after', `\nExample:\n  quorumshift schedule ${`${name} ${example}`.trim()}`);
   const onSchedule = (name: string, description: string, rest = '') =>
-    command(name, description, `weekly ${rest}`).argument('<schedule>', 'its name');
-  const note = new Option('--note <text>', 'why; shown with the schedule').default('');
+    command(name, description, `weekly ${rest}`).argument('<schedule>', 'name of the schedule');
+  const note = new Option('--note <text>', 'a note that is shown with the schedule').default('');
 
   const creation = onSchedule(
     'create',
-    'schedule rollouts that follow the present inventory and policy',
+    'schedule rollouts with the current inventory and policy',
     '--fleet prod --cron "0 22 * * sat" --inventory inventory.yaml --policy policy.yaml',
   );
   addControlStoreOptions(addSelection(addRolloutInput(creation)))
-    .requiredOption('--fleet <name>', 'the fleet that is rolled out')
+    .requiredOption('--fleet <name>', 'the fleet to migrate')
     .addOption(
-      new Option('--cron <expressions...>', 'such as "0 22 * * sat"').conflicts(['every', 'at']),
+      new Option('--cron <expressions...>', 'run at these times, such as "0 22 * * sat"').conflicts(
+        ['every', 'at'],
+      ),
     )
     .addOption(
-      new Option('--every <interval>', 'such as 12h, 7d').argParser(parseInterval).conflicts('at'),
+      new Option('--every <interval>', 'run at this interval, such as 12h or 7d')
+        .argParser(parseInterval)
+        .conflicts('at'),
     )
-    .option('--at <time>', 'once, such as 2030-01-31T22:00:00Z')
-    .option('--time-zone <name>', 'of cron expressions', 'UTC')
+    .option('--at <time>', 'run once, such as at 2030-01-31T22:00:00Z')
+    .option('--time-zone <name>', 'time zone of the cron expression', 'UTC')
     .addOption(
-      new Option('--overlap <policy>', 'what a run does while the fleet is still being migrated')
+      new Option('--overlap <policy>', 'what a run does if the previous one is still in progress')
         .choices(['skip', 'buffer-one'])
         .default('skip'),
     )
-    .option('--paused', 'begin paused')
+    .option('--paused', 'create the schedule paused')
     .addOption(note)
     .action(run(({ create }) => create));
-  command('list', 'every schedule: next run, missed runs')
-    .option('--limit <n>', 'how many at most', parseListLimit, 100)
+  command('list', 'list schedules with their next and missed runs')
+    .option('--limit <n>', 'maximum number of results', parseListLimit, 100)
     .action(run(({ list }) => list));
-  onSchedule('show', 'one schedule: next and recent runs, missed ones').action(
+  onSchedule('show', 'show a schedule’s next, recent and missed runs').action(
     run(({ show }) => show),
   );
-  onSchedule('pause', 'begin no run; one that is under way goes on', '--note "freeze"')
+  onSchedule('pause', 'start no further run; a run in progress continues', '--note "freeze"')
     .addOption(note)
     .action(run(({ pause }) => pause));
-  onSchedule('resume', 'begin runs again')
+  onSchedule('resume', 'start scheduled runs again')
     .addOption(note)
     .action(run(({ resume }) => resume));
-  onSchedule('trigger', 'begin a run now').action(run(({ trigger }) => trigger));
-  onSchedule('delete', 'delete it; rollouts that it has started go on').action(
+  onSchedule('trigger', 'start a run now').action(run(({ trigger }) => trigger));
+  onSchedule('delete', 'delete a schedule; rollouts that it has started continue').action(
     run(({ remove }) => remove),
   );
 }

@@ -5,7 +5,11 @@ import { parseDuration } from '../text/output.ts';
 
 export function addTemporalOptions(command: Command): Command {
   return command
-    .addOption(new Option('--address <host:port>', 'Temporal frontend').env('TEMPORAL_ADDRESS'))
+    .addOption(
+      new Option('--address <host:port>', 'address of the Temporal frontend').env(
+        'TEMPORAL_ADDRESS',
+      ),
+    )
     .addOption(new Option('--namespace <name>', 'Temporal namespace').env('TEMPORAL_NAMESPACE'));
 }
 
@@ -25,14 +29,14 @@ export function addApiOption(command: Command): Command {
 export function addControlStoreOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--control-dir <dir>', "where the control plane's store is").env(
+      new Option('--control-dir <dir>', "directory of the control plane's store").env(
         'QUORUMSHIFT_CONTROL_DIR',
       ),
     )
     .addOption(
       new Option(
         '--control-config <file>',
-        'configuration of the control plane, which names it',
+        'configuration file of the control plane, instead of --control-dir',
       ).env('QUORUMSHIFT_CONTROL_CONFIG'),
     );
 }
@@ -41,15 +45,15 @@ export function addRolloutInput(command: Command): Command {
   return command
     .option(
       '--inventory <file>',
-      'clusters, members, machines; with --api its present inventory counts',
+      'file of clusters, members and machines; --api uses the API’s current inventory',
     )
-    .requiredOption('--policy <file>', 'targets, waves and safety settings');
+    .requiredOption('--policy <file>', 'file of targets, waves and safety settings');
 }
 
 export function addSelection(command: Command): Command {
   return command
-    .option('--clusters <names...>', 'only these, in this order')
-    .option('--label <name=value...>', 'only those with all of these labels');
+    .option('--clusters <names...>', 'only these clusters, in this order')
+    .option('--label <name=value...>', 'only clusters with all of these labels');
 }
 
 /** `--watch` of a status, `--wait` of a start: both go on until an end that the exit code names. */
@@ -69,7 +73,10 @@ export function addWatchOptions(
     );
   };
   return command
-    .option(flags, 'wait until it ends; the exit code says how (docs/reference/command-line.md)')
+    .option(
+      flags,
+      'wait until it ends; the exit code gives the outcome (docs/reference/command-line.md)',
+    )
     .addOption(
       new Option('--until <state>', 'stop watching at this phase or state, such as soak')
         .argParser(parseState)

@@ -20,10 +20,13 @@ export function addStartOptions(command: Command): Command {
   const sided = addSideOptions(addSideOptions(command, 'source'), 'target');
   return addConnectionOptions(sided)
     .argument('<replica>', '<cluster>/<member>')
-    .option('--source <uri>', 'where its storage is, such as local:///data/a')
-    .option('--target <uri>', 'where it goes, such as rocksdb:///data/b')
-    .requiredOption('--host <name>', 'its machine, by the name in the agent’s configuration')
-    .option('--id <id>', 'id of the migration; a second start with the same id finds it')
+    .option('--source <uri>', 'URI of the current storage, such as local:///data/a')
+    .option('--target <uri>', 'URI of the new storage, such as rocksdb:///data/b')
+    .requiredOption(
+      '--host <name>',
+      'the replica’s machine, as "host" in the agent’s configuration names it',
+    )
+    .option('--id <id>', 'id of the migration; a second start with the same id finds the first')
     .addOption(
       new Option('--approval <kind>', 'whether the cutover waits for approval')
         .choices(['none', 'manual'])
@@ -41,34 +44,38 @@ export function addStartOptions(command: Command): Command {
         .default(migrationDefaults.finalize),
     )
     .addOption(
-      new Option('--mode <mode>', 'by default live if a storage host serves it').choices([
-        'live',
-        'stopped',
-      ]),
+      new Option(
+        '--mode <mode>',
+        'live or stopped; by default live if a storage host serves the replica',
+      ).choices(['live', 'stopped']),
     )
-    .option('--binary', 'upgrade its program by the hook "replace"; its storage stays')
+    .option('--binary', 'upgrade the program with the "replace" hook, and move no storage')
     .addOption(stateDirOption())
     .option(
       '--probe-every <seconds>',
-      'how often the probe runs in the soak; 0: never',
+      'interval of probes during the soak; 0 disables them',
       parseSeconds,
       migrationDefaults.probeEverySeconds,
     )
     .option(
       '--validate-every <seconds>',
-      'live: how often both sides are compared in the soak; 0: never',
+      'live only: interval of comparisons during the soak; 0 disables them',
       parseSeconds,
       migrationDefaults.validateEverySeconds,
     )
     .option(
       '--proof-max-age <seconds>',
-      'live: the cutover needs a proof that is not older',
+      'live only: maximum age of the proof at the cutover',
       parseSeconds,
     )
-    .option('--append-p99 <ms>', 'live: a slower append p99 counts as a failed probe', parseCount)
+    .option(
+      '--append-p99 <ms>',
+      'live only: a higher append p99 counts as a failed probe',
+      parseCount,
+    )
     .option(
       '--probe-failures <count>',
-      'roll back after so many failed probes in a row; 0: never',
+      'roll back after this many consecutive failed probes; 0 never rolls back',
       parseCount,
       migrationDefaults.probeFailures,
     )
@@ -78,16 +85,19 @@ export function addStartOptions(command: Command): Command {
       'limit for copies and comparisons, in bytes per second',
       parseBytes,
     )
-    .option('--standalone', 'do not wait for the lock of the group: you answer for the group')
-    .option('--note <text>', 'why --standalone is safe; for the audit log')
-    .option('--group <id>', 'group id, where a store is shared (braft: <group>_<idx>)')
+    .option(
+      '--standalone',
+      'do not wait for the group’s lock; you must make sure that the group can lose this member',
+    )
+    .option('--note <text>', 'why --standalone is safe; recorded in the audit log')
+    .option('--group <id>', 'group id, if several groups share a store (braft: <group>_<idx>)')
     .addOption(outputOption());
 }
 
 export function addCommands(program: Command): void {
   const command = program
     .command('start')
-    .description('migrate a replica: live if a storage host serves it, else stopped')
+    .description('migrate a replica: live if a storage host serves it, otherwise stopped')
     .addHelpText(
       'after',
       '\nExamples:\n  quorumshift start kv/n1 --host m1 --source local:///data/a --target rocksdb:///data/b\n  quorumshift start kv/n1 --host m1 --binary',

@@ -11,33 +11,33 @@ const run = onDemand(() => import('../commands/token.ts'));
 export function addCommands(program: Command): void {
   const token = program
     .command('token')
-    .description('tokens of the HTTP API')
+    .description('manage API tokens')
     .addHelpText('after', '\nExample:\n  quorumshift token create ci --role operate --expires 30d');
   const stored = (command: Command) => addControlStoreOptions(command).addOption(outputOption());
   stored(token.command('create'))
-    .description('make a token; its secret is shown once')
-    .argument('<name>', 'who uses it, such as ci')
+    .description('create a token; its secret is shown only once')
+    .argument('<name>', 'name of its user, such as ci')
     .addOption(
-      new Option('--role <role>', 'what it may do; each role includes those before it')
+      new Option('--role <role>', 'what the token may do; each role includes those before it')
         .choices(roles)
         .makeOptionMandatory(),
     )
     .addOption(
-      new Option('--expires <time>', 'such as 12h or 90d, or never')
+      new Option('--expires <time>', 'lifetime, such as 12h or 90d, or never')
         .argParser(parseLifetime)
         .default(lifetimeOf(90, 'd'), '90d'),
     )
-    .option('--reason <text>', 'for the audit log')
+    .option('--reason <text>', 'reason to record in the audit log')
     .addHelpText('after', '\nExample:\n  quorumshift token create ci --role operate --expires 30d')
     .action(run(({ create }) => create));
   stored(token.command('list'))
-    .description('all tokens, without their secrets')
+    .description('list tokens, without their secrets')
     .addHelpText('after', '\nExample:\n  quorumshift token list')
     .action(run(({ list }) => list));
   stored(token.command('revoke'))
-    .description('take a token back, at once')
+    .description('revoke a token immediately')
     .argument('<name-or-id>')
-    .option('--reason <text>', 'for the audit log')
+    .option('--reason <text>', 'reason to record in the audit log')
     .addHelpText('after', '\nExample:\n  quorumshift token revoke ci --reason "it leaked"')
     .action(run(({ revoke }) => revoke));
 }

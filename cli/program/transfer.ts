@@ -14,14 +14,14 @@ Examples:
   quorumshift verify --proof /var/lib/quorumshift/replicas/kv/n1/proofs/m1-3-1_7.json
   quorumshift verify local:///data/a rocksdb:///data/b --meta local-merged:///m --group kv_0`;
 
-const forceText = 'also a state that no node could start on; says what is wrong with it';
+const forceText = 'also accept a state that no node could start on, and report its problems';
 
 export function addCommands(program: Command): void {
   const copying = program
     .command('copy')
     .description('copy an instance to any family and compare both; resumes an interrupted copy')
     .argument('[source]', 'short URI, such as local:///data/a')
-    .argument('[target]', 'short URI of an empty place, such as rocksdb:///data/b')
+    .argument('[target]', 'short URI of an empty location, such as rocksdb:///data/b')
     .option('--discard', 'remove what an interrupted copy left')
     .option('--force', forceText)
     .addOption(stateDirOption())
@@ -34,14 +34,14 @@ export function addCommands(program: Command): void {
     .command('export')
     .description('write the canonical image of an instance')
     .argument('[instance]', 'short URI, such as local:///data/a')
-    .requiredOption('--image <file>', 'image file to make, or - for standard output')
+    .requiredOption('--image <file>', 'image file to create, or - for standard output')
     .option('--force', forceText)
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift export local:///data/a --image a.qsi');
   addInstanceOptions(exporting).action(run(({ exportCommand }) => exportCommand));
   const importing = program
     .command('import')
-    .description('make an instance from a canonical image; resumes an interrupted import')
+    .description('create an instance from a canonical image; resumes an interrupted import')
     .argument('[instance]', 'short URI, such as rocksdb:///data/b')
     .option('--image <file>', 'image file, or - for standard input')
     .option('--discard', 'remove what an interrupted import left')
@@ -58,7 +58,7 @@ export function addCommands(program: Command): void {
     .argument('[instance]', 'short URI')
     .argument('[other]', 'short URI of the other instance')
     .option('--image <file>', 'compare with this image instead; - for standard input')
-    .option('--proof <file>', 'hold a proof against its two instances, wherever they lie now')
+    .option('--proof <file>', 'check a proof against its two instances, at their current locations')
     .option('--force', forceText)
     .addOption(outputOption())
     .addHelpText('after', verifyExamples);

@@ -60,7 +60,7 @@ function memberLines(
   ];
   const details: string[] = [];
   if (standing != null) {
-    const lag = standing.lag === null ? '' : `, lacks ${standing.lag} of what is committed`;
+    const lag = standing.lag === null ? '' : `, ${standing.lag} committed entries behind`;
     const { atMs } = standing;
     const when =
       atMs === undefined ? 'at the last check' : `${durationText(Date.now() - atMs)} ago`;
@@ -93,7 +93,7 @@ export function clusterPlanText(
   { order, refusals, members, warnings = [] }: ClusterPlan,
   limit: number | null,
 ): string {
-  const lines = [`order    ${order.join(', ') || 'none is left to move'}`];
+  const lines = [`order    ${order.join(', ') || 'no member is left to migrate'}`];
   for (const { member, reason } of refusals) {
     lines.push(`${pc.red('refused')}  ${member === null ? '' : `${member}: `}${reason}`);
   }
@@ -105,7 +105,7 @@ export function clusterPlanText(
   const bytes = sizes.reduce((sum, size) => sum + size.bytes, 0);
   lines.push(
     '',
-    `${bytesText(bytes)} in all; about ${planEstimateText(bytes, limit)}, one member after the other, and each one's soak`,
+    `${bytesText(bytes)} in total; about ${planEstimateText(bytes, limit)} for one member at a time, plus each member's soak`,
   );
   return lines.join('\n');
 }
@@ -118,7 +118,7 @@ function memberPlanLines(
     size === null
       ? ''
       : `${size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, about ${planEstimateText(size.bytes, bytesPerSecond)}`;
-  if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: at its target already`];
+  if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
   const failed = findings.filter(({ ok }) => !ok);
   const passed = `${findings.length - failed.length} of ${findings.length} checks passed`;
   return [

@@ -46,12 +46,12 @@ function countsLine({ counts }: FleetStatus): string {
   const { total, begun, moving, soaking, finalized, rolledBack, failed, skipped } = counts;
   const parts = [
     `${begun} of ${total} begun`,
-    `${moving} under way`,
+    `${moving} in progress`,
     `${soaking} soaking`,
     `${finalized} finalized`,
     ...(failed > 0 ? [pc.red(`${failed} failed`)] : []),
     ...(rolledBack > 0 ? [`${rolledBack} rolled back`] : []),
-    ...(skipped > 0 ? [`${skipped} left out`] : []),
+    ...(skipped > 0 ? [`${skipped} skipped`] : []),
   ];
   return `clusters ${parts.join(', ')}`;
 }
@@ -64,7 +64,7 @@ function paceLines({ counts, startedMs, outcome }: FleetStatus): string[] {
   if (outcome !== null || done === 0 || elapsedMs <= 0) return [];
   const perHour = (done * 3_600_000) / elapsedMs;
   const leftMs = ((total - done) * elapsedMs) / done;
-  return [`pace     ${perHour.toFixed(1)} clusters/h, ${durationText(leftMs)} left at that`];
+  return [`pace     ${perHour.toFixed(1)} clusters/h, ${durationText(leftMs)} left at this rate`];
 }
 
 function waveLines(report: FleetTree, { waves, clusters }: FleetStatus): string[] {
@@ -152,7 +152,7 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
     if (others > 0) lines.push(`  and ${others} more`);
   }
   const left = clusters.length - (waves.at(-1)?.to ?? 0);
-  if (left > 0) lines.push(pc.yellow(`${left} clusters are in no wave: they stay as they are`));
+  if (left > 0) lines.push(pc.yellow(`${left} clusters are in no wave and will not be migrated`));
   return [...lines, ...assumptions.map((text) => pc.dim(text))].join('\n');
 }
 
@@ -168,13 +168,14 @@ export function scheduleText(report: ScheduleReport): string {
   ];
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
-  if (running > 0) lines.push('running  one of its runs is under way');
+  if (running > 0) lines.push('running  a run is in progress');
   for (const { rolloutId, scheduledAt, startedAt } of recent.slice(0, 5)) {
     lines.push(`run      ${rolloutId}, due ${scheduledAt}, began ${startedAt}`);
   }
-  if (skipped > 0) lines.push(`skipped  ${skipped}: the run before was under way`);
+  if (skipped > 0)
+    lines.push(`skipped  ${skipped}, because the previous run was still in progress`);
   if (missed > 0)
-    lines.push(`${pc.red('missed')}   ${missed}: the server was away when they were due`);
+    lines.push(`${pc.red('missed')}   ${missed}, because Temporal was down when they were due`);
   return lines.join('\n');
 }
 

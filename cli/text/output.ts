@@ -13,14 +13,17 @@ export const outputFormats = ['text', 'json', 'jsonl'] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
 export function outputOption(): Option {
-  return new Option('-o, --output <format>', 'how results are printed')
+  return new Option('-o, --output <format>', 'output format')
     .choices(outputFormats)
     .default('text');
 }
 
 /** `options.logFormat` */
 export function logFormatOption(): Option {
-  return new Option('--log-format <format>', 'on stderr: sentences, or a line of JSON each')
+  return new Option(
+    '--log-format <format>',
+    'format of the log on stderr: text, or one JSON object per line',
+  )
     .choices(['text', 'json'])
     .default('text')
     .env('QUORUMSHIFT_LOG_FORMAT');
@@ -36,7 +39,7 @@ export function hostSocketOption(): Option {
 
 /** Without it: that of the `dev` that runs beside the command, else an agent's default. */
 export function stateDirOption(): Option {
-  return new Option('--state-dir <dir>', 'where binding records are')
+  return new Option('--state-dir <dir>', 'state directory that holds the binding records')
     .default(devBeside()?.stateDir ?? '/var/lib/quorumshift')
     .env('QUORUMSHIFT_STATE_DIR');
 }
@@ -61,7 +64,7 @@ export function printError(format: OutputFormat, thrown: unknown): number {
   const known = error instanceof QuorumshiftError;
   const message = messageOf(error);
   const code = known ? error.code : 'unexpected';
-  const remedy = known ? error.definition.remedy : 'This is a defect: please report it.';
+  const remedy = known ? error.definition.remedy : 'This is a bug. Please report it.';
   if (format === 'text') {
     process.stderr.write(`${pc.red(`error [${code}]`)} ${message}\n`);
     process.stderr.write(`${pc.dim('what to do:')} ${remedy}\n`);
@@ -110,7 +113,8 @@ export function parseListLimit(text: string): number {
 
 export function parsePort(text: string): number {
   const port = parseCount(text);
-  if (port > 65_535) throw new InvalidArgumentError('must be a port, 0 to 65535; 0: a free one');
+  if (port > 65_535)
+    throw new InvalidArgumentError('must be a port from 0 to 65535; 0 chooses a free one');
   return port;
 }
 
@@ -136,5 +140,7 @@ export function parseLimit(text: string): number | null {
     throw new InvalidArgumentError('must be a size such as 50MiB, or "none" for no limit');
   }
   if (bytesPerSecond >= 1) return bytesPerSecond;
-  throw fail('usage.invalid', { reason: 'a limit is 1 byte a second or more; else use "pause"' });
+  throw fail('usage.invalid', {
+    reason: 'the limit must be at least 1 byte per second; use "pause" to stop',
+  });
 }

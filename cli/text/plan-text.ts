@@ -44,7 +44,7 @@ export function planEndText({
   readonly start: string;
 }): string {
   return refused
-    ? `${pc.red('refused')}: repair what is refused above, then plan again`
-    : `${pc.green('ready')}: begin with "${start}" and the same options
+    ? `${pc.red('refused')}: fix the failed checks above, then plan again`
+    : `${pc.green('ready')}: run "${start}" with the same options
 a rollback is possible until finalize`;
 }

@@ -2,19 +2,19 @@
 import type { Phase } from '../../core/phases.ts';
 
 export const explained: Partial<Record<Phase, string>> = {
-  fence: 'put a fence at its paths: whatever starts there now fails instead of starting empty',
+  fence: 'fence its paths, so that a node started there fails instead of starting empty',
   look: 'make sure that no process still uses its files',
   copy: 'copy log, term, vote and snapshot',
-  publish: 'make the copy a whole instance, beside its place',
+  publish: 'turn the copy into a complete instance, beside its final path',
   validate: 'read both back from the disk and compare them',
   'digest-again': 'make sure that the source has not changed meanwhile',
-  swap: 'cut over: from here on the copy is the replica',
-  admit: 'put it in its place',
-  finalize: 'finalize: retire the source; no rollback from here on',
+  swap: 'cut over: the copy becomes the primary',
+  admit: 'move the copy to its final path',
+  finalize: 'finalize: move the source aside; no rollback is possible afterwards',
   'rollback-fence': 'fence the copy',
   'rollback-look': 'make sure that no process uses it',
-  'rollback-digest': 'see whether the replica has written to it: it has not',
-  'rollback-swap': 'cut back: the source is the replica again',
+  'rollback-digest': 'check whether the node has written to it',
+  'rollback-swap': 'cut back: the source is the primary again',
   discard: 'discard the copy',
-  unfence: 'put the source back in its place',
+  unfence: 'move the source back to its path',
 };

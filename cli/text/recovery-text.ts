@@ -24,29 +24,31 @@ export function recoveryPlanText(plan: ShownPlan): string {
   const { migration } = record;
   const lines = [...recordLines(record, null), ''];
   if (steps.length > 0) {
-    lines.push(pc.bold('A recovery would, without Temporal:'));
+    lines.push(pc.bold('Without Temporal, the recovery would:'));
     lines.push(...steps.map((phase, i) => `${String(i + 1).padStart(3)}  ${phaseText(phase)}`));
   }
-  if (isPaused) lines.push('It is paused. A recovery goes on all the same.');
+  if (isPaused) lines.push('The migration is paused. The recovery ignores the pause.');
   const isApprovedLater = migration !== null && steps.indexOf('swap') > 0;
   if (isApprovedLater && needsApproval(migration)) {
-    lines.push('Before the cutover it ends, and names the proof that you have to approve.');
+    lines.push(
+      'The recovery stops before the cutover, and prints the proof that you must approve.',
+    );
   }
   for (const { message, definition } of obstacles) {
     lines.push(`${pc.red('refused')}  ${message}`, `         what to do: ${definition.remedy}`);
   }
   if (steps.length > 0) lines.push(...otherWays(plan));
-  const next = obstacles.length === 0 ? ' To carry it out, add --yes.' : '';
+  const next = obstacles.length === 0 ? ' To make these changes, add --yes.' : '';
   lines.push(`Nothing was changed.${next}`);
   return lines.join('\n');
 }
 
 /** What else is safe while it stands here. */
 function otherWays({ record: { replica, migration }, steps, config }: ShownPlan): string[] {
-  const lines = ['Or start Temporal and the agent again: the migration goes on from here.'];
+  const lines = ['Or restart Temporal and the agent, and the migration continues from here.'];
   const back = migration === null ? null : rollbackStart(migration);
   if (back !== null && back !== steps[0]) {
-    lines.push(`Or go back to the source: ${recoverCommand(replica, config, '--rollback')}`);
+    lines.push(`Or roll back to the source: ${recoverCommand(replica, config, '--rollback')}`);
   }
   return lines;
 }
@@ -54,11 +56,11 @@ function otherWays({ record: { replica, migration }, steps, config }: ShownPlan)
 export function recoveredText(record: BindingRecord, config: string): string {
   const { replica, migration, lastEnded, primary } = record;
   const name = replicaText(replica);
-  const lines = [`nothing of ${name} is in transition: it is on ${instanceText(primary.uris)}`];
+  const lines = [`${name} needs no recovery: it is on ${instanceText(primary.uris)}`];
   if (migration !== null) {
     lines.push('Its source is kept until the migration is finalized, which needs Temporal.');
     if (rollbackStart(migration) !== null) {
-      lines.push(`To go back without Temporal: ${recoverCommand(replica, config, '--rollback')}`);
+      lines.push(`To roll back without Temporal: ${recoverCommand(replica, config, '--rollback')}`);
     }
   } else if (lastEnded !== null) {
     lines.push(`Migration ${lastEnded.id} has ended: ${lastEnded.result}.`);

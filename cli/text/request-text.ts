@@ -14,18 +14,18 @@ export function rollbackText(
   replica: string,
   { paused, goes }: Accepted & { readonly goes: 'back' | 'forward again' },
 ): string {
-  return paused === true
-    ? `accepted: it goes ${goes}, but takes no step of that while ${pausedText(replica)}`
-    : 'accepted';
+  if (paused !== true) return 'accepted';
+  const request = goes === 'back' ? 'rollback' : 'cancellation';
+  return `accepted, but the ${request} does not start while ${pausedText(replica)}`;
 }
 
-/** What an operator may request now. `complete` is spoken of by its other name. */
+/** The requests that are possible now. The status calls finalize `complete`. */
 export function actionsLine(actions: readonly string[]): string {
   const names = actions.map((action) => (action === 'complete' ? 'finalize' : action));
   return `you may  ${names.join(', ')}`;
 }
 
-/** As it can be typed on this machine. @param config the agent's configuration, if one was named */
+/** The command, ready to paste. @param config the agent's configuration, if one was named */
 export function recoverCommand(replica: ReplicaName, config?: string, option = ''): string {
   const places =
     config === undefined || config === defaultConfigFile ? [] : ['--config', quoted(config)];

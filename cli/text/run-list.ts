@@ -19,7 +19,7 @@ export function printRuns<Run extends { readonly run: string; readonly startedAt
   const { what, names } = text;
   print(format, runs, () =>
     runs.length === 0
-      ? `no ${what}: none has been started here, or all are past their retention`
+      ? `no ${what}: none was started, or all are past Temporal’s retention period`
       : textTable(
           runs.map((run) => {
             const [name, id] = names(run);

@@ -29,10 +29,10 @@ export function reportText(report: MergedReport): string {
     lines.push('the workflow does not answer: is a control worker running?');
     lines.push(...attemptLines(report));
     if (machine.record === null) {
-      lines.push(`on its machine, see: quorumshift status --local ${name}`);
+      lines.push(`on its machine, run: quorumshift status --local ${name}`);
       return [...lines, ...problemLines(machine)].join('\n');
     }
-    lines.push('what its machine says:', recordText(machine.record, machine.served));
+    lines.push('its machine reports:', recordText(machine.record, machine.served));
     return lines.join('\n');
   }
   if (status.coordinator != null) lines.push(`part of  ${status.coordinator}`);
@@ -101,7 +101,7 @@ function pauseLines(results: readonly StepResult[]): string[] {
     const ms = info['pauseMs'];
     return typeof ms === 'number' ? [`${did} ${msText(ms)}`] : [];
   });
-  return pauses.length === 0 ? [] : [`pause    writers waited: ${pauses.join(', ')}`];
+  return pauses.length === 0 ? [] : [`pause    writers waited ${pauses.join(', ')}`];
 }
 
 function msText(ms: number): string {
@@ -121,7 +121,7 @@ export function phaseText(phase: Phase): string {
 }
 
 function placeText(place: string, parkedTag: string | null): string {
-  return parkedTag === null ? `${place} (at its place)` : `${place} (parked under ${parkedTag})`;
+  return parkedTag === null ? `${place} (at its path)` : `${place} (parked under ${parkedTag})`;
 }
 
 export function progressLines(report: MigrationReport): string[] {
@@ -164,22 +164,22 @@ function ownedLines({ replica, run, status, machine }: MergedReport): string[] {
   if (run === 'running' || (migration === null && !(letGo && machine.record === null))) return [];
   const said =
     migration === null
-      ? 'its machine may still hold it'
-      : `its machine still holds migration ${migration.id}, in phase ${migration.phase}`;
+      ? 'its machine may still have it open'
+      : `its machine still has migration ${migration.id} open, in phase ${migration.phase}`;
   const resume = `quorumshift resume ${replicaText(replica)} --from-record`;
-  return [`${pc.yellow('not over')} ${said}: ${resume}, there`];
+  return [`${pc.yellow('not finished')} ${said}: ${resume}, there`];
 }
 
 /** The running step, and the last report of its agent. */
 export function attemptLines({ attempt, status, run }: MigrationReport): string[] {
   if (attempt === null || run !== 'running') return [];
   const lines = [`step     ${attempt.step}, attempt ${attempt.number}, ${heardFrom(attempt)}`];
-  if (attempt.lastFailure !== null) lines.push(`         failed before: ${attempt.lastFailure}`);
+  if (attempt.lastFailure !== null) lines.push(`         last failure: ${attempt.lastFailure}`);
   const waitedMs = untakenMs(attempt);
   if (waitedMs > takenWithinMs) {
     const machine = status === null ? 'its machine' : `machine ${status.input.host}`;
-    const says = `does not answer for ${durationText(waitedMs)}: is its agent running?`;
-    lines.push(`${pc.yellow('agent')}    ${machine} ${says} The migration goes on once it is`);
+    const says = `has not answered for ${durationText(waitedMs)}: is its agent running?`;
+    lines.push(`${pc.yellow('agent')}    ${machine} ${says} The migration continues once it is`);
   }
   return lines;
 }
@@ -198,9 +198,9 @@ function heardFrom({ taken, heartbeatAt, scheduledAt }: AttemptReport): string {
   const now = Date.now();
   if (!taken) {
     const waitsMs = Date.parse(scheduledAt ?? '') - now;
-    return waitsMs > 0 ? `tried again in ${durationText(waitsMs)}` : 'not taken yet';
+    return waitsMs > 0 ? `retrying in ${durationText(waitsMs)}` : 'not started yet';
   }
-  if (heartbeatAt === null) return 'under way';
+  if (heartbeatAt === null) return 'running';
   return `last report ${durationText(Math.max(0, now - Date.parse(heartbeatAt)))} ago`;
 }
 
@@ -212,15 +212,15 @@ function asideLines(leftAside: readonly LeftAside[]): string[] {
 const whileItStands = {
   live: {
     leave: 'the storage host serves it, and no write is lost',
-    never: 'move or remove its instances, or steer them by hand beside the migration',
+    never: 'move or remove its instances, or use "replica" commands on it during the migration',
   },
   stopped: {
-    leave: 'nothing opens at a fenced place, and no write is lost',
+    leave: 'no node can open a fenced path, and no write is lost',
     never: 'move or remove fence files, or start the replica by hand while it is fenced',
   },
   binary: {
-    leave: 'its storage stays where it is; while it is stopped its group does without it',
-    never: 'replace its program, or start the replica, by hand beside the migration',
+    leave: 'its storage is not moved; its group runs without it while it is stopped',
+    never: 'replace its program or start the replica by hand during the migration',
   },
 } as const satisfies Record<MigrationMode, object>;
 
@@ -254,7 +254,7 @@ export function recordLines(record: BindingRecord, served: ReplicaStatus | null)
   lines.push(`owner    migration ${migration.id}, token ${record.lease}.${record.token.step}`);
   lines.push(`phase    ${phaseText(phase)}`);
   lines.push(`from     ${instanceText(input.source)}`, `to       ${instanceText(input.target)}`);
-  if (direction === 'back') lines.push('         going back into a fresh instance at the source');
+  if (direction === 'back') lines.push('         rolling back into a new instance at the source');
   if (rollback !== null)
     lines.push(`rollback decided by ${rollback.by}: ${oneLine(rollback.reason)}`);
   if (proof !== null) lines.push(`proof    ${proof.digest} (${proof.file})`);
@@ -265,17 +265,17 @@ export function recordLines(record: BindingRecord, served: ReplicaStatus | null)
 function heldLines(name: string, served: ReplicaStatus | null): string[] {
   const away = served === null ? ', which does not answer' : '';
   return [
-    `holder   the storage host has it${away}; its process goes on through the host`,
-    ...(served === null ? [`${pc.bold('safe:')} start the host again: quorumshift host`] : []),
-    `${pc.bold('safe:')} quorumshift replica release ${name}  (gives it back for good, unless it has a mirror)`,
-    `${pc.bold('never:')} remove the files at its places, or move the data beside them`,
+    `holder   the storage host owns it${away}; its process writes through the storage host`,
+    ...(served === null ? [`${pc.bold('safe:')} restart the storage host: quorumshift host`] : []),
+    `${pc.bold('safe:')} quorumshift replica release ${name}  (hands it back permanently, unless it has a mirror)`,
+    `${pc.bold('never:')} remove the files at its paths, or move the data beside them`,
   ];
 }
 
 export function withProcessText(replica: ReplicaName, { uris }: Holder): string {
   return [
-    `${pc.bold(replicaText(replica))}  its process has it, at ${instanceText(uris)}`,
-    'nothing was ever migrated: it is safe to start a migration',
+    `${pc.bold(replicaText(replica))}  its process owns it, at ${instanceText(uris)}`,
+    'it has never been migrated: it is safe to start a migration',
   ].join('\n');
 }
 
@@ -288,7 +288,7 @@ function adviceLines({ replica, migration }: BindingRecord, config?: string): st
     `${pc.bold('safe:')} leave it as it is: ${leave}`,
     `${pc.bold('safe:')} quorumshift resume ${name} --from-record  (if no workflow runs; needs Temporal)`,
     ...(migration.rollback === null
-      ? [`${pc.bold('safe:')} quorumshift rollback ${name} --from-record  (likewise, to go back)`]
+      ? [`${pc.bold('safe:')} quorumshift rollback ${name} --from-record  (the same, to roll back)`]
       : []),
     `${pc.bold('safe:')} ${recoverCommand(replica, config)}  (without Temporal; it first shows what it would do)`,
     `${pc.bold('never:')} ${never}`,

@@ -8,10 +8,10 @@ export function silentRollout(run: RunState, member: string): string[] {
   if (run !== 'running') return [silent];
   return [
     silent,
-    'Until it does no step begins; one that a machine has begun ends there. No write is lost.',
+    'No step starts until it does. Steps in progress finish on their machines. No write is lost.',
     `${pc.bold('safe:')} leave it as it is`,
-    `${pc.bold('safe:')} quorumshift control  (or dev, as before): the rollout goes on where it was`,
+    `${pc.bold('safe:')} quorumshift control  (or dev, if you used that): the rollout continues where it stopped`,
     `${pc.bold('see:')}  quorumshift status --local ${member}  (on its machine)`,
-    `${pc.bold('never:')} steer, stop or move members by hand beside the rollout`,
+    `${pc.bold('never:')} control, stop or move members by hand during the rollout`,
   ];
 }

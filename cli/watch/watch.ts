@@ -47,7 +47,7 @@ export async function watchToEnd<Report>(
   let last: Report | null = null;
   const interrupted = () => {
     shown.end();
-    process.stderr.write(`${name} goes on; only the watching has ended\n`);
+    process.stderr.write(`stopped watching; ${name} continues\n`);
     // Whoever started this command sees that it was interrupted.
     process.kill(process.pid, 'SIGINT');
   };

@@ -60,7 +60,7 @@ export class ApiConnection {
     if (data !== undefined && response.ok) return data;
     throw isProblem(error)
       ? errorOf(error)
-      : this.#unreachable(new Error(`it answers with status ${response.status}`));
+      : this.#unreachable(new Error(`it responded with status ${response.status}`));
   }
 
   /** What the change led to, once it has ended. @throws as {@link answered}, and why it failed */
@@ -126,7 +126,7 @@ export class ApiConnection {
     for await (const event of eventsOf(options)) {
       if ('data' in event) yield JSON.parse(event.data) as State;
       else if (isProblem(event.refused)) throw errorOf(event.refused);
-      else throw this.#unreachable(new Error(`it answers with status ${event.status}`));
+      else throw this.#unreachable(new Error(`it responded with status ${event.status}`));
     }
   }
 

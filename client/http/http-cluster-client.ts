@@ -95,8 +95,14 @@ export class HttpClusterClient implements Clusters {
     return this.#api.steer('/v1/clusters/{cluster}/rollback', { path: { cluster }, body, options });
   }
 
-  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
+    // The API of every release has this route.
     return this.#api.steer('/v1/clusters/{cluster}/complete', { path: { cluster }, options });
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(cluster, options);
   }
 
   abandon(cluster: string, reason: string, options?: OperationOptions): Promise<Accepted> {

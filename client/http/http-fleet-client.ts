@@ -67,7 +67,13 @@ export class HttpFleetClient implements Fleets {
     return this.#api.steer('/v1/fleets/{fleet}/rollback', { path: { fleet }, body, options });
   }
 
-  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
+    // The API of every release has this route.
     return this.#api.steer('/v1/fleets/{fleet}/complete', { path: { fleet }, options });
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(fleet, options);
   }
 }

@@ -92,8 +92,14 @@ export class HttpMigrationClient implements Migrations {
     return this.#api.steer('/v1/migrations/{cluster}/{member}/accept', { path, body, options });
   }
 
-  complete(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  finalize(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    // The API of every release has this route.
     return this.#api.steer('/v1/migrations/{cluster}/{member}/complete', { path, options });
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(path, options);
   }
 
   abandon(path: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {

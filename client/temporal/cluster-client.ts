@@ -253,8 +253,13 @@ export class ClusterClient {
   }
 
   /** Finalizes all that soak. @throws `rollout.illegal-action` when none does */
-  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'complete', { options });
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(cluster, options);
   }
 
   /** Ends the rollout; its members' migrations go on by themselves. */

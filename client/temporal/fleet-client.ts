@@ -71,7 +71,7 @@ export class FleetClient {
     const given = fleetRollout(request, this.#calls.identity);
     const { fleet, rolloutId, snapshot } = given;
     if (!isName(fleet) || !rolloutIdSchema.safeParse(rolloutId).success) {
-      const reason = `"${fleet}" and "${rolloutId}" must be a fleet's name and a rollout id: 1 to 64, and 1 to 20, letters, digits, "_", "-"`;
+      const reason = `"${fleet}" and "${rolloutId}" must be a fleet name (1 to 64 characters) and a rollout id (1 to 20), of letters, digits, "_" and "-"`;
       throw fail('usage.invalid', { reason });
     }
     const workflowId = fleetWorkflowId(fleet);
@@ -166,8 +166,13 @@ export class FleetClient {
   }
 
   /** Finalizes all clusters that soak. @throws `rollout.illegal-action` when none does */
-  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'complete', options, {});
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(fleet, options);
   }
 
   /** Rollouts of fleets that Temporal knows, newest first; visibility lags by a moment. */

@@ -85,7 +85,7 @@ export class HealthChecks {
       return bad(check, found, `temporal operator namespace create --namespace ${namespace}`);
     }
     const seconds = Number(found.config?.workflowExecutionRetentionTtl?.seconds ?? 0);
-    return good(check, `keeps what has ended for ${Math.round(seconds / 86_400)} days`);
+    return good(check, `retains closed workflows for ${Math.round(seconds / 86_400)} days`);
   }
 
   async #searchAttributes(): Promise<HealthCheck> {
@@ -95,7 +95,11 @@ export class HealthChecks {
       this.#client.connection.operatorService.listSearchAttributes({ namespace }),
     );
     if (typeof answer === 'string') {
-      return bad(check, answer, 'Ask the administrator of the server; nothing rests on them.');
+      return bad(
+        check,
+        answer,
+        'Ask the server’s administrator. Migrations do not depend on them.',
+      );
     }
     const present: Readonly<Record<string, unknown>> = answer.customAttributes ?? {};
     const wrong = searchAttributeNames.filter(
@@ -103,9 +107,13 @@ export class HealthChecks {
     );
     const missing = searchAttributeNames.filter((name) => !(name in present));
     if (wrong.length > 0) {
-      return bad(check, `no Keyword: ${wrong.join(', ')}`, 'They must be of type Keyword.');
+      return bad(
+        check,
+        `not of type Keyword: ${wrong.join(', ')}`,
+        'They must be of type Keyword.',
+      );
     }
-    if (missing.length === 0) return good(check, `all ${searchAttributeNames.length} are there`);
+    if (missing.length === 0) return good(check, `all ${searchAttributeNames.length} exist`);
     const names = missing.map((name) => `--name ${name} --type Keyword`).join(' ');
     const command = `temporal operator search-attribute create --namespace ${namespace} ${names}`;
     return bad(check, `missing: ${missing.join(', ')}`, command);
@@ -122,7 +130,7 @@ export class HealthChecks {
         : 'Start "quorumshift control --config <file>" on the store\'s machine, or "dev".';
     const seen = await this.#ask(() => recentPollers(this.#client, { name: taskQueue, kind }));
     if (typeof seen === 'string') return bad(check, seen, remedy);
-    if (seen.length === 0) return bad(check, `nobody polls "${taskQueue}"`, remedy);
+    if (seen.length === 0) return bad(check, `no worker polls "${taskQueue}"`, remedy);
     return good(check, `${seen.length} at "${taskQueue}": ${seen.join(', ')}`);
   }
 
@@ -132,12 +140,16 @@ export class HealthChecks {
     const query = `TaskQueue = "${releasedTaskQueue}" AND ExecutionStatus = "Running"`;
     const found = await this.#ask(() => this.#client.workflow.count(query));
     if (typeof found === 'string') {
-      return bad(check, found, 'Ask the administrator of the server; nothing rests on it.');
+      return bad(
+        check,
+        found,
+        'Ask the server’s administrator. Migrations do not depend on this check.',
+      );
     }
     if (found.count === 0) {
-      return good(check, 'none, so nothing needs their workflow code any more');
+      return good(check, 'none, so their workflow code is no longer needed');
     }
-    return good(check, `${found.count} under way, with the workflow code that they began with`);
+    return good(check, `${found.count} in progress, with the workflow code that they started with`);
   }
 
   async #machines(machines: readonly ExpectedMachine[]): Promise<HealthCheck[]> {
@@ -174,17 +186,18 @@ export class HealthChecks {
       holds(agentId === null || agentId === answer.agentId, {
         check: `agent of ${host}`,
         measured: `answers as ${answer.agentId}`,
-        remedy: `The inventory names ${agentId ?? ''}: was the machine cloned, or made anew?`,
+        remedy: `The inventory names ${agentId ?? ''}. Check whether the machine was cloned or rebuilt.`,
       }),
       holds(min <= contractVersion && contractVersion <= max, {
         check: `contract version of ${host}`,
         measured: `${min} to ${max}, here ${contractVersion}`,
-        remedy: 'Upgrade the older of both.',
+        remedy: 'Upgrade the older of the two.',
       }),
       holds(answer.version === this.#version, {
         check: `release of ${host}`,
         measured: `${answer.version}, here ${this.#version}`,
-        remedy: 'Upgrade the older of both; releases of one contract version work together.',
+        remedy:
+          'Upgrade the older of the two. Releases with the same contract version work together.',
       }),
       clockCheck(host, answer.nowMs, between),
     ];
@@ -218,7 +231,7 @@ function clockCheck(
   return holds(behind + ahead < clockLimitMs, {
     check: `clock of ${host}`,
     measured: behind + ahead === 0 ? within : `${away} of this one`,
-    remedy: 'Let both follow one time server (NTP).',
+    remedy: 'Synchronize both clocks with NTP.',
   });
 }
 

@@ -109,13 +109,16 @@ export class MigrationClient implements Migrations {
     const sameId = run.memo?.['migrationId'] === input.migrationId;
     const migration = input.migrationId;
     if (sameId && run.memo?.['inputDigest'] !== digest) {
-      throw fail('migration.conflict', { migration, actual: 'it was started with another one' });
+      throw fail('migration.conflict', {
+        migration,
+        actual: 'it was started with different options',
+      });
     }
     if (open && !sameId) {
       throw fail('migration.illegal-action', {
         action: `start ${migration} as`,
         replica: replicaText(input.replica),
-        required: 'no other one may run',
+        required: 'no other migration may be running',
         actual: `${String(run.memo?.['migrationId'])} does`,
       });
     }
@@ -241,8 +244,13 @@ export class MigrationClient implements Migrations {
    * Finalizes: moves the source aside. No rollback is possible afterwards. @throws
    * `migration.illegal-action`
    */
-  complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'complete', options, {});
+  }
+
+  /** An alias of {@link finalize}. */
+  complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(replica, options);
   }
 
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */

@@ -22,7 +22,7 @@ export function rolloutStanding(
   const isOpen = runState(run.status.name) === 'running';
   const present = run.memo?.['rolloutId'];
   if (present === rolloutId && run.memo?.[digest.name] !== digest.value) {
-    const actual = 'it was started with another inventory or policy';
+    const actual = 'it was started with a different inventory or policy';
     throw fail('rollout.conflict', { rollout: rolloutId, actual });
   }
   if (present === rolloutId) return isOpen ? 'open' : 'closed';
@@ -30,7 +30,7 @@ export function rolloutStanding(
   throw fail('rollout.illegal-action', {
     action: `start ${rolloutId} of`,
     subject: text,
-    required: 'no other rollout may run',
+    required: 'no other rollout may be running',
     actual: `${String(present)} does`,
   });
 }

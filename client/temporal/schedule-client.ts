@@ -228,7 +228,7 @@ function specOf({ schedule, when, timeZone }: FleetSchedule): ScheduleSpec {
     return { intervals: [{ every: everySeconds * 1000, offset: offsetSeconds * 1000 }] };
   }
   const at = new Date(when.at);
-  if (at.getTime() <= Date.now()) throw refusedTimes(schedule, `${when.at} is past`);
+  if (at.getTime() <= Date.now()) throw refusedTimes(schedule, `${when.at} is in the past`);
   return {
     calendars: [
       {

@@ -102,7 +102,7 @@ export class AuditChain {
   add(given: unknown): void {
     const line = this.#line + 1;
     const parsed = auditLineSchema.safeParse(given);
-    const reason = parsed.success ? this.#faultOf(parsed.data) : 'it is no audit line';
+    const reason = parsed.success ? this.#faultOf(parsed.data) : 'it is not an audit line';
     if (reason !== null) this.#faults.push({ line, reason });
     this.#before = parsed.success ? parsed.data : null;
     // Behind lines that are missing those that follow keep their numbers.
@@ -118,9 +118,9 @@ export class AuditChain {
     }
     if (hashOf(line) === hash) return null;
     if (!hashedLoneSurrogates(canonicalJson(line), hash)) {
-      return 'what it says is not what its hash was made of';
+      return 'its content does not match its hash';
     }
-    const reason = 'an earlier release hashed half a character, which no store can hold';
+    const reason = 'an earlier release hashed an unpaired surrogate, which the store cannot hold';
     this.#explained.push({ line: line.seq, reason });
     return null;
   }

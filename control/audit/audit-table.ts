@@ -125,11 +125,11 @@ export class AuditTable {
   #lossOf(head: AuditHead, kept: AuditHead): string | null {
     if (kept.seq === 0) return null;
     if (kept.seq > head.seq) {
-      return `it ends with line ${head.seq}, but ${this.#headFile} has seen line ${kept.seq}`;
+      return `it ends with line ${head.seq}, but ${this.#headFile} records line ${kept.seq}`;
     }
     const row = this.#tables.one('SELECT hash FROM audit WHERE seq = ?', kept.seq);
     if (row !== null && text(row, 'hash') === kept.hash) return null;
-    return `its line ${kept.seq} is not the one that ${this.#headFile} has seen`;
+    return `its line ${kept.seq} differs from the one that ${this.#headFile} records`;
   }
 
   /** Compares its end with the second place. Only reads. */

@@ -87,7 +87,7 @@ async function verifyChain(
   const found = { lines: head.seq, head, explained };
   if (faults.length > 0) return { ...found, ok: false, problem: faultsText(faults) };
   if (asExpected) return { ...found, ok: true, problem: null };
-  const problem = `line ${expected?.seq ?? 0} is not the one that was kept elsewhere, or not there`;
+  const problem = `line ${expected?.seq ?? 0} is missing, or differs from the expected head`;
   return { ...found, ok: false, problem };
 }
 

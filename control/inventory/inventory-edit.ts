@@ -41,7 +41,8 @@ export function withSources(families: FamilyRegistry, changes: SourceChanges): s
   const edited = new Pass(families, anchored, { aliases: true }).edited(wanted);
   const written = parseInventory(families, edited, `${file}, as it would be written`);
   if (canonicalJson(written) === canonicalJson(wanted)) return edited;
-  const problems = 'a source has an anchor that something else uses: write the value out there';
+  const problems =
+    'a source has a YAML anchor that is used elsewhere: replace the alias with its value';
   throw fail('inventory.invalid', { file, problems });
 }
 

@@ -142,10 +142,11 @@ async function textOf(
 /** What is wrong with the policy's target, whatever the clusters; null when nothing is. */
 function targetFault(families: FamilyRegistry, { shape, target }: RolloutPolicy): string | null {
   if (target === null) return null;
-  if (shape === 'binary') return 'has no meaning for shape "binary": the storage stays; remove it';
+  if (shape === 'binary')
+    return 'has no meaning for shape "binary", which moves no storage: remove it';
   const unknown = unknownPlaceholder(target);
   if (unknown !== null) {
-    return `has the unknown placeholder "${unknown}": known are {cluster}, {member} and {host}`;
+    return `has the unknown placeholder "${unknown}": use {cluster}, {member} or {host}`;
   }
   const names = { cluster: 'c', member: 'm', host: 'h' };
   return faultOf(() => expandTemplate(families, target, names));
@@ -215,7 +216,7 @@ class InventoryReading {
     const { machines } = this.#declared;
     const machine = Object.hasOwn(machines, host) ? machines[host] : undefined;
     if (machine === undefined && Object.keys(machines).length > 0) {
-      this.#refuse(path, `"${host}" is none of the machines that "machines" lists: add it there`);
+      this.#refuse(path, `"${host}" is not listed in "machines": add it there`);
     }
     return machine?.agentId ?? null;
   }
@@ -238,7 +239,7 @@ class InventoryReading {
     if (taken === null) return;
     this.#refuse(
       path,
-      `machine "${host}" has ${taken.owner} at ${taken.place}: name another place`,
+      `machine "${host}" has ${taken.owner} at ${taken.place}: choose another path`,
     );
   }
 

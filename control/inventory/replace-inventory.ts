@@ -29,7 +29,7 @@ export async function replaceInventory(replacement: InventoryReplacement): Promi
   try {
     const target = await linkedFile(written);
     const like = await stat(target ?? file);
-    if (!like.isFile()) throw new Error('it is no regular file');
+    if (!like.isFile()) throw new Error('it is not a regular file');
     const path = target ?? written;
     const temporary = join(dirname(path), `.${basename(path)}.${randomUUID()}`);
     try {
@@ -54,7 +54,7 @@ async function linkedFile(path: string): Promise<string | null> {
   } catch (error) {
     if (!isErrno(error, 'ENOENT')) throw error;
     const link = await lstat(path).catch(() => null);
-    if (link !== null) throw new Error('it is a link to nothing', { cause: error });
+    if (link !== null) throw new Error('it is a dangling symbolic link', { cause: error });
     return null;
   }
 }

@@ -56,7 +56,7 @@ export class NoticeSender {
       }
     } catch (error) {
       // Of the store: asked again in a moment, for as long as it is away.
-      this.#log(`notices wait: ${messageOf(error)}`, {}, 'warn');
+      this.#log(`notifications are delayed: ${messageOf(error)}`, {}, 'warn');
     }
   }
 
@@ -66,8 +66,8 @@ export class NoticeSender {
     } catch (error) {
       const reason = messageOf(error);
       const againMs = await this.#store.notices.failed(notice.id, reason);
-      const next = againMs === null ? 'it is given up' : `again in ${againMs / 1000} s`;
-      const line = `notice of ${notice.subject} was not taken (${next}): ${reason}`;
+      const next = againMs === null ? 'giving up' : `retrying in ${againMs / 1000} s`;
+      const line = `the notification about ${notice.subject} was not delivered (${next}): ${reason}`;
       this.#log(line, { subject: notice.subject, notice: notice.id }, 'warn');
       return;
     }
@@ -87,7 +87,7 @@ async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
     signal: AbortSignal.timeout(timeoutMs),
   });
   await response.body?.cancel();
-  if (!response.ok) throw new Error(`the webhook answered ${response.status}`);
+  if (!response.ok) throw new Error(`the webhook responded with status ${response.status}`);
 }
 
 /** Ends it, and what it has started, when its time is over. */
@@ -118,8 +118,8 @@ function runHook(
       clearTimeout(timer);
       endGroup(child.pid);
       if (code === 0) resolve();
-      else if (late) reject(new Error(`the hook had not ended after ${timeoutMs} ms`));
-      else reject(new Error(`the hook ended with ${code ?? signal ?? ''}: ${said.trim()}`));
+      else if (late) reject(new Error(`the hook did not exit within ${timeoutMs} ms`));
+      else reject(new Error(`the hook exited with ${code ?? signal ?? ''}: ${said.trim()}`));
     });
   });
 }

@@ -69,7 +69,7 @@ export class SnapshotTable {
   /** @throws `snapshot.unknown` */
   info(digest: string): SnapshotInfo {
     const row = this.#tables.one('SELECT * FROM snapshot WHERE digest = ?', digest);
-    if (row === null) throw this.#unknown(digest, 'it does not');
+    if (row === null) throw this.#unknown(digest, 'the store does not have it');
     return {
       digest,
       rolloutId: text(row, 'rollout_id'),
@@ -91,7 +91,7 @@ export class SnapshotTable {
     const { snapshot, from, limit } = request;
     assert(limit >= 1 && limit <= mostClusters, `a page has 1 to ${mostClusters} clusters`);
     const head = this.#tables.one('SELECT clusters FROM snapshot WHERE digest = ?', snapshot);
-    if (head === null) throw this.#unknown(snapshot, 'it does not');
+    if (head === null) throw this.#unknown(snapshot, 'the store does not have it');
     const total = count(head, 'clusters');
     const rows = this.#tables.all(
       `SELECT cluster, hosts FROM snapshot_cluster
@@ -114,7 +114,7 @@ export class SnapshotTable {
       snapshot,
       cluster,
     );
-    if (row === null) throw this.#unknown(snapshot, `it does, without cluster "${cluster}"`);
+    if (row === null) throw this.#unknown(snapshot, `it has no cluster "${cluster}"`);
     const members: unknown = JSON.parse(text(row, 'members'));
     return clusterRolloutSchema.parse({
       contractVersion,

@@ -36,7 +36,7 @@ export function parseLabels(texts: readonly string[]): Record<string, string> {
     const split = text.indexOf('=');
     const name = text.slice(0, split);
     if (split < 0 || !isName(name) || Object.hasOwn(labels, name)) {
-      const reason = `"${text}" selects no label: it must be <name>=<value>, each name once`;
+      const reason = `"${text}" is not a label selector: use <name>=<value>, and each name once`;
       throw fail('usage.invalid', { reason });
     }
     labels[name] = text.slice(split + 1);
@@ -57,7 +57,7 @@ export function selectClusters(
     ),
   );
   if (clusters.length === 0) {
-    const reason = `nothing of its ${inventory.clusters.length} clusters is selected`;
+    const reason = `none of its ${inventory.clusters.length} clusters is selected`;
     throw fail('rollout.invalid', { subject: 'the inventory', reason });
   }
   return { ...inventory, clusters };
@@ -128,7 +128,7 @@ function rolloutOf(
   const parsed = clusterRolloutSchema.safeParse(given, inPlainWords);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw invalid(cluster, `${issue?.path.join('.') ?? ''} ${issue?.message ?? 'does not fit'}`);
+  throw invalid(cluster, `${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is invalid'}`);
 }
 
 function membersOf(

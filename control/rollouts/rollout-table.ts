@@ -50,7 +50,7 @@ export class RolloutTable {
         return { fresh: true, startedMs };
       }
       if (text(row, 'snapshot') !== snapshot) {
-        const actual = 'it was started with another snapshot';
+        const actual = 'it was started with a different pinned configuration';
         throw fail('rollout.conflict', { rollout: rolloutId, actual });
       }
       return { fresh: false, startedMs: count(row, 'started_at') };

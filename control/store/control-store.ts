@@ -47,7 +47,7 @@ export async function openControlStore({
 }): Promise<ControlStore> {
   const file = join(controlDir, 'control.db');
   if (!create && !existsSync(file)) {
-    throw fail('store.unusable', { file, reason: 'it is not there' });
+    throw fail('store.unusable', { file, reason: 'it does not exist' });
   }
   const calls = new StoreCalls({ controlDir, runner: randomUUID() });
   try {

@@ -113,7 +113,7 @@ export class ControlTables {
     this.#db = db;
     this.#db.exec(`PRAGMA busy_timeout=${busyMs}`);
     const [mode] = this.#db.prepare('PRAGMA journal_mode=WAL').raw().all() as string[][];
-    if (mode?.[0] !== 'wal') throw new Error(`its journal mode must be wal: it is ${mode?.[0]}`);
+    if (mode?.[0] !== 'wal') throw new Error(`its journal mode is ${mode?.[0]} instead of wal`);
     this.#db.exec('PRAGMA synchronous=FULL');
     this.#checkpoints = new LogCheckpoints(file, db);
     try {
@@ -176,7 +176,7 @@ export class ControlTables {
       const [version] = this.#db.prepare('PRAGMA user_version').raw().all() as number[][];
       const present = version?.[0] ?? 0;
       if (present > migrations.length) {
-        const reason = `it is of version ${present}, this release knows ${migrations.length}`;
+        const reason = `it has version ${present}, and this release supports ${migrations.length}`;
         throw fail('store.unusable', { file: this.file, reason });
       }
       for (const [i, sql] of migrations.entries()) {

@@ -50,7 +50,7 @@ export class TokenTable {
     const { name, role, createdBy, expiresAt } = given;
     return this.#tables.change(() => {
       if (this.#active(name) !== null) {
-        throw fail('token.exists', { name, actual: 'another one has it' });
+        throw fail('token.exists', { name, actual: 'another token has this name' });
       }
       const id = randomUUID();
       this.#tables.run(

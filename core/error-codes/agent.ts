@@ -4,51 +4,52 @@ import { away, exitCodes, refused, type ErrorDefinition } from './definition.ts'
 export const agentErrors = {
   'agent.wrong-machine': {
     ...refused,
-    message: 'Cannot run activity: it must reach agent {wanted}: this one is {actual}',
+    message: 'The activity is meant for agent {wanted}, but reached agent {actual}',
     remedy:
-      'Two agents use one machine name. Give each machine a "host" and a "stateDir" of its own in its agent.json, and restart its agent; then "quorumshift resume" the migration. "quorumshift doctor" names both. If the machine was made anew: "quorumshift abandon <replica> --machine-lost <machine>".',
+      'Two agents use the same machine name. Give each machine its own "host" and "stateDir" in agent.json, restart the agents, and run "quorumshift resume". "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>".',
   },
   'agent.other-computer': {
     ...refused,
-    message: 'Cannot run activity: it must reach the agent on {wanted}: this one runs on {actual}',
+    message: 'The activity is meant for the agent on {wanted}, but reached the agent on {actual}',
     remedy:
-      'Nothing was changed. After a reboot, the migration continues by itself. If the machine was cloned, its status names both agents.',
+      'Nothing was changed. After a reboot, the migration continues automatically. If the machine was cloned, the status lists both agents.',
   },
   'agent.duplicate': {
     ...refused,
     message:
-      'Cannot {action}: one agent must answer for machine {host}: two agents do, as after cloning a machine: {agents}',
+      'Cannot {action}: two agents answer for machine {host}, which happens when a machine is cloned ({agents})',
     remedy:
       'Stop the agent on the clone. Before you start it again, give it its own "host" in agent.json and delete the file "agent-id" in its state directory.',
   },
   'agent.contract-version': {
     ...refused,
-    message: 'Cannot run activity: its contract version must be within {supported}: it is {actual}',
+    message:
+      'Cannot run the activity: its contract version is {actual}, and this agent supports {supported}',
     remedy: 'Upgrade the agent or the control worker.',
   },
   'agent.not-started': {
     ...refused,
-    message: 'Cannot start the agent of machine {host}: it must become ready: {reason}',
+    message: 'The agent of machine {host} did not become ready: {reason}',
     remedy:
-      'Its last lines say why. If a signal ended it, this machine or its Node cannot run a native module: "npm ci" installs those for this Node.',
+      'See the last lines of its log. If a signal killed it, a native module may not match this machine or its Node version. Run "npm ci" to install the matching modules.',
   },
   'agent.unreachable': {
     ...away,
     message: 'Cannot reach the agent of machine {host}: {reason}',
-    remedy: 'Start the agent there; the migration goes on by itself.',
+    remedy: 'Start the agent on that machine. The migration then continues automatically.',
   },
   'control.unreachable': {
     ...away,
     message:
-      'Cannot {action} migration of {replica}: a control worker must answer: none did in {waitedMs} ms',
+      'Cannot {action} the migration of {replica}: no control worker answered within {waitedMs} ms',
     remedy:
-      'Start one ("quorumshift control", or "dev"). Then see the status: the request may have arrived.',
+      'Start a control worker ("quorumshift control" or "quorumshift dev"). Then check the status, because the request may have arrived.',
   },
   'member.no-adapter': {
     ...refused,
-    message:
-      "Cannot {action} {replica}: the agent's configuration must say how its member is asked: {actual}",
-    remedy: 'Give its cluster an adapter in the configuration: docs/integrate/cluster-adapters.md.',
+    message: 'Cannot {action} {replica}: {actual}',
+    remedy:
+      'Configure a status adapter for the cluster in agent.json. See docs/integrate/cluster-adapters.md.',
   },
   'member.transfer-failed': {
     retryable: true,
@@ -60,7 +61,7 @@ export const agentErrors = {
   },
   'control.no-worker': {
     ...away,
-    message: 'Cannot {action}: a control worker must answer: none did in {waitedMs} ms',
-    remedy: 'Start one: "quorumshift control", or "dev".',
+    message: 'Cannot {action}: no control worker answered within {waitedMs} ms',
+    remedy: 'Start a control worker ("quorumshift control" or "quorumshift dev").',
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -13,16 +13,15 @@ export const hostErrors = {
   'pair.below-watermark': {
     ...refused,
     message:
-      'Cannot open pair with "{instance}": it must hold everything acknowledged, up to index {index} of term {term}: {actual}',
+      'Cannot resume dual write: "{instance}" must hold every acknowledged write up to index {index} of term {term}, but {actual}',
     remedy:
-      'It has lost durable data: do not use it. Continue from the other side alone ("quorumshift replica promote <replica> --reason …", with "--side primary" if the mirror has lost the data), then make a new mirror.',
+      'That instance has lost durable data, so do not use it. Continue from the other side alone with "quorumshift replica promote <replica> --reason …". Add "--side primary" if the mirror lost the data. Then create a new mirror.',
   },
   'pair.diverged': {
     ...refused,
-    message:
-      'Cannot open pair "{primary}" and "{mirror}": both must hold the same but for what was in flight: {actual}',
+    message: 'Cannot resume dual write: "{primary}" and "{mirror}" have diverged ({actual})',
     remedy:
-      'Nothing was undone. Compare both ("quorumshift verify"), then continue from the right one alone ("quorumshift replica promote <replica> --reason …", with "--side primary" if that is the right one).',
+      'Nothing was undone. Compare them with "quorumshift verify". Then continue from the correct one alone with "quorumshift replica promote <replica> --reason …". Add "--side primary" if the primary is correct.',
   },
   'promotion.refused': {
     ...refused,
@@ -31,89 +30,91 @@ export const hostErrors = {
   },
   'pair.mirror-failed': {
     ...refused,
-    message:
-      'Cannot change "{primary}": its mirror "{mirror}" must take every change too: {reason}',
+    message: 'Cannot write to "{primary}", because its mirror "{mirror}" failed: {reason}',
     remedy: 'Repair the mirror and open the pair again, or detach the mirror.',
   },
   'mirror.restart-failed': {
     ...corrupt,
-    message: 'Cannot begin dual write with "{instance}": another process must open it: {reason}',
+    message: 'Cannot begin dual write, because a new process cannot open "{instance}": {reason}',
     remedy:
-      'Check its disk. Then remove the mirror (roll back, or "replica drop") and make it again.',
+      'Check its disk. Then remove the mirror (roll back, or run "replica drop") and create it again.',
   },
   'mirror.location-missing': {
     ...refused,
     message:
-      'Cannot put away the previous primary of {replica}: its disk must be there: {paths} is not mounted, or was wiped',
+      'Cannot remove the previous primary of {replica}: {paths} is not mounted, or was wiped',
     remedy:
-      'Nothing was written there. Mount the disk and try again. If it is lost for good, add --lost to "replica finalize" or "replica drop".',
+      'Nothing was written there. Mount the disk and try again. If it is permanently lost, add --lost to "replica finalize" or "replica drop".',
   },
   'mirror.behind': {
     retryable: true,
     httpStatus: 503,
     exitCode: exitCodes.busy,
     message:
-      'Cannot begin dual write to "{instance}": it must lack at most {bytes} bytes: after {rounds} rounds it lacks more',
-    remedy: 'The replica is written faster than it is copied. Try again when it is written less.',
+      'Cannot begin dual write: "{instance}" is still more than {bytes} bytes behind after {rounds} rounds of catching up',
+    remedy:
+      'The replica receives writes faster than they can be copied. Try again under a lower write load.',
   },
   'host.unreachable': {
     ...away,
-    message: 'Cannot ask the storage host at {socket}: it must answer: {reason}',
-    remedy: 'Start it ("quorumshift host"), or name its admin socket by --socket.',
+    message: 'Cannot reach the storage host at {socket}: {reason}',
+    remedy: 'Start it ("quorumshift host"), or name its admin socket with --socket.',
   },
   'session.fenced': {
     ...refused,
     message:
-      'Cannot use session of epoch {epoch} of {replica}: it must be the one that was opened last: that is epoch {current}',
-    remedy: 'Stop this client: another one has opened the replica.',
+      'The session of {replica} with epoch {epoch} was replaced by a newer session with epoch {current}',
+    remedy: 'Stop this client, because another client has opened the replica.',
   },
   'replica.with-process': {
     ...busy,
-    message: 'Cannot use {replica}: its storage host must have it: {actual}',
+    message: 'The storage host does not own {replica}: {actual}',
     remedy:
-      'Nothing is wrong: the process opens its storage itself. It gives the replica to the host when a migration begins ("quorumshift start", or "replica mirror").',
+      'This is normal for a Raft process that opens its storage itself. The process hands the replica over to the storage host when a migration begins ("quorumshift start" or "replica mirror").',
   },
   'replica.storage-lost': {
     ...refused,
-    message: 'Cannot use {replica}: its state must be at {instance}: {actual}',
+    message: 'Cannot find the state of {replica} at {instance}: {actual}',
     remedy:
-      'Mount the disk, or put the directory back, and start the node or the storage host again. If the state is lost and the replica has a mirror, continue from that: "quorumshift replica promote <replica> --reason …", and then resume its migration if it has one. Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …", after which it starts empty.',
+      'Mount the disk or restore the directory, then restart the node or the storage host. If the state is lost and the replica has a mirror, run "quorumshift replica promote <replica> --reason …", then resume its migration if it has one. Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …". The node then starts empty.',
   },
   'replica.other-location': {
     ...refused,
-    message: 'Cannot open {replica} at {given}: the storage host knows it at {known}, and {actual}',
+    message: 'Cannot open {replica} at {given}: it is registered at {known}, and {actual}',
     remedy:
-      'Start the node with the known location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is at the known location, and then move the directory. For a new node, choose another name, or delete the old replica: "quorumshift replica delete <replica> --reason …".',
+      'Start the node with the registered location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is still at the registered location, and then move the directory. For a new node, choose another name, or delete the old replica with "quorumshift replica delete <replica> --reason …".',
   },
   'replica.in-use': {
     ...refused,
-    message: 'Cannot delete {replica}: nobody may use it: {actual}',
+    message: 'Cannot delete {replica} while it is in use: {actual}',
     remedy:
       'Stop its Raft process, end its migration, and remove its mirror with "quorumshift replica drop". Then delete it.',
   },
   'session.invalid-request': {
     ...invalid,
-    message: 'Cannot take request: {reason}',
+    message: 'Invalid request: {reason}',
     remedy: 'See docs/internals/storage-host-protocol.md.',
   },
   'session.unknown-replica': {
     ...invalid,
-    message: 'Cannot open {replica}: this host must serve it: it serves {served}',
-    remedy: "Add it to the host's configuration, register it, or ask the host that serves it.",
+    message: 'This storage host does not serve {replica}. It serves {served}',
+    remedy:
+      'Add the replica to the storage host’s configuration, register it, or connect to the storage host that serves it.',
   },
   'replica.opening': {
     ...busy,
-    message: 'Cannot use {replica}: it must be open: its host has been opening it since {since}',
-    remedy: 'Try again in a moment. If it stays like this, its disk does not answer.',
+    message: 'Cannot use {replica} yet: the storage host has been opening it since {since}',
+    remedy: 'Try again in a moment. If this persists, check whether the disk responds.',
   },
   'session.stream-idle': {
     ...busy,
-    message: 'Cannot continue the stream: it must not be idle for {idleMs} ms: it was',
-    remedy: 'Begin it again, and send or read without long pauses.',
+    message: 'The stream was closed after {idleMs} ms without activity',
+    remedy: 'Start the stream again, and send or read without long pauses.',
   },
   'session.too-many-streams': {
     ...busy,
-    message: 'Cannot begin another snapshot stream: at most {most} may be under way',
-    remedy: 'Try again when one has ended; the host\'s "snapshotStreams.most" is the limit.',
+    message: 'Cannot open another snapshot stream: {most} are already open',
+    remedy:
+      'Try again when a stream has ended, or raise "snapshotStreams.most" in the storage host’s configuration.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -6,127 +6,129 @@ const needsOperator = { ...refused, exitCode: exitCodes.needsOperator } as const
 export const migrationErrors = {
   'fence.cannot-look': {
     ...refused,
-    message: 'Cannot look for open files of {instance}: the agent must be allowed to: {reason}',
+    message: 'The agent may not search for open files of {instance}: {reason}',
     remedy:
-      'Run the agent as the user who owns the replica’s files, or as root; or with CAP_SYS_PTRACE, CAP_DAC_READ_SEARCH and CAP_LEASE.',
+      'Run the agent as the user who owns the replica’s files, as root, or with CAP_SYS_PTRACE, CAP_DAC_READ_SEARCH and CAP_LEASE.',
   },
   'fence.hidden-from-root': {
     ...refused,
-    message: 'Cannot look for open files of {instance}: the agent must be allowed to: {reason}',
+    message: 'The agent may not search for open files of {instance}: {reason}',
     remedy:
-      'The agent is root already, so a sandbox, container or security module hides these processes. Run the agent outside it. Or, if none of them uses the replica, set "mayNotLook": "pass-over" in its configuration.',
+      'The agent already runs as root, so a sandbox, container or security module hides these processes. Run the agent outside it. If you are sure that none of them uses the replica, set "mayNotLook": "pass-over" in the agent’s configuration.',
   },
   'fence.unexpected': {
     ...refused,
-    message:
-      'Cannot exchange "{path}": one name must hold the instance and one the fence: {actual}',
-    remedy: 'Somebody moved files by hand. Put them back as the record says, then resume.',
+    message: 'Cannot exchange the instance and its fence at "{path}": {actual}',
+    remedy:
+      'The files were moved by hand. Move them back to the paths that "quorumshift status --local <replica>" shows, then resume.',
   },
   'fence.needed': {
     ...refused,
-    message: 'Cannot remove the fence at "{path}": nothing may need it any more: {actual}',
+    message: 'The fence at "{path}" is still needed: {actual}',
     remedy:
-      'Move the data that it names away first. Otherwise leave the fence, because a migration may use the place.',
+      'Move the data that the fence names elsewhere first. Otherwise leave the fence, because a migration may still use the path.',
   },
   'location.missing': {
     ...needsOperator,
-    message: 'Cannot continue with {replica}: its disks must be there: {found}',
+    message: 'Cannot continue the migration of {replica}: {found}',
     remedy:
-      'Nothing was written there. Mount the disk, then resume. If it is lost for good and no rollback is offered, abandon the migration and replace the member by Raft’s own means.',
+      'Nothing was written there. Mount the disk, then resume. If it is permanently lost and no rollback is offered, abandon the migration and replace the member through Raft’s membership change.',
   },
   'target.damaged': {
     ...needsOperator,
-    message: 'Cannot start {replica} on its target: it must hold what was proven: {found}',
-    remedy: 'Put back what is missing, then resume.',
+    message:
+      'Cannot start {replica}, because its target no longer holds the validated state: {found}',
+    remedy: 'Restore the missing data, then resume.',
   },
   'migration.needs-choice': {
     ...needsOperator,
-    message: 'Cannot continue with {replica} without an operator: {found}. You may run {offer}',
+    message:
+      'The migration of {replica} needs an operator’s decision: {found}. You may run {offer}',
     remedy:
-      'If the disk or the files can come back, mount or restore them and resume: nothing is lost then. Otherwise accept one of the losses that are offered.',
+      'If you can mount the disk or restore the files, do that and resume. Nothing is lost then. Otherwise accept one of the offered losses.',
   },
   'migration.no-copy': {
     ...needsOperator,
-    message: 'Cannot start {replica}: one copy of its state must be readable: {found}',
+    message: 'Cannot start {replica}, because no copy of its state is readable: {found}',
     remedy:
-      'Mount or restore its storage, then resume. If that is lost for good, abandon the migration and replace the member by Raft’s own means.',
+      'Mount or restore its storage, then resume. If the storage is permanently lost, abandon the migration and replace the member through Raft’s membership change.',
   },
   'hook.failed': {
     retryable: true,
     httpStatus: 502,
     exitCode: exitCodes.needsOperator,
-    message: 'Hook {hook} of {replica} must end with exit code 0: {actual}',
-    remedy: 'Run the hook by hand to see why, repair it, then resume.',
+    message: 'The {hook} hook of {replica} failed: {actual}',
+    remedy: 'Run the hook by hand to find the cause, fix it, then resume.',
   },
   'hook.still-running': {
     ...busy,
     message:
-      'Cannot run hook {hook} of {replica}: the one before must be gone: process group {group} is alive',
-    remedy: 'Wait, or end that process group.',
+      'Cannot run the {hook} hook of {replica}: process group {group} of the previous hook is still running',
+    remedy: 'Wait, or stop that process group.',
   },
   'preflight.failed': {
     ...refused,
-    message: 'Cannot start migration of {replica}: every preflight check must pass: {summary}',
-    remedy: 'Nothing was changed. Repair what the findings name, then start again.',
+    message: 'Cannot start the migration of {replica}, because preflight checks failed: {summary}',
+    remedy: 'Nothing was changed. Fix the failed checks, then start again.',
   },
   'migration.conflict': {
     ...refused,
-    message: 'Cannot start migration {migration}: the same id must have the same input: {actual}',
+    message: 'Migration {migration} already exists: {actual}',
     remedy: 'Use a new migration id.',
   },
   'migration.not-found': {
     retryable: false,
     httpStatus: 404,
     exitCode: exitCodes.refused,
-    message: 'Cannot find migration of replica {replica}',
-    remedy: 'List migrations, or look at "quorumshift status --local <replica>" on the machine.',
+    message: 'Cannot find a migration of replica {replica}',
+    remedy:
+      'Run "quorumshift list", or "quorumshift status --local <replica>" on the replica’s machine.',
   },
   'watch.timed-out': {
     retryable: true,
     httpStatus: 504,
     exitCode: exitCodes.timedOut,
-    message: 'Cannot wait longer for {subject}: it must end within {waited}: it is still running',
+    message: 'Timed out after {waited}: {subject} is still running',
     remedy: 'Nothing was stopped. Watch it again with a longer --timeout.',
   },
   'watch.missed': {
     retryable: false,
     httpStatus: 409,
     exitCode: exitCodes.missed,
-    message:
-      'Cannot wait until {subject} reaches "{until}": it must still be running: it is {outcome}',
-    remedy: 'It ended without passing that phase or state. Its status shows how.',
+    message: 'Cannot wait until {subject} reaches "{until}": it is {outcome}',
+    remedy: 'It ended without reaching that phase or state. Its status shows the outcome.',
   },
   'schedule.not-found': {
     retryable: false,
     httpStatus: 404,
     exitCode: exitCodes.refused,
     message: 'Cannot find schedule {schedule}',
-    remedy: 'List the schedules: quorumshift schedule list.',
+    remedy: 'List the schedules with "quorumshift schedule list".',
   },
   'schedule.exists': {
     ...refused,
-    message: 'Cannot create schedule {schedule}: no schedule may have this name: one has',
+    message: 'Schedule {schedule} already exists',
     remedy:
-      'Choose another name, or delete the schedule first. Rollouts that it has started go on.',
+      'Choose another name, or delete the schedule first. Rollouts that it has started continue.',
   },
   'migration.illegal-action': {
     ...refused,
-    message: 'Cannot {action} migration of {replica}: {required}: {actual}',
-    remedy: 'See status for what is possible now.',
+    message: 'Cannot {action} the migration of {replica}: {required}, but {actual}',
+    remedy: 'The status lists the actions that are possible now.',
   },
   'migration.coordinated': {
     ...refused,
     message:
-      'Cannot approve the cutover of {replica}: no rollout may coordinate it: {coordinator} does, and checks the group before each cutover',
+      'Cannot approve the cutover of {replica} directly: {coordinator} coordinates it, and checks the group before each cutover',
     remedy:
-      'Approve the cluster ("quorumshift cluster approve"). If its rollout is gone, start it again, or abandon this migration and resume it --from-record.',
+      'Run "quorumshift cluster approve". If the rollout is gone, start it again, or abandon this migration and resume it with --from-record.',
   },
   'recovery.needs-standalone': {
     ...refused,
     message:
-      'Cannot recover {replica}: an operator must answer for its Raft group: the replica may serve now, and the step "{step}" puts it at risk',
+      'Cannot recover {replica} without --standalone: the replica may be serving, and the step "{step}" puts it at risk',
     remedy:
-      'Check that the other voters of the group are healthy, and that nobody moves one of them. Then give --standalone --note "<why it is safe>".',
+      'Check that the other voters of the group are healthy, and that none of them is being migrated. Then add --standalone --note "<why it is safe>".',
   },
   'recovery.needs-approval': {
     ...needsOperator,
@@ -135,36 +137,37 @@ export const migrationErrors = {
   },
   'recovery.stopped': {
     ...needsOperator,
-    message: 'Cannot go on with the recovery of {replica}: phase {phase} must succeed: {reason}',
+    message: 'The recovery of {replica} stopped in phase {phase}: {reason}',
     remedy:
-      'Repair the cause, then run the same command again: it goes on from there. Without --yes it shows what else is safe.',
+      'Fix the cause, then run the same command again to continue. Without --yes, the command shows the other safe actions.',
   },
   'rollout.not-found': {
     retryable: false,
     httpStatus: 404,
     exitCode: exitCodes.refused,
-    message: 'Cannot find rollout of {subject}',
-    remedy: 'List rollouts: "quorumshift cluster list".',
+    message: 'Cannot find a rollout of {subject}',
+    remedy: 'List the rollouts with "quorumshift cluster list" or "quorumshift fleet list".',
   },
   'rollout.illegal-action': {
     ...refused,
-    message: 'Cannot {action} {subject}: {required}: {actual}',
-    remedy: 'See status for what is possible now.',
+    message: 'Cannot {action} {subject}: {required}, but {actual}',
+    remedy: 'The status lists the actions that are possible now.',
   },
   'rollout.conflict': {
     ...refused,
-    message: 'Cannot start rollout {rollout}: the same id must mean the same rollout: {actual}',
-    remedy: 'Give a new id for another rollout, or the same inventory and policy.',
+    message: 'Rollout {rollout} already exists: {actual}',
+    remedy:
+      'Use a new id for a new rollout. To continue this one, use the same inventory and policy.',
   },
   'proof.stale': {
     ...refused,
-    message: 'Cannot cut over: the proof must be the present one ({present}): given was {given}',
+    message: 'Cannot cut over: the given proof ({given}) is not the current one ({present})',
     remedy:
-      'Approve the proof that "quorumshift status" shows. By hand, at a storage host: make a new proof ("quorumshift replica prove <replica>"), then cut over.',
+      'Approve the proof that "quorumshift status" shows. If you operate the storage host by hand, run "quorumshift replica prove <replica>", then cut over.',
   },
   'cutover.too-late': {
     ...refused,
-    message: 'Cannot cut over: the window that it was approved for must be open: it ended {ended}',
-    remedy: 'Wait. In the next window the group is checked, and the cutover approved, anew.',
+    message: 'Cannot cut over: the approval was for a window that ended {ended}',
+    remedy: 'Wait. The rollout checks the group and approves the cutover again in the next window.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -4,52 +4,51 @@ import { corrupt, refused, type ErrorDefinition } from './definition.ts';
 export const recordErrors = {
   'record.missing': {
     ...refused,
-    message:
-      'Cannot {action} replica {replica}: a binding record must exist: there is none at {path}',
+    message: 'Cannot {action} replica {replica}: there is no binding record at {path}',
     remedy:
-      'Check the names of cluster and member. Where the agent’s configuration names another state directory, name that: --state-dir, or QUORUMSHIFT_STATE_DIR. "status --local" takes the configuration itself: --config.',
+      'Check the cluster and member names. If the agent uses another state directory, name it with --state-dir or QUORUMSHIFT_STATE_DIR. "status --local" also accepts the agent’s configuration with --config.',
   },
   'record.corrupt': {
     ...corrupt,
     message: 'Cannot read the binding record of replica {replica}, {path}: {reason}',
     remedy:
-      'On that machine, run "quorumshift repair-record <replica>": it restores the record from its copy. Do not start the replica before. Nothing is imported or migrated there meanwhile, because the record may name any place. If the copy is damaged too, restore the whole directory from a backup whose journal.jsonl ends with the same line.',
+      'Run "quorumshift repair-record <replica>" on that machine to restore the record from its copy. Do not start the replica before that. Imports and migrations on the machine are refused meanwhile, because the record could name any path. If the copy is damaged too, restore the whole directory from a backup whose journal.jsonl ends with the same line.',
   },
   'format.newer': {
     ...refused,
     message:
-      'Cannot read {file}: its format must be {known}, which this release knows: it is {found}, of a newer release',
+      'Cannot read {file}: a newer release wrote it in format {found}, and this release reads {known}',
     remedy:
-      'It is not damaged. Leave it as it is, and use the release that wrote it, or a newer one, for this replica. "quorumshift --version" shows which one runs here.',
+      'The file is not damaged. Leave it unchanged, and use the release that wrote it, or a newer one, for this replica. "quorumshift --version" shows the installed release.',
   },
   'record.conflict': {
     ...refused,
-    message: 'Cannot {action} replica {replica}: {required}: {actual}',
+    message: 'Cannot {action} replica {replica}: {required}, but {actual}',
     remedy:
-      'See "quorumshift status --local <replica>". A migration that owns the replica must end first: resume it, then finalize it or roll it back.',
+      'See "quorumshift status --local <replica>". If a migration owns the replica, resume it, then finalize it or roll it back.',
   },
   'replica.elsewhere': {
     ...refused,
     message: 'Cannot migrate {replica} from {source}: its primary is {primary}',
     remedy:
-      'Name its primary as the source. "quorumshift inventory update" writes it into an inventory.',
+      'Use its primary as the source. "quorumshift inventory update" writes the current primaries into an inventory.',
   },
   'replica.moved-already': {
     ...refused,
-    message: 'Cannot migrate {replica} to {target}: it is there already',
+    message: 'Cannot migrate {replica} to {target}: it is already there',
     remedy:
-      'Nothing is left to do. "quorumshift inventory update" writes its place into an inventory.',
+      'There is nothing to do. "quorumshift inventory update" writes the new location into an inventory.',
   },
   'record.superseded': {
     ...refused,
     message: 'Step {step} of migration {migration} is superseded: {actual}',
-    remedy: 'Nothing to do: a newer attempt owns the replica.',
+    remedy: 'There is nothing to do, because a newer attempt owns the replica.',
   },
   'record.stamp-newer': {
     ...refused,
     message:
-      'Cannot open "{instance}": its generation stamp {stamp} must not be newer than the record\'s {generation}',
+      'Cannot open "{instance}": its generation stamp {stamp} is newer than the record’s generation {generation}',
     remedy:
-      'The record was lost, or restored from a backup. Find the newer one. docs/troubleshoot/recovery.md says what to do if it is gone for good.',
+      'The record was lost, or restored from a backup. Find the newer record. If it is permanently lost, see docs/troubleshoot/recovery.md.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -5,57 +5,57 @@ export const storageErrors = {
   'uri.invalid': {
     ...invalid,
     message: 'Cannot use storage URI "{uri}": {reason}',
-    remedy: 'Give a URI such as local:///data/a, rocksdb:///data/b or sqlite:///data/c.',
+    remedy: 'Use a URI such as local:///data/a, rocksdb:///data/b or sqlite:///data/c.',
   },
   'uri.ambiguous': {
     ...invalid,
     message:
-      'Cannot use storage URI "{uri}": it leads to "{read}", because braft drops white space, but "{typed}" exists',
+      'Cannot use storage URI "{uri}": it resolves to "{read}" because braft drops white space, but "{typed}" exists',
     remedy:
       'If you mean the directory without white space, write the URI without it. If you mean the other one, rename it or reach it by a path without white space.',
   },
   'uri.group-missing': {
     ...invalid,
-    message:
-      'Cannot use storage URI "{uri}": it is shared by groups, so the group id must be given',
+    message: 'Cannot use storage URI "{uri}" without a group id, because several groups share it',
     remedy:
-      'Name the group as braft does, <group>_<idx>: by --group (--source-group, --target-group), or by "groupId" beside the URIs in a file.',
+      'Name the group as braft does, <group>_<idx>. Use --group (or --source-group and --target-group), or "groupId" beside the URIs in a file.',
     formerCode: 'uri.invalid',
   },
   'uri.unknown-scheme': {
     ...invalid,
-    message: 'Cannot use storage URI "{uri}": no family has the scheme "{scheme}"; known: {known}',
+    message:
+      'Cannot use storage URI "{uri}": no backend family has the scheme "{scheme}" (known schemes: {known})',
     remedy: 'Use one of the known schemes, or register the family that has this one.',
   },
   'uri.mixed-families': {
     ...invalid,
-    message: 'Cannot open instance: its log, metadata and snapshot must be of one family: {actual}',
-    remedy: 'Give three URIs of the same family.',
+    message: 'The log, metadata and snapshot URIs belong to different families: {actual}',
+    remedy: 'Use three URIs of the same family.',
   },
   'instance.missing': {
     ...refused,
-    message: 'Cannot open "{instance}": nothing is there: {actual}',
+    message: 'Cannot find an instance at "{instance}": {actual}',
     remedy:
-      'Check the path, and that its disk is mounted; use import or a migration to create an instance. For a replica of a storage host, see "quorumshift replica show <replica>".',
+      'Check the path, and that its disk is mounted. Only "import", "copy" or a migration creates an instance. For a replica of a storage host, see "quorumshift replica show <replica>".',
   },
   'instance.misnamed': {
     ...refused,
-    message: 'Cannot open "{instance}": its URI must name what is there: that is {actual}',
+    message: 'Cannot open "{instance}": the URI of the instance at that path is {actual}',
     remedy: 'Use that URI. Nothing is damaged.',
   },
   'instance.not-empty': {
     ...refused,
-    message: 'Cannot {action} "{instance}": the target must be empty: {actual}',
-    remedy: 'Choose an empty target, or move what is there away yourself.',
+    message: 'Cannot {action} "{instance}", because it is not empty: {actual}',
+    remedy: 'Choose an empty target, or move its contents elsewhere.',
   },
   'instance.locked': {
     ...busy,
-    message: 'Cannot {action} "{instance}": it must not be open elsewhere: held by {holder}',
-    remedy: 'Stop that process, or wait until it has ended.',
+    message: 'Cannot {action} "{instance}": it is held by {holder}',
+    remedy: 'Stop that process, or wait until it exits.',
   },
   'instance.foreign-owner': {
     ...refused,
-    message: 'Cannot copy "{instance}": the copy must belong to the same user and group: {reason}',
+    message: 'Cannot give the copy of "{instance}" the same owner and group: {reason}',
     remedy: 'Run the command as that user with that group, or as root.',
   },
   'instance.acl-not-carried': {
@@ -66,115 +66,115 @@ export const storageErrors = {
   },
   'instance.staging': {
     ...refused,
-    message:
-      'Cannot open "{instance}": it must be complete: an import or a copy into it has not ended ({actual})',
-    remedy: 'Run the same "import" or "copy" again to resume it, or discard the staging place.',
+    message: 'Cannot open "{instance}": an import or copy into it has not finished ({actual})',
+    remedy:
+      'Run the same "import" or "copy" again to resume it, or add --discard to remove what it wrote.',
   },
   'instance.fenced': {
     ...refused,
     message:
-      'Cannot open "{instance}": no fence may stand at {path}: one of {migration} for replica {replica} does, {data}',
+      'Cannot open "{instance}": {path} is fenced by {migration} for replica {replica}, and {data}',
     remedy:
-      'Do not remove the file. If "import" or "copy" made it, run that command again to complete it. Otherwise "quorumshift status --local <replica>" shows where the replica is and what to do. "quorumshift discard <uri>" removes a fence that nothing needs any more.',
+      'Do not remove the fence file. If "import" or "copy" created it, run that command again to finish. Otherwise "quorumshift status --local <replica>" shows where the replica is and what to do. "quorumshift discard <uri>" removes a fence that is no longer needed.',
   },
   'instance.closed': {
     ...refused,
-    message: 'Cannot {action} "{instance}": it must be open: it is closed',
+    message: 'Cannot {action} "{instance}": it is closed',
     remedy: 'Open the instance again.',
   },
   'instance.poisoned': {
     ...refused,
     message:
-      'Cannot change "{instance}": an earlier mutation must not have failed: {cause} left its outcome unknown',
-    remedy: 'Close the instance and open it again: opening re-reads the disk.',
+      'Cannot write to "{instance}": an earlier write failed with an unknown outcome ({cause})',
+    remedy: 'Close the instance and open it again, which rereads the disk.',
   },
   'instance.read-only': {
     ...refused,
-    message: 'Cannot {action} "{instance}": it must be open for writing: it is open read-only',
+    message: 'Cannot {action} "{instance}": it is open read-only',
     remedy: 'Open the instance read-write.',
   },
   'instance.named-by-record': {
     ...refused,
-    message:
-      'Cannot write to "{instance}": no binding record may name it: it belongs to replica {replica} ({record})',
+    message: 'Cannot write to "{instance}": it belongs to replica {replica} ({record})',
     remedy:
-      'Choose other places. Or migrate that replica, after the migration that owns it has ended.',
+      'Choose another path, or migrate that replica away after its current migration has ended.',
   },
   'log.gap': {
     ...refused,
-    message: 'Cannot append to "{instance}": entries must follow index {last}: they follow {after}',
+    message:
+      'Cannot append to "{instance}": the log ends at index {last}, but the entries follow index {after}',
     remedy: 'Send the missing entries first, or install a snapshot.',
   },
   'log.conflict': {
     ...refused,
     message:
-      'Cannot append to "{instance}" at index {index}: the entry there must be the same or truncated first: stored term {storedTerm}, given term {givenTerm}',
+      'Cannot append to "{instance}" at index {index}: the stored entry has term {storedTerm}, and the new one has term {givenTerm}',
     remedy: 'Truncate the suffix in the same mutation.',
   },
   'log.identity-reused': {
     ...refused,
     message:
-      'Cannot append to "{instance}": entry (index {index}, term {term}) must have one payload for ever: the one given differs from the one stored',
+      'Cannot append to "{instance}": a different payload is already stored for index {index}, term {term}',
     remedy:
-      'Either one term had two leaders, or the sender is corrupt. Stop the replica and compare its peers.',
+      'Either the term had two leaders, or the sender is corrupt. Stop the replica and compare it with its peers.',
   },
   'log.term-falls': {
     ...refused,
     message:
-      'Cannot append to "{instance}" at index {index}: terms must not fall along the log: the entry before has term {stored}, the one given {given}',
+      'Cannot append to "{instance}" at index {index}: the entry has term {given}, which is lower than the previous entry’s term {stored}',
     remedy:
-      'Correct the writer: it follows another log. To replace entries, truncate the suffix in the same mutation.',
+      'Fix the writer, which follows a different log. To replace entries, truncate the suffix in the same mutation.',
   },
   'log.truncate-below-first': {
     ...refused,
     message:
-      'Cannot truncate the suffix of "{instance}" to {lastKept}: it must be at least {floor}, one before the first index',
-    remedy: 'Use reset to move the log to another place.',
+      'Cannot truncate the suffix of "{instance}" to {lastKept}: the lowest possible index is {floor}, one before the first index',
+    remedy: 'Use reset to restart the log at another index.',
   },
   'log.out-of-range': {
     ...refused,
-    message: 'Cannot read "{instance}" at index {index}: it must be within {first}..{last}',
-    remedy: 'Ask for an index of the retained range.',
+    message: 'Cannot read "{instance}" at index {index}: the log holds {first}..{last}',
+    remedy: 'Read an index within the retained range.',
   },
   'log.invalid-batch': {
     ...invalid,
     message: 'Cannot use entry batch: {reason}',
-    remedy: 'Give contiguous entries in canonical form.',
+    remedy: 'Pass contiguous entries in canonical form.',
   },
   'meta.term-falls': {
     ...refused,
     message:
-      'Cannot save metadata of "{instance}": the term must not fall: stored {stored}, given {given}',
-    remedy: 'An older writer is still alive: find and stop it.',
+      'Cannot save the metadata of "{instance}": term {given} is lower than the stored term {stored}',
+    remedy: 'An older writer is still running. Find it and stop it.',
   },
   'meta.vote-changes': {
     ...refused,
     message:
-      'Cannot save metadata of "{instance}": the vote of term {term} must not change: stored {stored}, given {given}',
-    remedy: 'An older writer is still alive: find and stop it.',
+      'Cannot save the metadata of "{instance}": the vote of term {term} would change from {stored} to {given}',
+    remedy: 'An older writer is still running. Find it and stop it.',
   },
   'meta.conflict': {
     ...corrupt,
-    message: 'Cannot open "{instance}": its two copies of the metadata must agree: {actual}',
+    message: 'Cannot open "{instance}", because its two copies of the metadata disagree: {actual}',
     remedy:
-      'There are two votes in one term, and the replica may forget neither. Restore it from its peers.',
+      'The replica has two votes in one term, and cannot safely forget either. Restore it from its peers.',
   },
   'snapshot.older': {
     ...refused,
     message:
-      'Cannot publish snapshot at {given} in "{instance}": it must not be below the present one, at {stored}',
+      'Cannot publish a snapshot at index {given} in "{instance}": the current snapshot is newer, at index {stored}',
     remedy: 'Discard the older snapshot.',
   },
   'snapshot.kept-elsewhere': {
     ...refused,
-    message: 'Cannot {action} {replica}: its storage host must have its snapshots: {actual}',
+    message:
+      'Cannot {action} {replica}, because its snapshots are stored outside the storage host: {actual}',
     remedy:
-      'Let the Raft process give its snapshots to the storage host (WriteSnapshot), and write one. The state cannot start without it, and it would stay behind.',
+      'Make the Raft process write its snapshots through the storage host (WriteSnapshot), and take a new snapshot. The node cannot start without its snapshot, and a migration would leave this one behind.',
   },
   'snapshot.file-missing': {
     ...corrupt,
-    message:
-      'Cannot read snapshot of "{instance}": every listed file must be there: "{path}" is not',
+    message: 'Cannot read the snapshot of "{instance}": the listed file "{path}" is missing',
     remedy: 'Take a new snapshot with the replica running, then start again.',
   },
   'snapshot.invalid-path': {
@@ -184,8 +184,8 @@ export const storageErrors = {
   },
   'limit.exceeded': {
     ...refused,
-    message: 'Cannot store state in family {family}: {what} must be {limit}: {actual}',
-    remedy: 'Choose a family whose limits hold the state.',
+    message: 'Cannot store the state in family {family}: {what} must be {limit} ({actual})',
+    remedy: 'Choose a family whose limits allow this state.',
   },
   'data.corrupt': {
     ...corrupt,
@@ -195,58 +195,57 @@ export const storageErrors = {
   'log.unfinished-write': {
     ...corrupt,
     message:
-      'Cannot read "{file}" at byte {offset}: zeros follow, as a write leaves them that was interrupted',
+      'Cannot read "{file}" at byte {offset}: the rest is zeros, which an interrupted write leaves behind',
     remedy:
-      'Start the storage host again: it cuts them off. If braft writes the log itself, start it once with "-raft_recover_log_from_corrupt". Nothing is missing that was acknowledged.',
+      'No acknowledged write is missing. Restart the storage host, which truncates the zeros. If braft writes the log itself, start it once with "-raft_recover_log_from_corrupt".',
   },
   'image.corrupt': {
     ...corrupt,
     message: 'Cannot read image at byte {offset}: {reason}',
     remedy:
-      'Export the image again. Nothing of it has been imported. If an import had begun, "import --discard" removes what it left.',
+      'Export the image again. No instance was created from it. If an import had begun, "import --discard" removes what it wrote.',
   },
   'image.unsupported-version': {
     ...refused,
-    message: 'Cannot read image: its version must be {supported}: it is {actual}',
+    message: 'Cannot read an image of version {actual}: this release reads {supported}',
     remedy: 'Use a release of quorumshift that reads this version.',
   },
   'image.pipe-closed': {
     ...refused,
-    message: 'Cannot write the image to {image}: the program that reads it has ended',
-    remedy: 'Discard what that program has written, fix the cause of its end, and export again.',
+    message: 'Cannot write the image to {image}: the program that reads it has exited',
+    remedy: 'Discard that program’s output, find out why it exited, and export again.',
   },
   'image.resume-mismatch': {
     ...refused,
-    message: 'Cannot resume {action}: it must continue the same source: {actual}',
+    message: 'Cannot resume {action}, because the source is not the same: {actual}',
     remedy:
-      'Discard the staging place and start again. After "import" or "copy": the same command with --discard.',
+      'Discard the partial copy and start again. After "import" or "copy", run the same command with --discard.',
   },
   'image.source-changed': {
     ...refused,
-    message:
-      'Cannot read the state of "{instance}" at one cut: it must not change meanwhile: {actual}',
-    remedy: 'Stop whoever writes to it, then read it again.',
+    message: 'The state of "{instance}" changed while it was being read: {actual}',
+    remedy: 'Stop the process that writes to it, then try again.',
   },
   'state.different': {
     retryable: false,
     httpStatus: 409,
     exitCode: exitCodes.notEquivalent,
     message: 'The states differ: {summary}',
-    remedy: 'See the report: it names the earliest difference and what can be done.',
+    remedy: 'The report names the first difference and what to do about it.',
   },
   'copy.different': {
     retryable: false,
     httpStatus: 409,
     exitCode: exitCodes.notEquivalent,
-    message: 'Cannot complete the copy to "{instance}": it must equal its source: {summary}',
+    message: 'The copy at "{instance}" differs from its source: {summary}',
     remedy:
-      'Start no node on it. Make sure that nothing writes to the source, remove the copy by the same command with --discard, and copy again.',
+      'Do not start a node on it. Make sure that nothing writes to the source, run the same command with --discard, and copy again.',
   },
   'state.unsound': {
     ...corrupt,
-    message: 'Cannot {action} "{instance}": no node could start on its state: {problems}',
+    message: 'Cannot {action} "{instance}", because no node could start on its state: {problems}',
     remedy:
-      'Restore the replica from a copy. Or remove the member from its group, empty its storage, and add it again: the leader sends it everything. To read the state as it is, use "--force" with copy, export, import or verify.',
+      'Restore the replica from a backup. Alternatively, remove the member from its group, empty its storage and add it again, so that the leader sends it everything. To read the state anyway, use "--force" with copy, export, import or verify.',
   },
   'io.failed': {
     retryable: true,
@@ -259,32 +258,31 @@ export const storageErrors = {
     retryable: true,
     httpStatus: 503,
     exitCode: exitCodes.unexpected,
-    message: 'Cannot {action} "{path}": more files must be allowed to be open: {reason}',
+    message: 'Cannot {action} "{path}", because too many files are open: {reason}',
     remedy:
-      'Raise the limit of the process: LimitNOFILE= in its systemd unit, or "ulimit -n" before it starts. ENFILE is the limit of the machine: sysctl fs.file-max.',
+      'Raise the process’s limit with LimitNOFILE= in its systemd unit, or with "ulimit -n" before it starts. For ENFILE, raise the machine’s limit with sysctl fs.file-max.',
   },
   'io.exchange-unsupported': {
     ...refused,
-    message:
-      'Cannot exchange "{path}": its file system must support renameat2 RENAME_EXCHANGE: {reason}',
+    message: 'Cannot exchange "{path}" atomically with renameat2 RENAME_EXCHANGE: {reason}',
     remedy:
-      'Keep the storage on ext4, xfs, btrfs or tmpfs, in a directory inside the mount (not the mount point itself), and in a container on a volume.',
+      'Keep the storage on ext4, xfs, btrfs or tmpfs, in a directory below the mount point. In a container, use a volume.',
   },
   'path.not-allowed': {
     ...refused,
-    message: 'Cannot use path "{path}": it must lie under one of the allowed roots: {roots}',
+    message: 'Cannot use path "{path}": it is outside the allowed roots ({roots})',
     remedy:
-      'Add the root to "roots" in the configuration of the agent, or, for a replica that registers itself, of the storage host. Or choose another path.',
+      'Choose another path, or add the directory to "roots" in the agent’s configuration. For a replica that registers itself, add it to the storage host’s configuration.',
   },
   'path.file-in-way': {
     ...refused,
-    message: 'Cannot make directory "{path}": a file is in its way',
+    message: 'Cannot create directory "{path}": a file is in the way',
     remedy: 'Choose another path, or move the file away.',
   },
   'path.linked': {
     ...refused,
-    message: 'Cannot move "{path}": it must be a directory itself: it is a link to {real}',
+    message: 'Cannot move "{path}": it is a symbolic link to {real}',
     remedy:
-      'Name the directory that it leads to, by --source-log, --source-meta, --source-snapshot or the same of the target, or by the URIs log, meta and snapshot in a file. The node may go on using the link.',
+      'Name the real directory with --source-log, --source-meta and --source-snapshot (or the --target-… options), or with the URIs log, meta and snapshot in a file. The node can keep using the link.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

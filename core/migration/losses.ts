@@ -4,10 +4,10 @@
  */
 export const losses = {
   'source-lost':
-    'do without the source, and lose whatever only it holds; a rollback copies the target back to its paths',
-  'source-behind': 'use the source as it is now, and lose what it lacks',
-  'target-lost': 'do without the target, and lose what the node has written to it',
-  'target-behind': 'use the target as it is now, and lose what it lacks',
+    'give up the source, and lose any data that only it holds; a rollback copies the target back to the source’s paths',
+  'source-behind': 'use the source as it is now, and lose the writes that it is missing',
+  'target-lost': 'give up the target, and lose what the node has written to it',
+  'target-behind': 'use the target as it is now, and lose the writes that it is missing',
 } as const;
 
 export type Loss = keyof typeof losses;

@@ -104,7 +104,11 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
     if (halfWay !== null) refusals.push(atRisk(member, halfWay));
   }
   if (leader === null) {
-    refusals.push({ kind: 'no-leader', member: null, reason: 'no member leads the newest term' });
+    refusals.push({
+      kind: 'no-leader',
+      member: null,
+      reason: 'no member is the leader of the newest term',
+    });
     return refusals;
   }
   refusals.push(...ofConfiguration(leader, group.members));
@@ -141,11 +145,11 @@ function ofMember(
     const reason = `${follows}, not ${leader.raftId} in term ${leader.raft.term}`;
     found.push({ kind: 'no-leader', member, reason });
   } else if (raft.role === 'leader' && raftId !== leader.raftId) {
-    found.push({ kind: 'no-leader', member, reason: 'it believes to lead too' });
+    found.push({ kind: 'no-leader', member, reason: 'it also claims to be the leader' });
   }
   const lag = lagOf(raft, leader.raft);
   if (lag > BigInt(maxLagEntries)) {
-    const reason = `it lacks ${lag} entries of what is committed; at most ${maxLagEntries} may`;
+    const reason = `it is ${lag} committed entries behind, and the limit is ${maxLagEntries}`;
     found.push({ kind: 'lagging', member, reason });
   }
   return found;
@@ -158,10 +162,10 @@ function ofConfiguration(leader: SeenMember, members: readonly SeenMember[]): Re
   return [
     ...[...configured]
       .filter((raftId) => !declared.has(raftId))
-      .map((raftId) => `the group has a member ${raftId} that the inventory does not`),
+      .map((raftId) => `the group has a member ${raftId} that is not in the inventory`),
     ...members
       .filter(({ raftId }) => !configured.has(raftId))
-      .map(({ member, raftId }) => `${member} (${raftId}) is no member of the group`),
+      .map(({ member, raftId }) => `${member} (${raftId}) is not a member of the group`),
   ].map((reason) => ({ kind: 'not-as-declared', member: null, reason }));
 }
 

@@ -140,7 +140,7 @@ function copyOf(value: object): object {
 function childOf(parent: object, key: string): object {
   const child: unknown = Reflect.get(parent, key);
   if (typeof child === 'object' && child !== null) return child;
-  throw new Error(`the patch is of another value: nothing is in ${key}`);
+  throw new Error(`the patch does not match the value: ${key} does not exist`);
 }
 
 function isObject(value: unknown): value is JsonObject {

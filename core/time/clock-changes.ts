@@ -32,8 +32,8 @@ export function clockChangeNotes(
       const shown = new Date(localMs).toISOString().slice(0, 16).replace('T', ' ');
       notes.push(
         after > before
-          ? `no run on ${shown}: clocks are set forward, and leave that time out`
-          : `two runs on ${shown}: clocks are set back, and show that time twice`,
+          ? `no run on ${shown}, because daylight saving time skips that time`
+          : `two runs on ${shown}, because daylight saving time repeats that time`,
       );
       break;
     }

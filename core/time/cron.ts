@@ -98,15 +98,15 @@ function daysIn(month: number): number {
 
 /** What the server would understand, but not as cron. */
 function oddity(expression: string, count: number): string | null {
-  if (expression.includes('#')) return 'what follows "#" is a comment, and does not count';
+  if (expression.includes('#')) return 'the text after "#" is a comment and is ignored';
   if (expression.startsWith('@every')) {
     return '"@every" names an interval, not a time of day: use --every instead';
   }
-  if (/^(CRON_)?TZ=/.test(expression)) return 'its time zone is given beside it (--time-zone)';
+  if (/^(CRON_)?TZ=/.test(expression)) return 'give the time zone with --time-zone instead';
   if (expression.startsWith('@') && !(expression in words)) return `"${expression}" is unknown`;
   if (count === fields.length) return null;
   const read = { 6: ': the sixth is read as the year', 7: ': the first is read as seconds' }[count];
-  return `it has ${count} fields, and cron five${read ?? ''}`;
+  return `it has ${count} fields instead of five${read ?? ''}`;
 }
 
 /** The numbers that a field allows, or what is wrong with it. */
@@ -119,7 +119,7 @@ function valuesOf(text: string, field: Field): ReadonlySet<number> | string {
     const from = first === '*' ? min : valueOf(first, field);
     const to = last === undefined ? from : valueOf(last, field);
     if (from === null || to === null || to < from || (first === '*' && last !== undefined)) {
-      return `${name} "${part}" is none of ${min} to ${max}`;
+      return `${name} "${part}" is not between ${min} and ${max}`;
     }
     if (step !== undefined && first !== '*' && last === undefined) {
       return `${name} "${part}" has a step, but no range: write "${first}-${max}/${step}"`;

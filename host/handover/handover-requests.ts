@@ -71,7 +71,7 @@ export class AskedProcesses {
   /** The process cannot give it yet, and will try again. @returns whether anybody waits for it */
   postpone(name: string, reason: string): boolean {
     if (!this.#waiting.has(name)) return false;
-    this.#say(name, `it cannot give it yet, and tries again by itself: ${reason}`);
+    this.#say(name, `it cannot hand it over yet, and retries automatically: ${reason}`);
     return true;
   }
 
@@ -88,7 +88,7 @@ export class AskedProcesses {
   }
 
   #ask(name: string): void {
-    this.#say(name, 'it gives it once no snapshot is written or sent');
+    this.#say(name, 'it hands it over when no snapshot is being written or sent');
     for (const ask of this.#keepers.get(name)?.asks ?? []) ask();
   }
 
@@ -96,6 +96,9 @@ export class AskedProcesses {
     const keeper = this.#keepers.get(name);
     if (keeper === undefined) return;
     keeper.askedAt ??= new Date().toISOString();
-    this.#explain(name, `its process has it, and was asked for it at ${keeper.askedAt}: ${why}`);
+    this.#explain(
+      name,
+      `its process owns it, and the handover was requested at ${keeper.askedAt}: ${why}`,
+    );
   }
 }

@@ -40,7 +40,7 @@ export async function requireWithHost({ store, families, by }: Hands): Promise<v
   const holder = await readHolder(files, directory.holder);
   if (holder?.by !== 'process') return;
   await leaveWithProcess({ store, families, by });
-  const actual = 'its process has it';
+  const actual = 'its process owns it';
   throw fail('replica.with-process', { replica: replicaText(replica), actual });
 }
 
@@ -169,7 +169,7 @@ function heldPlaces(families: FamilyRegistry, { uris }: InstanceRef) {
 
 /** What keeps the replica in its host's hands, in words; null: nothing does. */
 export function whyInUse({ migration, mirror, former }: BindingRecord): string | null {
-  if (migration !== null) return `migration ${migration.id} moves it, in phase ${migration.phase}`;
+  if (migration !== null) return `migration ${migration.id} owns it, in phase ${migration.phase}`;
   if (mirror !== null) return `it has a mirror at ${mirror.ref.uris.log}`;
   if (former !== null) return `a mirror that was detached is still at ${former.ref.uris.log}`;
   return null;

@@ -372,7 +372,7 @@ export class ProcessReplicas {
       await completeWrites(hands);
     } catch (error) {
       // Who gets it may read more of it than a host, which has to write after it.
-      const line = `${name}: its storage is given as it is: ${messageOf(error)}`;
+      const line = `${name}: its storage is handed over unchanged: ${messageOf(error)}`;
       this.#log(line, { replica: name }, 'warn');
     }
   }
@@ -391,6 +391,6 @@ async function requireNotBehind(served: ServedReplica | Error | undefined): Prom
   if (hasCode(refusal, 'pair.below-watermark')) throw refusal;
 }
 
-function withProcess(name: string, actual = 'its process has it'): Error {
+function withProcess(name: string, actual = 'its process owns it'): Error {
   return fail('replica.with-process', { replica: name, actual });
 }

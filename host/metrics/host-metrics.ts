@@ -41,7 +41,7 @@ export class HostMetrics {
   constructor() {
     this.#appends = new Histogram({
       name: 'quorumshift_host_append_seconds',
-      help: 'From taking an append to its acknowledgement',
+      help: 'Time from receiving an append to acknowledging it',
       labelNames: ['replica'],
       buckets: appendBuckets,
       registers: [this.#registry],
@@ -92,7 +92,7 @@ export class HostMetrics {
 
   async #answer(url: string | undefined) {
     if (url !== '/metrics') {
-      return { status: 404, type: 'text/plain', body: 'There is /metrics here.\n' };
+      return { status: 404, type: 'text/plain', body: 'Metrics are served at /metrics.\n' };
     }
     try {
       const body = await this.#registry.metrics();
@@ -142,11 +142,15 @@ function describe(registry: Registry, { replicas, activity }: Measured): void {
     'Replicas whose client has a session',
     () => served().filter(([, replica]) => replica.hasSession).length,
   );
-  whole('write_streams', 'Streams of writes that are open', () => activity.writeStreams);
-  whole('snapshot_streams', 'Snapshots under way, both ways', () => activity.snapshotStreams);
+  whole('write_streams', 'Open write streams', () => activity.writeStreams);
+  whole(
+    'snapshot_streams',
+    'Snapshot reads and writes in progress',
+    () => activity.snapshotStreams,
+  );
   counter({
     name: 'quorumshift_host_file_syncs_total',
-    help: 'fsyncs and synced writes of the file layer; those of RocksDB and SQLite are not among them',
+    help: 'fsyncs and synced writes of the file layer, without those of RocksDB and SQLite',
     registers,
     collect() {
       this.reset();
@@ -155,7 +159,7 @@ function describe(registry: Registry, { replicas, activity }: Measured): void {
   });
   summary({
     name: 'quorumshift_host_event_loop_delay_seconds',
-    help: 'How late the event loop came to its timers, in the last 10 to 20 seconds',
+    help: 'Event loop delay over the last 10 to 20 seconds',
     labelNames: ['quantile'],
     registers,
     collect() {
@@ -181,7 +185,7 @@ function describeReplicas(
 ): void {
   gauge({
     name: 'quorumshift_host_replica_served',
-    help: '1, or 0 where the replica is refused',
+    help: '1 if the replica is served, 0 if it is refused',
     labelNames: ['replica'],
     registers,
     collect() {
@@ -195,7 +199,7 @@ function describeReplicas(
   });
   gauge({
     name: 'quorumshift_host_alarm',
-    help: '1 while the replica has it: rollback target lost, primary lost',
+    help: '1 while the replica has this alarm: rollback target lost, primary lost',
     labelNames: ['replica', 'alarm'],
     registers,
     async collect() {
@@ -208,7 +212,7 @@ function describeReplicas(
   });
   gauge({
     name: 'quorumshift_host_replica_dual',
-    help: '1 where every write goes to a mirror too',
+    help: '1 during dual write',
     labelNames: ['replica'],
     registers,
     collect() {

@@ -53,13 +53,13 @@ export class HeldProof {
    *   or when more than `maxBytes` of entries have changed, null being any number
    */
   async requireSameSince({ primary, mirror }: Sides, maxBytes: number | null): Promise<void> {
-    if (mirror === null) throw this.#stale('one of the present mirror');
-    if (this.#since.snapshotReplaced) throw this.#stale('one made after the newest snapshot');
+    if (mirror === null) throw this.#stale('a proof of the current mirror');
+    if (this.#since.snapshotReplaced) throw this.#stale('a proof made after the newest snapshot');
     await requireSameTail({ primary, mirror }, { from: this.#firstChanged(), maxBytes });
   }
 
   #stale(present: string): Error {
-    return fail('proof.stale', { present, given: `that of ${this.proof.createdAt}` });
+    return fail('proof.stale', { present, given: `the proof of ${this.proof.createdAt}` });
   }
 
   /**

@@ -176,7 +176,7 @@ export class LiveMirror {
     const record = presentOf(store, await store.read());
     requireCaller(record, caller.claim);
     const { mirror } = record;
-    if (mirror === null) throw conflict(store, 'bootstrap', 'no mirror is named');
+    if (mirror === null) throw conflict(store, 'bootstrap', 'it has no mirror');
     if (mirror.stage === 'dual') return;
     const uris = urisNow(families, mirror.ref);
     const joined = () =>
@@ -213,7 +213,7 @@ export class LiveMirror {
     const loss = await this.#checks.mirrorLoss('reopen');
     if (loss !== null) {
       this.#validation.forget();
-      throw fail('state.different', { summary: `the mirror is not as it was written: ${loss}` });
+      throw fail('state.different', { summary: `the mirror has lost data: ${loss}` });
     }
     try {
       return await this.#compare(record, options, caller);
@@ -231,7 +231,7 @@ export class LiveMirror {
     const pair = this.#options.pair();
     return withPinned(pair, async (pinned) => {
       const { primary, mirror, keep } = pinned;
-      if (mirror === null) throw conflict(store, 'prove', 'its mirror was left a moment ago');
+      if (mirror === null) throw conflict(store, 'prove', 'its mirror has just been detached');
       const { lastIndex } = primary.state();
       const by = caller.claim?.token;
       const mark = by ? `${by.lease}_${by.step}` : String(lastIndex);
@@ -269,7 +269,7 @@ export class LiveMirror {
       await writeReport(files, join(directory.proofs, file), report);
       return `report: ${file}`;
     } catch (error) {
-      return `its report could not be kept: ${String(error)}`;
+      return `its report could not be saved: ${String(error)}`;
     }
   }
 
@@ -292,7 +292,7 @@ export class LiveMirror {
       throw stale(held.proof.source.digest, digest);
     }
     const loss = await this.#checks.mirrorLoss('names');
-    if (loss !== null) throw stale(`void, because ${loss}`, held.proof.source.digest);
+    if (loss !== null) throw stale(`invalid, because ${loss}`, held.proof.source.digest);
     await held.bringForward();
     const prepared = await this.#prepareCutover(held, caller);
     let pauseMs = 0;
@@ -328,7 +328,7 @@ export class LiveMirror {
       await engine.snapshots.ended();
       done = await instance.runExclusive(() => {
         // After a failure nothing changes before the disk has been read again (LOG-8).
-        instance.requireWritable('change the sides of');
+        instance.requireWritable('cut over');
         return engine.snapshots.between(work);
       });
     }
@@ -347,7 +347,7 @@ export class LiveMirror {
     await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
     await this.#leave(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
       if (!wasPrimary) {
-        throw conflict(store, 'finalize', 'it has not been cut over; "drop" gives a mirror up');
+        throw conflict(store, 'finalize', 'it has not been cut over; "drop" removes a mirror');
       }
       if (parks) return { next: 'keep', why: 'rolled back' };
       return { next: deletes ? 'delete' : 'retire', why: 'finalized' };
@@ -394,7 +394,7 @@ export class LiveMirror {
   /** @throws `instance.locked`: earlier writes to a failed mirror may still reach its files */
   async #requireLeftClosed(): Promise<void> {
     if (await within(this.#options.pair().engine.leftIsClosed, leftWithinMs)) return;
-    const action = 'put away the mirror of';
+    const action = 'remove the mirror of';
     const instance = replicaText(this.#options.store.replica);
     const holder = 'this storage host, whose writes to it have not returned';
     throw fail('instance.locked', { action, instance, holder });
@@ -410,7 +410,7 @@ export class LiveMirror {
     const left = leftBy(presentOf(store, await store.read()));
     if (left?.wasPrimary !== true) return;
     const uris = urisNow(families, left.ref);
-    const action = 'put away the previous primary of';
+    const action = 'remove the previous primary of';
     const replica = replicaText(store.replica);
     await this.#whileStill(async () => {
       const index = this.sides.primary.state().snapshot?.lastIncludedIndex ?? 0n;

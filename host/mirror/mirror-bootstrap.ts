@@ -188,7 +188,7 @@ export class MirrorBootstrap {
       const wanted = (await digestInstance(cut, { ...options, onProgress: () => {} })).root;
       const found = await elsewhere;
       if (found === wanted) return;
-      const summary = `"${uris.log}" opened by another process has digest ${found}, the primary ${wanted}`;
+      const summary = `a new process reads digest ${found} from "${uris.log}", but the primary has ${wanted}`;
       throw fail('state.different', { summary });
     } finally {
       over.abort();

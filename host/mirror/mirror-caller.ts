@@ -14,7 +14,7 @@ export interface Caller {
 
 /** Of a replica that is in another stage than is needed. */
 export function conflict(store: RecordStore, action: string, actual: string): Error {
-  const required = 'its pair must be in the stage for it';
+  const required = 'its mirror must be in the right stage';
   return fail('record.conflict', { action, replica: replicaText(store.replica), required, actual });
 }
 

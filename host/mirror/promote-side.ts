@@ -67,7 +67,7 @@ export async function promoteSide(
     const held = await requireHolds(store, options, { ...sides, promotion });
     const written = await store.locked(async ({ record, write }) => {
       if (record?.revision !== sides.record.revision) {
-        throw refused(store, promotion, 'its record must not change meanwhile: it has');
+        throw refused(store, promotion, 'its record changed meanwhile');
       }
       const { side, by, reason } = promotion;
       const details = { side, reason, left: sides.other.uris, watermark: textOf(held) };
@@ -94,15 +94,19 @@ interface Sides {
 
 /** @throws `promotion.refused` */
 function sidesOf(store: RecordStore, promotion: Promotion, record: BindingRecord | null): Sides {
-  if (record === null) throw refused(store, promotion, 'it must have a record: it has none');
+  if (record === null) throw refused(store, promotion, 'it has no record');
   const { primary, mirror, migration } = record;
   if (migration !== null && migration.mode === 'stopped') {
-    const actual = `${migration.id} holds it stopped, in phase ${migration.phase}`;
-    throw refused(store, promotion, `its storage host must move it: ${actual}`);
+    const actual = `${migration.id} has stopped it, and is in phase ${migration.phase}`;
+    throw refused(store, promotion, `it is not in a live migration: ${actual}`);
   }
   if (mirror?.stage !== 'dual') {
-    const stage = mirror === null ? 'it has no mirror' : 'its mirror is still being made';
-    throw refused(store, promotion, `it must have been written to both to the last: ${stage}`);
+    const stage = mirror === null ? 'it has no mirror' : 'its mirror is still being created';
+    throw refused(
+      store,
+      promotion,
+      `dual write must have been active until the failure, but ${stage}`,
+    );
   }
   if (promotion.side === 'primary') {
     return { record, chosen: primary, other: mirror.ref, otherWasPrimary: mirror.wasPrimary };
@@ -124,14 +128,16 @@ async function requireHolds(
   const isItself = stamp?.replica === replicaText(replica) && stamp.generation >= oldest;
   if (hasPlaces && !isItself) {
     const found =
-      stamp === null ? 'it has none' : `it is ${stamp.replica}'s of generation ${stamp.generation}`;
-    const wanted = `its stamp must be ${replicaText(replica)}'s of generation ${record.generation}`;
-    throw refused(store, promotion, `${wanted}: ${found}`);
+      stamp === null
+        ? 'it has none'
+        : `it is that of ${stamp.replica} with generation ${stamp.generation}`;
+    const wanted = `its stamp must be that of ${replicaText(replica)} with generation ${record.generation}`;
+    throw refused(store, promotion, `${wanted}, but ${found}`);
   }
   const { state, isStored } = await Watermark.open(files, store.directory.watermark);
   const instance = await families.open(uris, 'read-write', { files });
   try {
-    if (!isStored) await requireStartable(instance, 'go on from');
+    if (!isStored) await requireStartable(instance, 'continue from');
     requireSnapshot(instance, state);
     await requireAcknowledged(instance, state);
   } finally {

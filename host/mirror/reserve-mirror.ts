@@ -43,7 +43,7 @@ export async function nameMirror(
     if (current.mirror !== null) {
       const { ref } = current.mirror;
       if (await isSameInstance({ families, files }, ref.uris, uris)) return confirm();
-      throw conflict(store, 'bootstrap', `${ref.uris.log} is its mirror already`);
+      throw conflict(store, 'bootstrap', `${ref.uris.log} is already its mirror`);
     }
     await namingAlone(store.files, stateDir, async () => {
       await requireFree(options, current, uris);
@@ -66,7 +66,7 @@ async function requireFree(
   const { files, replica } = store;
   if (former !== null) {
     const { ref, why } = former;
-    throw conflict(store, 'bootstrap', `${ref.uris.log} was left (${why}): drop it first`);
+    throw conflict(store, 'bootstrap', `${ref.uris.log} was detached (${why}), so drop it first`);
   }
   const reason = families.familyOf(uris).targetProblem?.(uris) ?? null;
   if (reason !== null) throw fail('uri.invalid', { uri: uris.meta, reason });

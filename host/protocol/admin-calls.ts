@@ -163,7 +163,7 @@ function nowAndThen(report: (progress: TransferProgress) => void) {
 /** Aborts when the call is cancelled. */
 function signalOf(call: ServerWritableStream<unknown, unknown>): AbortSignal {
   const gone = new AbortController();
-  const reason = 'whoever asked for it has gone';
+  const reason = 'the caller has disconnected';
   const end = () => gone.abort(fail('session.invalid-request', { reason }));
   if (call.cancelled) end();
   call.once('cancelled', end);
@@ -173,7 +173,7 @@ function signalOf(call: ServerWritableStream<unknown, unknown>): AbortSignal {
 /** @throws `session.invalid-request` */
 function callerOf(caller: wire.Caller | undefined): Caller {
   const by = caller?.by ?? '';
-  if (by === '') throw fail('session.invalid-request', { reason: 'it does not say who asks' });
+  if (by === '') throw fail('session.invalid-request', { reason: 'it does not name its caller' });
   return { by, claim: caller?.claim === undefined ? null : claimOf(caller.claim) };
 }
 
@@ -181,12 +181,14 @@ function callerOf(caller: wire.Caller | undefined): Caller {
 function operatorOf(caller: wire.Caller | undefined, reason: string, what: string): string {
   const { by, claim } = callerOf(caller);
   if (claim === null && reason !== '') return by;
-  throw fail('session.invalid-request', { reason: `${what} by an operator, who says why` });
+  throw fail('session.invalid-request', {
+    reason: `${what} only by an operator who gives a reason`,
+  });
 }
 
 function claimOf({ migrationId, phase, lease, step, attempt }: wire.Claim): StepClaim {
   if (isPhase(phase)) return { migrationId, phase, token: { lease, step, attempt } };
-  throw fail('session.invalid-request', { reason: `"${phase}" is no phase of a migration` });
+  throw fail('session.invalid-request', { reason: `"${phase}" is not a phase of a migration` });
 }
 
 function instanceUris({ log, meta, snapshot, groupId }: wire.InstanceUris): InstanceUris {

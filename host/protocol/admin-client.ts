@@ -110,7 +110,7 @@ export class AdminClient {
       found = proof ?? found;
     });
     if (found !== undefined) return found;
-    throw new Error('the storage host ended its answer without a proof');
+    throw new Error("the storage host's response ended without a proof");
   }
 
   /** @param asked.digest of the proof that it is to rest on; empty: the last one */

@@ -117,7 +117,7 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
     }),
     keep: streamed(async (call) => {
       const { registration: given, schemes } = call.request;
-      if (given === undefined) throw invalidRequest('it must hold a registration');
+      if (given === undefined) throw invalidRequest('it must contain a registration');
       const registration = await registrationOf(given);
       const kept = await processes.keep(registration, schemes);
       if ('served' in kept) {

@@ -33,7 +33,7 @@ export async function readBatch(
   { first, last, maxBytes: given }: Omit<ReadBatchRequest, 'replica'>,
   mostBytes: number,
 ): Promise<ReadResponse> {
-  if (first > last) throw invalidRequest(`"last" must not be below "first": ${last} is`);
+  if (first > last) throw invalidRequest(`"last" (${last}) is lower than "first"`);
   const maxBytes = given === 0n ? usualBytes : Number(given < mostBytes ? given : mostBytes);
   const parts: Buffer[] = [];
   let room = maxBytes;

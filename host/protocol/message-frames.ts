@@ -43,9 +43,7 @@ export class MessageFrames {
     if (rest.length < lengthBytes) return null;
     const length = rest.readUInt32BE();
     if (length > this.#mostBytes) {
-      throw invalidRequest(
-        `a message must have at most ${this.#mostBytes} bytes: it has ${length}`,
-      );
+      throw invalidRequest(`the message has ${length} bytes, and the limit is ${this.#mostBytes}`);
     }
     const end = lengthBytes + length;
     const found = rest.subarray(lengthBytes, end);

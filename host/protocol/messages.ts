@@ -58,19 +58,20 @@ export function urisMessage({ log, meta, snapshot, groupId = '' }: InstanceUris)
 /** @throws `session.invalid-request` */
 export function openerOf({ protocolMajor: spoken, opener, resumes }: OpenRequest): SessionOpener {
   if (spoken !== protocolMajor) {
-    const speaks = `this host speaks protocol ${protocolMajor}`;
-    throw invalidRequest(`${speaks}: the client speaks ${spoken}`);
+    const speaks = `this storage host speaks protocol ${protocolMajor}`;
+    throw invalidRequest(`${speaks}, and the client speaks ${spoken}`);
   }
   if (!/^[A-Za-z0-9._-]{0,64}$/.test(opener)) {
     throw invalidRequest('opener must have 1 to 64 of A-Z a-z 0-9 . _ -');
   }
-  if (resumes > 0n && opener === '') throw invalidRequest('who resumes a session must name itself');
+  if (resumes > 0n && opener === '')
+    throw invalidRequest('a client that resumes a session must name its opener');
   return { opener, resumes };
 }
 
 /** @throws `session.invalid-request`, `log.invalid-batch` */
 export function mutationOf(message: MutationMessage | undefined): Omit<Mutation, 'snapshot'> {
-  if (message === undefined) throw invalidRequest('it must hold a mutation');
+  if (message === undefined) throw invalidRequest('it must contain a mutation');
   const { reset, truncate, entries, metadata } = message;
   const mutation = {
     ...(reset !== undefined && { reset }),
@@ -86,7 +87,7 @@ export function mutationOf(message: MutationMessage | undefined): Omit<Mutation,
 
 function entriesOf({ after, canonical }: Entries): NonNullable<Mutation['entries']> {
   const batch = parseCanonicalRun(canonical, after + 1n);
-  if (batch.count === 0) throw invalidRequest('entries must hold at least one entry');
+  if (batch.count === 0) throw invalidRequest('"entries" must not be empty');
   requireRisingTerms(batch);
   return { after, batches: [batch] };
 }
@@ -98,7 +99,7 @@ function requireRisingTerms(batch: EntryBatch): void {
     const term = termAt(batch, i);
     if (term < before) {
       const at = `at index ${batch.firstIndex + BigInt(i)} from ${before} to ${term}`;
-      throw invalidRequest(`terms must not fall along the log: ${at}`);
+      throw invalidRequest(`terms must not decrease along the log: ${at}`);
     }
     before = term;
   }
@@ -153,7 +154,9 @@ export function snapshotMetaOf(message: SnapshotMetadata | undefined): SnapshotM
   // The index after it is an i64 too.
   if (lastIncludedIndex < 0n || lastIncludedIndex >= maxIndex || lastIncludedTerm < 0n) {
     const given = `index ${lastIncludedIndex} of term ${lastIncludedTerm}`;
-    throw invalidRequest(`a snapshot must end within 0..${maxIndex - 1n}: it ends at ${given}`);
+    throw invalidRequest(
+      `a snapshot must end within 0..${maxIndex - 1n}, but this one ends at ${given}`,
+    );
   }
   return message;
 }

@@ -53,7 +53,7 @@ export async function writeSnapshot(
       writing?.served.requireAdmitted(writing.epoch);
       if (part === undefined) throw invalidRequest('a part of a snapshot must be of a known kind');
       if (part.$case === 'begin') {
-        if (writing !== null) throw invalidRequest('a snapshot begins once');
+        if (writing !== null) throw invalidRequest('the snapshot’s metadata was sent twice');
         const { replica, epoch, metadata } = part.value;
         const served = find(replicaOf(replica));
         const writer = await served.beginSnapshot(epoch, snapshotMetaOf(metadata));
@@ -63,7 +63,7 @@ export async function writeSnapshot(
       if (writing === null) throw invalidRequest('a snapshot must begin with its metadata');
       if (part.$case === 'end') return await publish(writing, part.value);
       if (part.$case === 'bytes') {
-        if (!writing.hasFile) throw invalidRequest('bytes must follow the file that they are of');
+        if (!writing.hasFile) throw invalidRequest('bytes must follow the header of their file');
         // An empty part says that the client is there: its state machine computes.
         if (part.value.length > 0) await writing.pipe.push(part.value);
         continue;
@@ -72,7 +72,7 @@ export async function writeSnapshot(
       await writing.pipe.begin({ ...file, bytes: 0, userMeta });
       writing.hasFile = true;
     }
-    throw invalidRequest('a snapshot must have an end: the stream ended before it');
+    throw invalidRequest('the stream ended before the end of the snapshot');
   } catch (error) {
     await writing?.pipe.abandon();
     throw error;

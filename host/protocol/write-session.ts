@@ -108,7 +108,9 @@ export class WriteSession {
 
   #give({ replica, epoch, sequence, mutation }: WriteRequest): Promise<void> {
     if (sequence <= this.#lastSequence) {
-      throw invalidRequest(`sequence must rise: ${sequence} follows ${this.#lastSequence}`);
+      throw invalidRequest(
+        `sequence numbers must increase, but ${sequence} follows ${this.#lastSequence}`,
+      );
     }
     this.#lastSequence = sequence;
     const served = this.#find(this.#nameOf(replica));

@@ -89,7 +89,8 @@ export function forgetReplica(
     for (const ref of instancesOf(record)) {
       const uris = urisNow(host.families, ref);
       const missing = await missingStorage(where, uris);
-      const but = ref.parkedTag === null ? ': a node that is configured with it starts on it' : '';
+      const but =
+        ref.parkedTag === null ? ', and a node that is configured with it would start on it' : '';
       const stays = `${instanceText(uris)} was kept${but}`;
       kept.push(missing === null ? stays : `${missing}, so nothing was deleted there`);
     }

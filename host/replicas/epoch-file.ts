@@ -34,7 +34,7 @@ export class EpochFile {
     await files.syncDirectory(dirname(path));
     const [, epoch, opener = ''] = form.exec(bytes?.toString('latin1') ?? '0\n') ?? [];
     if (epoch === undefined) {
-      throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is no epoch' });
+      throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is not an epoch' });
     }
     return new EpochFile(files, { path, epoch: BigInt(epoch), opener });
   }

@@ -117,7 +117,7 @@ export class HostedReplicas {
 
   #sayLate(late: ReadonlyMap<string, Promise<void>>): void {
     for (const name of late.keys()) {
-      const line = `${name} is not served yet: its disk has not answered; it is waited for`;
+      const line = `${name} is not served yet: waiting for its disk to respond`;
       this.#options.log(line, { replica: name }, 'warn');
     }
   }
@@ -141,7 +141,7 @@ export class HostedReplicas {
       await found.close();
     } catch (error) {
       const reason = messageOf(error);
-      const line = `${name} could not be closed as it should: ${reason}`;
+      const line = `${name} could not be closed cleanly: ${reason}`;
       this.#options.log(line, { replica: name }, 'warn');
     }
   }
@@ -173,7 +173,7 @@ export class HostedReplicas {
       const { options } = this.#find(name);
       const found = this.#all.get(name);
       if (found instanceof ServedReplica) {
-        const actual = 'its host must refuse it: it is served ("cutover" changes sides then)';
+        const actual = 'the storage host still serves it, so use "cutover" to change sides';
         const { side } = promotion;
         if (!found.isPoisoned && !(await isLost(found)))
           throw fail('promotion.refused', { replica: name, side, actual });
@@ -359,7 +359,7 @@ export class HostedReplicas {
       const cause = error instanceof Error ? error : new Error(String(error));
       this.#all.set(name, cause);
       if (hasCode(cause, 'replica.with-process')) {
-        log(`${name} is with its process`, { replica: name });
+        log(`${name} is owned by its process`, { replica: name });
         return;
       }
       const remedy = cause instanceof QuorumshiftError ? ` (${cause.definition.remedy})` : '';

@@ -101,7 +101,7 @@ async function whyNotMoved({ store, places }: Locating, known: InstanceUris) {
   const record = await store.read();
   const holder = await readHolder(store.files, store.directory.holder);
   const inUse = record && whyInUse(record);
-  return inUse ?? (holder?.by === 'process' ? null : 'the storage host had it when it was moved');
+  return inUse ?? (holder?.by === 'process' ? null : 'the storage host owned it when it was moved');
 }
 
 /** The record decides. After a crash, the next `Keep` brings the holder file up to date. */

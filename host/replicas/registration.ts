@@ -83,7 +83,7 @@ function parse(path: string, bytes: Buffer): InstanceUris {
   try {
     return registrationSchema.parse(JSON.parse(bytes.toString('utf8'))).uris;
   } catch (cause) {
-    const reason = 'it is no registration of a replica';
+    const reason = 'it is not a replica’s registration';
     throw fail('data.corrupt', { file: path, offset: 0, reason }, { cause });
   }
 }

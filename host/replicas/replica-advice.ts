@@ -54,7 +54,7 @@ function command({ name }: Advised, verb: string, rest = ''): string {
 }
 
 const withoutMirror =
-  'Mount or restore its disk and start the host again. If the state is lost for good, remove the node from its Raft group; "replica delete" then lets it start empty.';
+  'Mount or restore its disk and restart the storage host. If the state is permanently lost, remove the node from its Raft group; "replica delete" then lets it start empty.';
 
 function damaged(advised: Advised): Told {
   const { name, record } = advised;
@@ -62,7 +62,7 @@ function damaged(advised: Advised): Told {
   if (record?.mirror?.stage !== 'dual') return { situation: `${found} ${withoutMirror}`, next: [] };
   const promote = command(advised, 'promote', '--reason "…"');
   return {
-    situation: `${found} Repair it and start the host again, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
+    situation: `${found} Repair it and restart the storage host, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
     // A migration that waits notices the promotion only then.
     next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
   };
@@ -71,7 +71,7 @@ function damaged(advised: Advised): Told {
 /** Its migration has to be steered, not the host. `--local` works without Temporal too. */
 function owned({ name }: Advised, { id, phase }: NonNullable<BindingRecord['migration']>): Told {
   return {
-    situation: `Migration ${id} moves it, in phase ${phase}; the host accepts only its steps.`,
+    situation: `Migration ${id} owns it, in phase ${phase}. The storage host accepts only that migration's steps.`,
     next: [`quorumshift status ${name}`, `quorumshift status --local ${name}`],
   };
 }
@@ -114,7 +114,7 @@ function left(advised: Advised, former: NonNullable<BindingRecord['former']>): T
     };
   }
   return {
-    situation: `Only the primary is valid. ${at} was detached and is out of date: ${former.why}. Delete it, then make a new mirror.`,
+    situation: `Only the primary is valid. ${at} was detached and is out of date: ${former.why}. Delete it, then create a new mirror.`,
     next: [command(advised, 'drop'), command(advised, 'mirror', '<uri>')],
   };
 }
@@ -144,7 +144,7 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
     command(advised, 'promote', `--reason "…"${side === 'primary' ? ' --side primary' : ''}`);
   if (refusal.code === 'pair.diverged') {
     return {
-      situation: `It is not served, and nothing was undone: ${primary} and ${second} differ. Compare them, then continue from the right one alone.`,
+      situation: `It is not served, and nothing was undone: ${primary} and ${second} differ. Compare them, then continue from the correct one alone.`,
       next: [
         `quorumshift verify ${shortForm(record.primary)} ${shortForm(mirror.ref)}`,
         promote('mirror'),
@@ -155,7 +155,7 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const isMirror = concerns(refusal, mirror.ref);
   const [bad, good] = isMirror ? [second, primary] : [primary, second];
   return {
-    situation: `It is not served, and nothing was undone: ${bad} cannot be used as it is. Repair it and start the host again, or continue from ${good} alone, which received every write.`,
+    situation: `It is not served, and nothing was undone: ${bad} is not usable. Repair it and restart the storage host, or continue from ${good} alone, which received every write.`,
     next: [promote(isMirror ? 'primary' : 'mirror')],
   };
 }

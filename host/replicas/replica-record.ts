@@ -104,8 +104,8 @@ function requireFree({ replica, migration }: BindingRecord): void {
   throw fail('record.conflict', {
     action: 'serve',
     replica: replicaText(replica),
-    required: 'no migration may hold it stopped',
-    actual: `${migration.id} does, in phase ${migration.phase}`,
+    required: 'no migration may have stopped it',
+    actual: `${migration.id} has, and is in phase ${migration.phase}`,
   });
 }
 
@@ -120,7 +120,7 @@ export async function settleLeft(store: RecordStore, options: ServedReplicaOptio
   } catch (error) {
     const reason = messageOf(error);
     const replica = replicaText(store.replica);
-    log(`${replica}: its former mirror could not be put away: ${reason}`, { replica }, 'warn');
+    log(`${replica}: its former mirror could not be removed: ${reason}`, { replica }, 'warn');
   }
 }
 

@@ -380,7 +380,7 @@ export class ServedReplica {
       change === 'written'
         ? 'another process has written its storage'
         : 'files were removed or replaced in its storage';
-    const line = `${name}: ${what}, which is opened anew`;
+    const line = `${name}: ${what}, so it is reopened`;
     this.#options.log(line, { replica: name }, 'warn');
     if (change === 'replaced') await engine.watermark.advance();
     instance.poison(new Error(line));

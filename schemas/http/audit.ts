@@ -11,8 +11,8 @@ const filters = {
   action: text.exactOptional(),
   /** With what lies below it: `cluster/kv`; `replica/kv` has its members. */
   subject: text.exactOptional(),
-  since: moment.exactOptional().describe('written then or later'),
-  until: moment.exactOptional().describe('written before then'),
+  since: moment.exactOptional().describe('only lines written at or after this time'),
+  until: moment.exactOptional().describe('only lines written before this time'),
 };
 
 export const auditFilterSchema = z.strictObject({
@@ -27,12 +27,12 @@ export const auditEntrySchema = z
     id: z.string(),
     at: z.string(),
     by: z.string(),
-    role: z.string().nullable().describe('of the token; null for workflows and commands'),
+    role: z.string().nullable().describe('role of the token; null for workflows and commands'),
     action: z.string(),
     subject: z.string(),
     reason: z.string(),
     digests: z.array(z.string()),
-    outcome: z.string().nullable().describe('of a line that tells how an operation ended'),
+    outcome: z.string().nullable().describe('set in a line that records how an operation ended'),
     previous: z.string(),
     hash: z.string(),
   })
@@ -51,6 +51,8 @@ export const auditVerificationSchema = z
     problem: z.string().nullable(),
     explained: z
       .array(z.object({ line: z.number().int(), reason: z.string() }))
-      .describe('lines that are whole though their hash is not that of what they say, and why'),
+      .describe(
+        'lines that are intact although their hash does not match their content, with the reason',
+      ),
   })
   .meta({ id: 'AuditVerification' });

@@ -12,7 +12,7 @@ const agentSchema = z
   .object({
     agentId: z.string(),
     contractVersions: z.object({ min: z.number().int(), max: z.number().int() }),
-    version: z.string().describe('of its release'),
+    version: z.string().describe('version of the agent’s release'),
     nowMs: z.number().describe('its clock, milliseconds since 1970'),
     findings: z.array(findingSchema),
   })
@@ -50,7 +50,7 @@ export const hostListSchema = z
     items: z.array(
       z.object({
         host: z.string(),
-        agentId: z.string().nullable().describe('that the inventory demands'),
+        agentId: z.string().nullable().describe('the agent id that the inventory requires'),
         members: z.number().int(),
       }),
     ),

@@ -92,7 +92,7 @@ export const compareInventoryOperationSchema = operationOf(
           note: z.string(),
         }),
       )
-      .describe('at most 1,000, those that contradict it first'),
+      .describe('at most 1,000, with those that contradict the inventory first'),
   }),
 );
 

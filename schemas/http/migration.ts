@@ -112,7 +112,10 @@ export const findingSchema = z
     /** The error's, where it failed with one. */
     code: z.string().exactOptional(),
   })
-  .meta({ id: 'Finding', description: 'one preflight check: what was measured, which limit' });
+  .meta({
+    id: 'Finding',
+    description: 'one preflight check, with the measured value and the limit',
+  });
 
 const stepResultSchema = z
   .object({

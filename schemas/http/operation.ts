@@ -23,7 +23,7 @@ const operationFields = {
 export const operationSchema = z
   .object({
     ...operationFields,
-    result: z.unknown().describe('of its own kind; null until it is done'),
+    result: z.unknown().describe('the operation’s result; null until it is done'),
   })
   .meta({ id: 'Operation' });
 

@@ -9,7 +9,7 @@ const kind = z.enum(['fleet', 'cluster', 'replica']);
 const runNames = {
   kind,
   name: z.string().describe('a fleet or cluster, or `<cluster>/<member>`'),
-  id: z.string().nullable().describe('of its rollout or migration'),
+  id: z.string().nullable().describe('id of the rollout or migration'),
 };
 
 export const overviewSchema = z
@@ -20,12 +20,12 @@ export const overviewSchema = z
           kind,
           name: z.string(),
           waits: z.string().describe('the kind of the wait, such as `approval`'),
-          reason: z.string().nullable().describe('null where its workflow was not asked'),
+          reason: z.string().nullable().describe('null if the workflow was not queried'),
           remedy: z.string().nullable(),
           sinceMs: z.number().nullable(),
         }),
       )
-      .describe('what waits for a person, the most urgent first'),
+      .describe('runs that wait for an operator, the most urgent first'),
     runs: z
       .array(
         z.object({
@@ -39,7 +39,7 @@ export const overviewSchema = z
           fleet: z.string().nullable().describe('that a cluster belongs to'),
         }),
       )
-      .describe('under way; members of a cluster that is rolled out are left out'),
+      .describe('runs in progress, without the members of cluster rollouts'),
     isWhole: z.boolean().describe('false if there are more than are listed'),
     ended: z
       .array(
@@ -49,7 +49,7 @@ export const overviewSchema = z
           outcome: z.string().nullable().describe('such as `rolled-back`'),
         }),
       )
-      .describe('those that ended last'),
+      .describe('the runs that ended most recently'),
   })
   .meta({ id: 'Overview' });
 
@@ -57,6 +57,8 @@ export const identitySchema = z
   .object({
     name: z.string(),
     role: z.enum(roles),
-    authentication: z.enum(['token', 'proxy', 'none']).describe('how the request was recognized'),
+    authentication: z
+      .enum(['token', 'proxy', 'none'])
+      .describe('how the request was authenticated'),
   })
   .meta({ id: 'Identity' });

@@ -7,13 +7,13 @@ export const limitSchema = z.coerce
   .min(1)
   .max(200)
   .default(50)
-  .describe('at most so many');
+  .describe('maximum number of results');
 
 export const cursorSchema = z
   .string()
-  .regex(/^[A-Za-z0-9_-]{1,1200}$/, 'is no cursor')
+  .regex(/^[A-Za-z0-9_-]{1,1200}$/, 'is not a cursor')
   .exactOptional()
-  .describe('`next` of the page before, under the same filters');
+  .describe('the `next` value of the previous page, with the same filters');
 
 export function pageOf<Item extends z.ZodType>(item: Item) {
   return z.object({

@@ -7,7 +7,7 @@ import { proofFileNameSchema, proofSchema } from '../proof.ts';
 import { cursorSchema } from './paging.ts';
 
 export const proofFilterSchema = z.strictObject({
-  limit: z.coerce.number().int().min(1).max(30).default(30).describe('at most so many'),
+  limit: z.coerce.number().int().min(1).max(30).default(30).describe('maximum number of results'),
   cursor: cursorSchema,
 });
 
@@ -28,7 +28,9 @@ export const proofPageSchema = z
         digest: z
           .string()
           .nullable()
-          .describe('of a proof, as it is approved; null for a report, and for a damaged file'),
+          .describe(
+            'the proof’s digest, as used for approval; null for a report or a damaged file',
+          ),
         createdAt: z.string().nullable(),
       }),
     ),

@@ -8,7 +8,7 @@ export const journalFilterSchema = z.strictObject({
     .min(1)
     .max(Number.MAX_SAFE_INTEGER)
     .exactOptional()
-    .describe('`next` of the page before'),
+    .describe('the `next` value of the previous page'),
 });
 
 export const journalPageSchema = z
@@ -23,7 +23,7 @@ export const journalPageSchema = z
         what: z.string(),
       }),
     ),
-    next: z.number().int().nullable().describe('null at the end'),
+    next: z.number().int().nullable().describe('null on the last page'),
   })
   .meta({ id: 'JournalPage' });
 

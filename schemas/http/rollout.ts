@@ -87,7 +87,7 @@ const refusalSchema = z
     member: z.string().nullable(),
     reason: z.string(),
   })
-  .meta({ id: 'Refusal', description: 'why a group may not be touched now' });
+  .meta({ id: 'Refusal', description: 'why the group cannot safely lose a member now' });
 
 const memberSizeSchema = z.object({ mode: migrationModeSchema, entries: z.string(), bytes: count });
 
@@ -159,7 +159,10 @@ const memberStatusSchema = z
     standing: z
       .object({
         role: z.enum(['leader', 'follower', 'learner', 'candidate', 'unknown', 'unreachable']),
-        lag: z.string().nullable().describe('entries that it lacks of what is committed'),
+        lag: z
+          .string()
+          .nullable()
+          .describe('number of committed entries that the member is behind'),
         atMs: z.number().exactOptional().describe('when it was checked: milliseconds since 1970'),
       })
       .nullable()

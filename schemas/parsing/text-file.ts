@@ -74,7 +74,7 @@ export function decodeText(bytes: Buffer): TextFile {
     return { text, encoding };
   } catch (cause) {
     const name = encoding.toUpperCase();
-    throw new Error(`it begins as ${name} and is damaged: save it as UTF-8`, { cause });
+    throw new Error(`it starts like ${name} but is damaged: save it as UTF-8`, { cause });
   }
 }
 

@@ -55,11 +55,12 @@ class Conversion {
   readonly #anchors = new Map<string, Content>();
 
   of(node: unknown, depth: number): Content {
-    if (depth > maxDepth) throw new ContentFault(`it is more than ${maxDepth} deep`, startOf(node));
+    if (depth > maxDepth)
+      throw new ContentFault(`it is nested more than ${maxDepth} levels deep`, startOf(node));
     if (isAlias(node)) return this.#alias(node.source, startOf(node));
     const content = this.#plain(node, depth);
     if (content.size > maxExpanded) {
-      throw new ContentFault('its aliases stand for too much: split the file', startOf(node));
+      throw new ContentFault('its aliases expand to too much data: split the file', startOf(node));
     }
     if ((isMap(node) || isSeq(node) || isScalar(node)) && node.anchor !== undefined) {
       this.#anchors.set(node.anchor, content);
@@ -98,7 +99,7 @@ class Conversion {
   #alias(name: string, offset: number): Content {
     const content = this.#anchors.get(name);
     if (content !== undefined) return content;
-    throw new ContentFault(`the alias "*${name}" names nothing that ends before it`, offset);
+    throw new ContentFault(`the alias "*${name}" refers to no complete anchor before it`, offset);
   }
 }
 

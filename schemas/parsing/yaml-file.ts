@@ -204,13 +204,14 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
     const comment = falseComment.exec(found.text);
     if (comment !== null) {
       const offset = comment.index + comment[0].length - 2;
-      return refused([at(offset, 'a comment begins with "#": write that, or remove the comment')]);
+      return refused([at(offset, 'comments start with "#": use that, or remove the comment')]);
     }
   }
   if (syntax.length > 0) {
     return refused(syntax.map(({ pos, message }) => at(pos[0], message)));
   }
-  if (document.contents === null) return refused([at(0, 'there is nothing but comments or space')]);
+  if (document.contents === null)
+    return refused([at(0, 'it contains only comments or white space')]);
   const { value, problems } = contentOf(document.contents);
   if (problems.length > 0) {
     return refused(problems.map(({ offset, message }) => at(offset, message)));
@@ -259,7 +260,10 @@ function flatten(issue: z.core.$ZodIssue, above: readonly (string | number)[] = 
     ...issue.path.map((part) => (typeof part === 'number' ? part : String(part))),
   ];
   if (issue.code === 'unrecognized_keys') {
-    return issue.keys.map((key) => ({ path: [...path, key], message: `"${key}" is no known key` }));
+    return issue.keys.map((key) => ({
+      path: [...path, key],
+      message: `"${key}" is not a known key`,
+    }));
   }
   if (issue.code === 'invalid_key') {
     return issue.issues.map(({ message }) => ({ path, message }));

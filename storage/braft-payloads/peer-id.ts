@@ -69,5 +69,5 @@ export function normalisePeerText(text: string): string {
 export function votedForProblem(bytes: Uint8Array): string | null {
   const text = Buffer.from(bytes).toString('latin1');
   const fits = strict.test(text) && parsePeerId(text) !== null;
-  return fits ? null : `"${text}" is no braft peer (IPv4:port:idx:role)`;
+  return fits ? null : `"${text}" is not a braft peer (IPv4:port:idx:role)`;
 }

@@ -68,9 +68,9 @@ function gains(packed: Buffer, content: Buffer): boolean {
  * @throws Error saying what is wrong
  */
 export function unpack(packed: Buffer, maxBytes: number, native = nativePart): Buffer {
-  if (packed.length < 4) throw new Error('it is cut short');
+  if (packed.length < 4) throw new Error('it is truncated');
   const bytes = packed.readUInt32LE();
-  if (bytes > maxBytes) throw new Error(`it states ${bytes} bytes where ${maxBytes} are the most`);
+  if (bytes > maxBytes) throw new Error(`it declares ${bytes} bytes, and the limit is ${maxBytes}`);
   if (native !== null) {
     const target = Buffer.allocUnsafeSlow(bytes);
     buffersSpent(bytes);

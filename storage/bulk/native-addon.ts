@@ -144,15 +144,14 @@ function load(): Loaded {
   const without = (missing: string): Loaded => ({ part: null, missing });
   if (process.env[variable] === 'off') return without(`${variable}=off is set`);
   const path = nativeFile('.node');
-  if (!existsSync(path))
-    return without(`there is no native part for ${platform} in this installation`);
+  if (!existsSync(path)) return without(`this installation has no native addon for ${platform}`);
   try {
     const part = createRequire(import.meta.url)(path) as NativePart & {
       readonly INTERFACE_VERSION: number;
     };
     if (part.INTERFACE_VERSION === interfaceVersion) return { part, missing: null };
-    return without('its native part is of another release ("npm run build:native" builds it)');
+    return without('the native addon is from another release ("npm run build:native" rebuilds it)');
   } catch (error) {
-    return without(`its native part cannot be loaded: ${messageOf(error)}`);
+    return without(`the native addon cannot be loaded: ${messageOf(error)}`);
   }
 }

@@ -97,12 +97,12 @@ function decode<Output>(
 ): Output {
   const { name, stored, schema } = record;
   const seal = stored && checkSeal(stored);
-  if (seal === 'wrong') throw damagedRecord(file, { name, fault: 'differs from its checksum' });
+  if (seal === 'wrong') throw damagedRecord(file, { name, fault: 'does not match its checksum' });
   try {
     const value: unknown = JSON.parse(stored?.toString('utf8') ?? 'null');
     return seal === 'absent' ? (schema.strict().parse(value) as Output) : schema.parse(value);
   } catch (cause) {
-    const fault = 'does not have the form of its format';
+    const fault = 'is malformed';
     throw damagedRecord(file, { name, fault }, { cause });
   }
 }

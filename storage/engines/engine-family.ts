@@ -86,7 +86,7 @@ export function engineFamily(definition: EngineDefinition): Family {
 
 function directoryOf(uris: InstanceUris): string {
   if (uris.meta !== uris.log || uris.snapshot !== uris.log) {
-    const reason = 'log, metadata and snapshot lie in one directory: give one URI';
+    const reason = 'log, metadata and snapshot share one directory, so use one URI';
     throw fail('uri.invalid', { uri: `${uris.log}, ${uris.meta}, ${uris.snapshot}`, reason });
   }
   return absolutePath(parseUri(uris.log).parameter);
@@ -95,15 +95,15 @@ function directoryOf(uris: InstanceUris): string {
 async function occupiedPlace(files: FileLayer, path: string): Promise<string | null> {
   const stat = await files.stat(path);
   if (stat === null) return null;
-  if (stat.kind === 'file') return (await readFence(files, path)) ? null : 'a file is there';
+  if (stat.kind === 'file') return (await readFence(files, path)) ? null : 'the path is a file';
   const names = await files.list(path).catch((error: unknown) => {
     if (isErrno(error, 'ENOTDIR') || isErrno(error, 'ENOENT')) return null;
     throw error;
   });
-  if (names === null) return 'something that is no directory is there';
-  if (names.includes(stagingMarkerName)) return 'an unfinished import is there';
+  if (names === null) return 'the path is not a directory';
+  if (names.includes(stagingMarkerName)) return 'it contains an unfinished import';
   const [name] = names.filter((found) => found !== `${stagingMarkerName}.tmp`);
-  return name === undefined ? null : `"${name}" lies in it`;
+  return name === undefined ? null : `it contains "${name}"`;
 }
 
 /** One opening of one place. If anything fails, it is closed in reverse order. */
@@ -180,7 +180,7 @@ class EnginePlace {
       await refuseFenced(this.#files, { instance, path: this.#directory });
     }
     if (directory === null || directory.kind === 'file') {
-      const actual = directory === null ? 'no such directory' : 'a file is there';
+      const actual = directory === null ? 'no such directory' : 'the path is a file';
       throw fail('instance.missing', { instance, actual });
     }
     await this.#lock({ kind: mode === 'read-only' ? 'shared' : 'exclusive', action: 'open' });
@@ -241,7 +241,7 @@ class EnginePlace {
     if (stat === null) await makeDirectories(this.#files, this.#directory);
     const instance = this.#uris.log;
     if (stat?.kind === 'file') {
-      throw fail('instance.not-empty', { action, instance, actual: 'a file is there' });
+      throw fail('instance.not-empty', { action, instance, actual: 'the path is a file' });
     }
     await this.#lock({ kind: 'exclusive', action });
     const marker = await readStagingMarker(this.#files, this.#directory);
@@ -293,7 +293,7 @@ class EnginePlace {
     refuseNewerFormat(this.#database, { format }, this.#formatNamed(piecesVersion));
     const known = [...earlierVersions, this.#definition.formatVersion, piecesVersion];
     if (!known.some((version) => format === this.#formatNamed(version))) {
-      const reason = `its format must be ${this.#format}: it is ${format}`;
+      const reason = `its format is ${format} instead of ${this.#format}`;
       throw fail('data.corrupt', { file: this.#database, offset: 0, reason });
     }
     return records;

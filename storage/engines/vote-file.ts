@@ -80,7 +80,7 @@ export class VoteFile {
     if (stored === null) return { write: write ?? 0, meta };
     if (write === null) return { write: stored.write, meta: this.#newerVote(meta, stored.meta) };
     if (write < stored.acknowledged) {
-      const reason = `it ends at its write ${write}, and write ${stored.acknowledged} was acknowledged`;
+      const reason = `it ends at write ${write}, but write ${stored.acknowledged} was acknowledged`;
       throw fail('data.corrupt', { file: this.#directory, offset: 0, reason });
     }
     return write < stored.write ? stored : { write, meta };

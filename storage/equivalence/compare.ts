@@ -273,5 +273,5 @@ function reportOf(
 function summarise(difference: Difference): string {
   const { part, kind, index, path, a, b } = difference;
   const place = index === null ? ` ${path}` : ` at index ${index}`;
-  return `${part}${place} (${kind}): ${a} against ${b}`;
+  return `${part}${place} (${kind}): ${a} versus ${b}`;
 }

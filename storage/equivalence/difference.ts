@@ -13,11 +13,10 @@ type Kind = Difference['kind'];
 
 const remedies: Readonly<Record<Kind, string>> = {
   structural:
-    'Do not cut over: something is missing on one side. Discard the target and copy again.',
+    'Do not cut over, because data is missing on one side. Discard the target and copy again.',
   content:
-    'Do not cut over: one side is altered or damaged. Discard the target and copy again; if it stays, compare the source with its peers.',
-  freshness:
-    'One side is behind: make sure that nothing writes to the source any more, then copy again.',
+    'Do not cut over, because one side is altered or damaged. Discard the target and copy again. If the difference persists, compare the source with its peers.',
+  freshness: 'One side is behind. Make sure that nothing writes to the source, then copy again.',
 };
 
 /** The first entry that differs, one to a batch; null where one side has none. */

@@ -77,7 +77,7 @@ export async function readProof(files: FileLayer, path: string): Promise<Proof |
   const json = parseJson(bytes);
   refuseNewerFormat(path, json, proofSchema.shape.format.value);
   const parsed = proofSchema.safeParse(json);
-  if (!parsed.success) throw noProof(path, 'it is no proof');
+  if (!parsed.success) throw noProof(path, 'it is not a proof');
   const proof = parsed.data;
   if (proof.source.digest !== proof.target.digest) throw noProof(path, 'its two digests differ');
   return proof;

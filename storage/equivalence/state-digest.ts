@@ -54,6 +54,6 @@ function requireSameLog(instance: Instance, resume: LogDigestState): void {
   if (BigInt(resume.firstIndex) === firstIndex && next <= lastIndex + 1n) return;
   throw fail('image.resume-mismatch', {
     action: `digest of "${instance.uris.log}"`,
-    actual: `${resume.firstIndex}..${next - 1n} was digested, ${firstIndex}..${lastIndex} is there`,
+    actual: `${resume.firstIndex}..${next - 1n} was digested, but the log holds ${firstIndex}..${lastIndex}`,
   });
 }

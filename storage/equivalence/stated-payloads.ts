@@ -33,6 +33,6 @@ export async function checkStated(instance: Instance, batch: EntryBatch): Promis
   if (stated === undefined || stated.every((crc, i) => crc === crc32c(payloadAt(batch, i)))) return;
   // Read again, and checked by the reader, which knows where it lies.
   for await (const again of instance.read(batch.firstIndex, lastIndexOf(batch))) void again;
-  const reason = `a payload of ${batch.firstIndex}..${lastIndexOf(batch)} was read damaged`;
+  const reason = `a payload of ${batch.firstIndex}..${lastIndexOf(batch)} is damaged`;
   throw fail('data.corrupt', { file: instance.uris.log, offset: 0, reason });
 }

@@ -39,7 +39,7 @@ export async function readSealed(files: FileLayer, path: string, format: string)
   const head = bytes.subarray(0, end).toString('latin1');
   refuseNewerFormat(path, { format: head.split(' ')[0] }, format);
   if (head !== `${format} ${checksumText(body)}\n`) {
-    const reason = `it is no intact ${format}`;
+    const reason = `it is not an intact ${format} file`;
     throw fail('data.corrupt', { file: path, offset: 0, reason });
   }
   return JSON.parse(body.toString('utf8'));

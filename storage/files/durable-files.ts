@@ -27,7 +27,7 @@ export async function readWhole(
       throw fail('data.corrupt', {
         file: path,
         offset: maxBytes,
-        reason: `it has ${size} bytes where at most ${maxBytes} are possible`,
+        reason: `it has ${size} bytes, and the limit is ${maxBytes}`,
       });
     }
     const bytes = Buffer.alloc(size);

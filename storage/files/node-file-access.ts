@@ -209,7 +209,7 @@ export function ownerProblem({ uid, gid }: PathAccess): string | null {
   const groups = [process.getegid?.() ?? gid, ...(process.getgroups?.() ?? [])];
   if ((own === uid && groups.includes(gid)) || mayChangeOwners()) return null;
   const whose = `${nameIn('/etc/passwd', uid)}, group ${nameIn('/etc/group', gid)}`;
-  return `its files are those of user ${whose}; this process runs as ${nameIn('/etc/passwd', own)} and cannot give files to others`;
+  return `its files belong to user ${whose}, and this process runs as ${nameIn('/etc/passwd', own)} and cannot change their owner`;
 }
 
 /** CAP_CHOWN, the first of capabilities(7): root may lack it in a container. */

@@ -224,10 +224,10 @@ async function stat(path: string): Promise<FileStat | null> {
 
 /** What renameat2(2) and overlayfs's documentation say about them. */
 const unsupportedExchange: ReadonlyMap<string, string> = new Map([
-  ['EINVAL', 'this file system cannot'],
-  ['ENOSYS', 'this kernel cannot'],
-  ['ENOTSUP', 'this file system cannot'],
-  ['EXDEV', 'it lies on another file system, or in a lower layer of overlayfs'],
+  ['EINVAL', 'this file system does not support it'],
+  ['ENOSYS', 'this kernel does not support it'],
+  ['ENOTSUP', 'this file system does not support it'],
+  ['EXDEV', 'it is on another file system, or in a lower layer of overlayfs'],
   ['EBUSY', 'it is a mount point'],
 ]);
 

@@ -57,7 +57,7 @@ function parseMarker(path: string, bytes: Buffer): StagingMarker {
     if (marker.format === 'quorumshift-staging/1') return marker;
   } catch (cause) {
     if (hasCode(cause, 'format.newer')) throw cause;
-    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is no JSON' }, { cause });
+    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is not JSON' }, { cause });
   }
   throw fail('data.corrupt', { file: path, offset: 0, reason: 'its format is unknown' });
 }

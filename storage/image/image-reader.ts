@@ -143,10 +143,10 @@ class SectionDecoder {
     reader.end();
     const cut = this.#header?.cut;
     if (cut?.firstIndex !== range.firstIndex || cut.lastIndex !== range.lastIndex) {
-      throw reader.corrupt('its range is not that of its header');
+      throw reader.corrupt('its range does not match its header');
     }
     if (range.firstIndex < 0n || range.lastIndex < range.firstIndex - 1n) {
-      throw reader.corrupt(`${range.firstIndex}..${range.lastIndex} is no range`);
+      throw reader.corrupt(`${range.firstIndex}..${range.lastIndex} is not a valid range`);
     }
     this.#range = range;
     this.#nextIndex = range.firstIndex;
@@ -156,7 +156,7 @@ class SectionDecoder {
   #decodeMeta(frame: Frame): ImageSection {
     const meta = decodeMeta(frame.stored, frame.offset);
     if (meta.term !== this.#header?.cut.term) {
-      throw corrupt(frame.offset, 'its term is not that of its header');
+      throw corrupt(frame.offset, 'its term does not match its header');
     }
     return { kind: 'meta', meta };
   }
@@ -166,7 +166,7 @@ class SectionDecoder {
     if (batch === null) return null;
     if (batch.count === 0) throw corrupt(frame.offset, 'a chunk of the log is empty');
     if (lastIndexOf(batch) > this.#range.lastIndex) {
-      throw corrupt(frame.offset, `an entry lies beyond the range, at ${lastIndexOf(batch)}`);
+      throw corrupt(frame.offset, `entry ${lastIndexOf(batch)} is beyond the range`);
     }
     this.#nextIndex = lastIndexOf(batch) + 1n;
     return { kind: 'entries', batch };
@@ -203,7 +203,7 @@ class SectionDecoder {
     reader.end();
     const meta = bytes && decodeSnapshotMeta(bytes, frame.offset);
     if ((meta?.lastIncludedIndex ?? null) !== (this.#header?.cut.snapshotIndex ?? null)) {
-      throw corrupt(frame.offset, 'its snapshot is not that of its header');
+      throw corrupt(frame.offset, 'its snapshot does not match its header');
     }
     this.#hasSnapshot = meta !== null;
     return { kind: 'snapshot', meta };
@@ -212,7 +212,7 @@ class SectionDecoder {
   #decodeFile(frame: Frame): ImageSection {
     this.#requireFileEnd(frame.offset);
     const file = decodeSnapshotFile(frame.stored, frame.offset);
-    if (!this.#hasSnapshot) throw corrupt(frame.offset, 'a file comes without a snapshot');
+    if (!this.#hasSnapshot) throw corrupt(frame.offset, 'it has a file but no snapshot');
     if (this.#file !== null && compareTextBytes(this.#file.path, file.path) >= 0) {
       throw corrupt(frame.offset, `file "${file.path}" is out of order`);
     }
@@ -224,13 +224,14 @@ class SectionDecoder {
   #decodeFileBytes(frame: Frame, bytes: Buffer): ImageSection {
     this.#fileMissing -= bytes.length;
     if (bytes.length === 0) throw corrupt(frame.offset, 'a chunk of a file is empty');
-    if (this.#fileMissing < 0) throw corrupt(frame.offset, 'a file has more bytes than it says');
+    if (this.#fileMissing < 0)
+      throw corrupt(frame.offset, 'a file has more bytes than it declares');
     return { kind: 'fileBytes', bytes };
   }
 
   #requireFileEnd(offset: number): void {
     if (this.#fileMissing === 0) return;
-    throw corrupt(offset, `file "${this.#file?.path}" lacks ${this.#fileMissing} bytes`);
+    throw corrupt(offset, `file "${this.#file?.path}" is missing ${this.#fileMissing} bytes`);
   }
 }
 
@@ -249,7 +250,7 @@ function contentOf(frame: Frame, memory: FrameMemory): Buffer {
     throw corrupt(frame.offset, `a chunk cannot be decompressed: ${text}`);
   }
   if (content.length === frame.contentBytes) return content;
-  throw corrupt(frame.offset, 'a chunk has another size than its header says');
+  throw corrupt(frame.offset, 'a chunk’s size does not match its header');
 }
 
 /** An entry that comes in several chunks. */
@@ -302,6 +303,6 @@ function requireTrailer(
   const same =
     JSON.stringify(counts) === JSON.stringify(trailer.counts) &&
     JSON.stringify({ root: digest.root, ...digest.parts }) === JSON.stringify(trailer.digests);
-  if (!same) throw corrupt(offset, 'its counts or digests are not those of what it holds');
+  if (!same) throw corrupt(offset, 'its counts or digests do not match its content');
   return found;
 }

@@ -54,8 +54,8 @@ async function requireAbsent(files: FileLayer, path: string): Promise<void> {
     directory: 'a directory',
     other: 'a link, a socket or a device',
   };
-  const actual = `${what[found.kind]} is there`;
-  throw fail('instance.not-empty', { action: 'write image', instance: path, actual });
+  const actual = `the path is ${what[found.kind]}`;
+  throw fail('instance.not-empty', { action: 'write the image to', instance: path, actual });
 }
 
 /** Temporary files of exports that died: nobody holds their lock. */

@@ -42,7 +42,7 @@ async function openImage(files: FileLayer, path: string): Promise<FileHandle> {
     throw fail('instance.missing', { instance: path, actual: 'there is no such file' });
   }
   if (stat.kind === 'directory') {
-    throw fail('instance.missing', { instance: path, actual: 'it is a directory, no image' });
+    throw fail('instance.missing', { instance: path, actual: 'it is a directory' });
   }
   return files.open(path, 'read');
 }
@@ -112,7 +112,7 @@ export class ByteCursor {
   async fill(target: Buffer): Promise<void> {
     const got = await this.#bytes.read(target);
     this.offset += got;
-    if (got < target.length) throw corrupt(this.offset, 'it ends before it is whole');
+    if (got < target.length) throw corrupt(this.offset, 'it is truncated');
   }
 
   async atEnd(): Promise<boolean> {

@@ -78,7 +78,7 @@ export function importNote(staging: StagingInstance): ImportNote | null {
   if (progress === null) return null;
   const note = progress.note as Partial<ImportNote>;
   if (note.format === noteFormat) return note as ImportNote;
-  throw mismatch('what is staged there was not written by an import');
+  throw mismatch('the staged data was not written by an import');
 }
 
 function mismatch(actual: string): Error {
@@ -180,7 +180,7 @@ class StateImporter {
     const same =
       entryHash(sliceBatch(batch, batch.count - 1, batch.count)) === lastEntry &&
       (digester === undefined || digester.log.root().toString('hex') === prefix);
-    if (!same) throw mismatch(`the log up to entry ${this.#appended} is another one`);
+    if (!same) throw mismatch(`the log up to entry ${this.#appended} is different`);
   }
 
   async #append(batch: EntryBatch): Promise<void> {
@@ -196,7 +196,7 @@ class StateImporter {
   async #beginSnapshot(meta: SnapshotMeta | null): Promise<void> {
     this.#snapshot = snapshotName(meta);
     const staged = this.#found?.snapshot ?? null;
-    if (staged !== null && staged !== this.#snapshot) throw mismatch('the snapshot is another one');
+    if (staged !== null && staged !== this.#snapshot) throw mismatch('the snapshot is different');
     if (meta === null || this.#options.keepsSnapshot === true) return;
     this.#files = new SnapshotPipe(await this.#staging.snapshot(meta));
   }

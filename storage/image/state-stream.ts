@@ -176,7 +176,7 @@ async function* readFile(
     throw fail('data.corrupt', {
       file: `${instance.uris.snapshot} (${file.path})`,
       offset: Math.min(total, file.bytes),
-      reason: `it has ${total} bytes where its snapshot lists ${file.bytes}`,
+      reason: `it has ${total} bytes, but its snapshot lists ${file.bytes}`,
     });
   }
 }

@@ -24,7 +24,7 @@ export async function writerOf(path: string): Promise<string | null> {
     if (!(await writes(pid, { dev, ino }))) continue;
     return pid === process.pid ? null : `pid ${pid} (${programOf(pid)})`;
   }
-  return `a process that may not be looked at here ("fuser -v ${path}" as root names it)`;
+  return `a process that cannot be inspected (run "fuser -v ${path}" as root to find it)`;
 }
 
 async function writes(pid: number, file: { dev: number; ino: number }): Promise<boolean> {

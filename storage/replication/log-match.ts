@@ -56,9 +56,9 @@ export async function requireSameTail(
   for await (const [mine, other] of sideBySide({ a: primary, b: mirror, ...range })) {
     bytes += mine.bytes.length;
     if (maxBytes !== null && bytes > maxBytes) {
-      const given = `one before entries ${start}..${p.lastIndex}`;
+      const given = `a proof from before entries ${start}..${p.lastIndex}`;
       throw fail('proof.stale', {
-        present: `one after which at most ${maxBytes} bytes changed`,
+        present: `a proof after which at most ${maxBytes} bytes changed`,
         given,
       });
     }

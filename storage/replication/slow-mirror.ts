@@ -38,7 +38,7 @@ export class SlowMirrorWatch {
     if (lag.p99Ms <= p99Ms) this.#slowSince = null;
     else this.#slowSince ??= now;
     if (this.#slowSince === null || now - this.#slowSince < forMs) return null;
-    const took = `p99 was ${lag.p99Ms.toFixed(0)} ms above the primary's, of ${lag.count} appends`;
-    return `it was too slow for ${forMs} ms: its ${took}, where ${p99Ms} ms are allowed`;
+    const took = `p99 was ${lag.p99Ms.toFixed(0)} ms above the primary's over ${lag.count} appends`;
+    return `it was too slow for ${forMs} ms: its ${took}, and the limit is ${p99Ms} ms`;
   }
 }

@@ -20,8 +20,9 @@ export function snapshotPathFault(path: string): string | null {
   if (path.includes('\0')) return 'it has a zero byte';
   if (Buffer.byteLength(path) > maxPathBytes) return `it has more than ${maxPathBytes} bytes`;
   for (const name of path.split('/')) {
-    if (name === '..') return 'it has the part ".."';
-    if (Buffer.byteLength(name) > maxNameBytes) return `a part has more than ${maxNameBytes} bytes`;
+    if (name === '..') return 'it has the component ".."';
+    if (Buffer.byteLength(name) > maxNameBytes)
+      return `a component has more than ${maxNameBytes} bytes`;
   }
   return placeInTree(path) === '' ? "it is the snapshot's own directory" : null;
 }

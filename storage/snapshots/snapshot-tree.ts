@@ -207,7 +207,7 @@ export class SnapshotTrees {
         at += got;
         // The last piece counts only with the whole file's checksum.
         if (at === listed.bytes && checksum !== listed.crc32) {
-          throw damaged(full, { offset: 0, reason: 'its checksum is not the listed one' });
+          throw damaged(full, { offset: 0, reason: 'it does not match its listed checksum' });
         }
         yield bytes;
       }

@@ -26,7 +26,7 @@ export function requestedUris(
     for (const path of pathsIn(named)) {
       requireExpanded(uri, path);
       if (path.startsWith('/')) continue;
-      throw fail('uri.invalid', { uri, reason: `its path must begin with "/": it is "${path}"` });
+      throw fail('uri.invalid', { uri, reason: `its path "${path}" must begin with "/"` });
     }
   }
   return uris;
@@ -58,7 +58,7 @@ function requireSamePlaces(
   const found = family.places(absolute).map(({ path }) => path);
   const lost = family.places(uris).find(({ path }) => !found.includes(path));
   if (lost === undefined) return;
-  const reason = `white space is dropped from a ${family.name} path, as braft does it, and "${lost.path}" has some: use a directory without`;
+  const reason = `"${lost.path}" contains white space, which a ${family.name} path drops as braft does; use a directory without it`;
   throw fail('uri.invalid', { uri: uris.log, reason });
 }
 
@@ -69,6 +69,6 @@ function namedUris({ log, meta, snapshot }: InstanceUris): string[] {
 function requireExpanded(uri: string, path: string): void {
   const [, found, user = found] = unexpanded.exec(path) ?? [];
   if (user === undefined) return;
-  const reason = `nothing replaces "${user}" in a URI: write the directory itself`;
+  const reason = `"${user}" is not expanded in a URI, so write the full path`;
   throw fail('uri.invalid', { uri, reason });
 }

@@ -57,6 +57,9 @@ function followed(path: string): string {
     return realpathSync(path);
   } catch (error) {
     if (!isErrno(error, 'ENOENT')) throw error;
-    throw fail('uri.invalid', { uri: path, reason: 'this link leads nowhere, and ".." follows' });
+    throw fail('uri.invalid', {
+      uri: path,
+      reason: 'the path has ".." after a dangling symbolic link',
+    });
   }
 }

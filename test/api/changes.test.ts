@@ -201,8 +201,11 @@ describe.skipIf(missing('temporal'))('changes through the API', () => {
   test('it is listed, page by page, and by its filters; finalized, it says so', async () => {
     const resumed = await api.change('POST', `${place()}/resume`, { body: { reason: 'go on' } });
     expect((await api.ended(resumed.body.id)).state).toBe('done');
-    const completed = await api.change('POST', `${place()}/complete`);
-    expect((await api.ended(completed.body.id)).state).toBe('done');
+    const finalized = await api.change('POST', `${place()}/finalize`);
+    expect((await api.ended(finalized.body.id)).state).toBe('done');
+    // The audit log keeps the action's former name, by which programs filter.
+    const audited = await api.get('/v1/audit?action=migration.complete');
+    expect(audited.body['items']).not.toEqual([]);
     await expect(environment.outcome()).resolves.toMatchObject({ outcome: 'finalized' });
     await eventually('visibility to have it', async () => {
       const query = `cluster=${environment.replica.cluster}&state=completed&limit=1`;

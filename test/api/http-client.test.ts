@@ -123,7 +123,7 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     await expect(client.status({ cluster: 'kv', member: 'nobody' })).rejects.toMatchObject({
       code: 'migration.not-found',
       details: { replica: 'kv/nobody' },
-      message: 'Cannot find migration of replica kv/nobody',
+      message: 'Cannot find a migration of replica kv/nobody',
     });
     await expect(client.complete(environment.replica)).rejects.toMatchObject({
       code: 'migration.illegal-action',

@@ -205,7 +205,7 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
       expect(refused.body).toMatchObject({ code: 'api.overloaded', retryable: true });
       expect(refused.headers.get('retry-after')).toBe('1');
       const cutOff = await Promise.all(sockets.map((socket) => once(socket, 'data')));
-      expect(String(cutOff[0])).toContain('it must have come wholly within 30 s');
+      expect(String(cutOff[0])).toContain('it did not arrive completely within 30 s');
       await eventually('it to take requests again', async () => {
         return (await api.get('/v1/hosts')).status === 200;
       });

@@ -88,7 +88,9 @@ describe.skipIf(missing('temporal'))('roles', () => {
         if (asking.some((one) => one === approval)) {
           expect(refused.body).toMatchObject({ code: 'auth.approval', status: 403 });
           expect(refused.body.detail).toContain(`policy.approval "${approval}"`);
-          expect(refused.body.detail).toContain('role approve or more: it has operate');
+          expect(refused.body.detail).toContain(
+            'role approve or higher, and the token has operate',
+          );
         }
         expect((await ask(approver, '')).status).not.toBe(403);
         expect((await ask(operator, '?dryRun=true')).status).not.toBe(403);
@@ -124,6 +126,8 @@ describe.skipIf(missing('temporal'))('roles', () => {
       });
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
+      // The page names the former name of finalize in a sentence.
+      .filter(({ url }) => !url.endsWith('/complete'))
       .map(({ method, url, role }) => {
         const path = url.replaceAll(/:(\w+)/g, '{$1}');
         return `${method} ${path} ${role ?? 'NO ROLE'}`;

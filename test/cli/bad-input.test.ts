@@ -60,7 +60,7 @@ describe('what a user gets wrong', () => {
     for (const [given, own] of misnamed) {
       const { code, stderr } = await runCli(['inspect', given]);
       expect(stderr).toContain(`error [instance.misnamed] Cannot open "${given}"`);
-      expect(stderr).toContain(`that is ${own}\n`);
+      expect(stderr).toContain(`at that path is ${own}\n`);
       expect(code).toBe(3);
     }
   });
@@ -69,7 +69,7 @@ describe('what a user gets wrong', () => {
     const cwd = join(directory, 'my node');
     unpackFixture('full-1', join(cwd, 'a'));
     const inspected = await runCli(['inspect', 'local://./a'], { cwd });
-    expect(inspected.stderr).toMatch(/error \[uri\.invalid\].*white space is dropped/);
+    expect(inspected.stderr).toMatch(/error \[uri\.invalid\].*contains white space/);
     const imported = await runCli(['import', '--image', image, 'local://./b'], { cwd });
     expect(imported.code).toBe(2);
     expect(await readdir(directory)).not.toContain('mynode');
@@ -99,9 +99,9 @@ describe('what a user gets wrong', () => {
     [
       'a replacement of what no record knows',
       ['start', 'kv/n1', '--host', 'm1', '--standalone', '--binary'],
-      /--source is needed: no record at .*kv\/n1/,
+      /--source is required, because there is no record of .*kv\/n1/,
     ],
-    ['a name that is no replica', ['pause', 'n1'], /no replica/],
+    ['a name that is no replica', ['pause', 'n1'], /not a replica name/],
   ])('%s is a usage error, told as every other', async (_what, args, says) => {
     const { code, said } = await refusal(args);
     expect(code).toBe(2);
@@ -220,8 +220,8 @@ sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 describe.skipIf(missing('python3'))('the question of complete, on a terminal', () => {
   test.each([
-    ['Ctrl-C', '\u0003', 'no name was typed, nothing is finalized'],
-    ['Ctrl-D', '\u0004', 'no name was typed, nothing is finalized'],
+    ['Ctrl-C', '\u0003', 'no name was typed, nothing was finalized'],
+    ['Ctrl-D', '\u0004', 'no name was typed, nothing was finalized'],
     ['another name', 'kv/n2\r', '"kv/n2" is not kv/n1'],
   ])('answered by %s finalizes nothing, and says so', async (_what, typed, said) => {
     const command = [process.execPath, program, 'complete', 'kv/n1'];

@@ -27,7 +27,7 @@ test('bash completes commands, those below them, and their options', async () =>
   onTestFinished(() => rm(directory, { recursive: true }));
   const script = join(directory, 'quorumshift');
   await writeFile(script, (await runCli(['completion', 'bash'])).stdout);
-  expect(await offered(script, 'quorumshift comp')).toEqual(['complete', 'completion']);
+  expect(await offered(script, 'quorumshift fi')).toEqual(['finalize']);
   expect(await offered(script, 'quorumshift cluster --api x pa')).toEqual(['pause']);
   expect(await offered(script, 'quorumshift rollback kv/n1 --rea')).toEqual(['--reason']);
 });

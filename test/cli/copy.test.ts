@@ -100,7 +100,7 @@ test('a source that a process writes is refused, and the process is named', asyn
 test('a source that has lost term and vote is copied only by force [FAM-10]', async () => {
   await rm(join(directory, 'a/raft_meta/raft_meta'));
   const { stderr } = await cli('copy', source, at('sqlite', 'b'));
-  expect(stderr).toMatch(/state.unsound.*the term on record is 1, but the log has term \d+/);
+  expect(stderr).toMatch(/state.unsound.*the stored term is 1, but the log has term \d+/);
   expect(await readdir(directory)).toEqual(['a']);
   const forced = await cli('copy', source, at('sqlite', 'b'), '--force');
   expect(forced).toMatchObject({ code: 0, stderr: expect.stringContaining('no node could start') });

@@ -61,7 +61,7 @@ describe('discard of the fences at a place', () => {
     expect(removed).toMatchObject({ code: 0, stderr: '' });
     expect(removed.stdout.toString()).toBe(`removed the fences at ${join(root, 'data', 'b')}\n`);
     expect(await readdir(join(root, 'data'))).toEqual(['a']);
-    expect((await cli('discard', target)).stdout.toString()).toContain('no fence stands at');
+    expect((await cli('discard', target)).stdout.toString()).toContain('there is no fence at');
     expect((await cli('import', '--image', image, target)).code).toBe(0);
   });
 

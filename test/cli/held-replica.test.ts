@@ -17,17 +17,19 @@ test('status --local says who has a replica, also when the host that has it is g
   const places = ['--state-dir', stateDir, '--socket', place.adminSocket];
   const status = async () =>
     (await runCli(['status', '--local', 'kv/n1', ...places])).stdout.toString();
-  expect(await status()).toContain(`its process has it, at local://${place.directory}/data/n1`);
+  expect(await status()).toContain(`its process owns it, at local://${place.directory}/data/n1`);
 
   const mirrored = new Operator(place).mirror(`sqlite://${place.directory}/data/mirror`);
   await raft.nextAsked();
   await raft.close();
   await raft.take();
   await mirrored;
-  expect(await status()).toContain('the storage host has it; its process goes on through the host');
+  expect(await status()).toContain(
+    'the storage host owns it; its process writes through the storage host',
+  );
   await host.end('SIGKILL');
   const after = await status();
-  expect(after).toContain('the storage host has it, which does not answer');
-  expect(after).toContain('safe: start the host again');
+  expect(after).toContain('the storage host owns it, which does not answer');
+  expect(after).toContain('safe: restart the storage host');
   await raft.end();
 });

@@ -11,7 +11,7 @@ const commands = [
     'approve',
     'throttle',
     'rollback',
-    'complete',
+    'finalize',
     'abandon',
     'dev',
     'discard',
@@ -44,7 +44,7 @@ test.each(commands)('%s --help shows an example', async (command) => {
   expect(stdout.toString()).toMatch(new RegExp(`Examples?:\\n  quorumshift ${command} `));
 });
 
-test.each([[], ['cluster'], ['fleet']])('%s finalize is what complete does', async (...above) => {
+test.each([[], ['cluster'], ['fleet']])('%s complete is an alias of finalize', async (...above) => {
   const [one, other] = await Promise.all(
     ['finalize', 'complete'].map((name) => runCli([...above, name, '--help'])),
   );

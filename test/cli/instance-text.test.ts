@@ -22,7 +22,7 @@ describe('an instance is shown as commands take it', () => {
       migration: null,
       lastEnded: null,
     });
-    expect(recordText(record)).toContain(`${uri} (at its place)`);
+    expect(recordText(record)).toContain(`${uri} (at its path)`);
   });
 
   test('by its log, where the three places have no short URI', () => {

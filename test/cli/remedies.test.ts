@@ -33,7 +33,7 @@ test.each([
 ])('%s that is missing: to be written, or named', async (_what, args) => {
   const stderr = await said(...args);
   expect(stderr).toMatch(/^error \[file.unreadable\] Cannot read .*: it does not exist\n/);
-  expect(stderr).toMatch(/\nwhat to do: Name a file that exists .*docs\/agent.md/);
+  expect(stderr).toMatch(/\nwhat to do: Name a file that exists .*agent.md/);
 });
 
 test('a group id that is missing: where it is named', async () => {

@@ -125,10 +125,10 @@ describe('export, import and verify as commands', () => {
     expect(wrong.stderr).toContain('the other needs a short URI, or all of --other-log');
   });
 
-  test('into the memory of the command, which keeps nothing, is refused', async () => {
+  test('into the memory of the command, which is not durable, is refused', async () => {
     const imported = await cli(['import', '--image', image, 'memory://nothing']);
     expect(imported.code).toBe(2);
-    expect(imported.stderr).toContain('keeps nothing');
+    expect(imported.stderr).toContain('is not durable');
   });
 
   test('a target that is not empty is refused and untouched [BOOT-1]', async () => {
@@ -136,7 +136,7 @@ describe('export, import and verify as commands', () => {
     const imported = await cli(['import', '--image', image, source]);
     expect(imported.code).toBe(3);
     expect(imported.stderr).toContain('error [instance.not-empty]');
-    expect(imported.stderr).toContain('the target must be empty');
+    expect(imported.stderr).toContain('because it is not empty');
     expect(imported.stderr).toContain('what to do:');
     expect((await cli(['inspect', source, '-o', 'jsonl'])).stdout).toEqual(before.stdout);
   });
@@ -181,7 +181,7 @@ describe('export, import and verify as commands', () => {
   test.each([
     ['an unknown scheme', ['inspect', 'etcd:///x'], 2, 'uri.unknown-scheme'],
     ['a path where nothing is', ['inspect', 'local:///nowhere/a'], 3, 'instance.missing'],
-    ['no image', ['import', 'memory://x'], 2, 'usage.invalid'],
+    ['not an image', ['import', 'memory://x'], 2, 'usage.invalid'],
     ['one instance to verify', ['verify', 'memory://x'], 2, 'usage.invalid'],
   ])('%s: exit code and code of the error', async (_what, args, code, error) => {
     const result = await cli([...args, '-o', 'json']);

@@ -12,7 +12,7 @@ describe('a log whose log_meta is lost [FAM-10] [I5]', () => {
   const directory = mkdtempSync(join(tmpdir(), 'quorumshift-unsound-'));
   const source = `local://${directory}/a`;
   const image = join(directory, 'a.qsi');
-  const lost = expect.stringContaining('log_meta is absent');
+  const lost = expect.stringContaining('log_meta is missing');
   const cli = (...args: readonly string[]) =>
     runCli([...args, '-o', 'jsonl'], { env: { QUORUMSHIFT_STATE_DIR: join(directory, 'state') } });
   const errorOf = ({ stderr }: { readonly stderr: string }) =>

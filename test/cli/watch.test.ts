@@ -92,7 +92,7 @@ test('Ctrl-C ends the watching, and says that what was watched goes on', async (
   await once(child.stdout, 'data');
   child.kill('SIGINT');
   expect(await ended).toEqual([null, 'SIGINT']);
-  expect(said).toBe('kv/n1 goes on; only the watching has ended\n');
+  expect(said).toBe('stopped watching; kv/n1 continues\n');
 });
 
 test('into a pipe only changes are printed, a line each, with their time', async () => {

@@ -157,7 +157,7 @@ describe('the audit log', () => {
       );
       expect(await verifyStore(store)).toMatchObject({
         ok: false,
-        problem: 'line 2: what it says is not what its hash was made of',
+        problem: 'line 2: its content does not match its hash',
       });
     }));
 
@@ -176,7 +176,7 @@ describe('the audit log', () => {
       const restored = await openControlStore({ controlDir });
       await expect(restored.audit.append(entry('new'))).rejects.toMatchObject({
         code: 'audit.broken',
-        message: expect.stringContaining('has seen line 7'),
+        message: expect.stringContaining('records line 7'),
       });
       rmSync(join(controlDir, 'audit.head'));
       expect((await restored.audit.append(entry('new'))).seq).toBe(6);

@@ -34,7 +34,7 @@ describe('commands of the control plane', () => {
       const { code, stderr } = await run(...args);
       expect(code).toBe(3);
       expect(stderr).toContain('error [store.unusable]');
-      expect(stderr).toContain('it is not there');
+      expect(stderr).toContain('it does not exist');
     }
   });
 
@@ -106,7 +106,10 @@ describe('commands of the control plane', () => {
     ['a name that is none', ['token', 'create', 'a b', '--role', 'view']],
     ['a head that is none', ['audit', 'verify', '--expect', '1']],
     ['a time that is none', ['audit', 'list', '--since', 'yesterday']],
-    ['no label', ['inventory', 'show', 'examples/rollout/inventory.yaml', '--label', 'prod']],
+    [
+      'not a label selector',
+      ['inventory', 'show', 'examples/rollout/inventory.yaml', '--label', 'prod'],
+    ],
   ])('%s is a usage error', async (_what, args) => {
     const { code, stderr } = await run(...args);
     expect(code).toBe(2);

@@ -36,7 +36,7 @@ describe('the control store', () => {
       newer.close();
       await expect(openControlStore({ controlDir })).rejects.toMatchObject({
         code: 'store.unusable',
-        message: expect.stringContaining('it is of version 999'),
+        message: expect.stringContaining('it has version 999'),
       });
       writeFileSync(file, 'this is no database, but text that is longer than a header');
       await expect(openControlStore({ controlDir })).rejects.toMatchObject({

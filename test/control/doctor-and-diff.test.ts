@@ -177,7 +177,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
       taskQueue: releasedTaskQueue,
       args: [{ group: 'doctor' }],
     });
-    await says('1 under way');
+    await says('1 in progress');
     await run.terminate();
     await says('none');
   });

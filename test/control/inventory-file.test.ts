@@ -81,7 +81,7 @@ describe('an inventory file', () => {
     [
       'an unknown key',
       good.replace('process: kv', 'proces: kv'),
-      /^10:53 clusters\.zeta\.members\.n1\.proces: "proces" is no known key$/,
+      /^10:53 clusters\.zeta\.members\.n1\.proces: "proces" is not a known key$/,
     ],
     [
       'a name that is none',
@@ -91,12 +91,12 @@ describe('an inventory file', () => {
     [
       'a host that is not listed',
       good.replace('host: m2', 'host: m3'),
-      /^9:13 clusters\.zeta\.members\.n2\.host: "m3" is none of the machines/,
+      /^9:13 clusters\.zeta\.members\.n2\.host: "m3" is not listed in "machines"/,
     ],
     [
       'an unknown scheme',
       good.replace('"local:///data/zeta", raftId', '"lokal:///data/zeta", raftId'),
-      /^9:23 .*no family has the scheme "lokal"/,
+      /^9:23 .*no backend family has the scheme "lokal"/,
     ],
     [
       'a raftId twice',
@@ -168,12 +168,12 @@ describe('an inventory file', () => {
     [
       'aliases of aliases that stand for more than any memory holds',
       `a: &a [${'x,'.repeat(50)}]\n${Array.from({ length: 12 }, (_, i) => `b${i}: &b${i} [${`*${i === 0 ? 'a' : `b${i - 1}`},`.repeat(20)}]`).join('\n')}`,
-      /stand for too much/,
+      /expand to too much data/,
     ],
     [
       'one long text, named a hundred thousand times',
       `a: &a ${'x'.repeat(100_000)}\nb: [${'*a,'.repeat(100_000)}]`,
-      /stand for too much/,
+      /expand to too much data/,
     ],
     ['an alias of what holds it', 'a: &a { b: *a }', /^1:12 : the alias "\*a" names nothing/],
     ['lists in lists', `${'['.repeat(300)}1${']'.repeat(300)}`, /more than 100 deep/],
@@ -193,7 +193,7 @@ describe('a policy file', () => {
       'target: "sqlite:///d/{name}"',
       /1:1 target: .*"\{name\}".*\{cluster\}/,
     ],
-    ['an unknown scheme', 'target: "sqlit:///d"', /no family has the scheme "sqlit"/],
+    ['an unknown scheme', 'target: "sqlit:///d"', /no backend family has the scheme "sqlit"/],
     [
       'a target that has no meaning',
       'shape: binary\ntarget: "sqlite:///d"',

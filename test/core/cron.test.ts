@@ -63,14 +63,14 @@ describe('where clocks are set', () => {
     clockChangeNotes([cronOf(expression)], { timeZone, nowMs: time('2026-12-19T12:00') });
 
   test('a time that they leave out has no run', () => {
-    const note = 'no run on 2027-03-28 02:30: clocks are set forward, and leave that time out';
+    const note = 'no run on 2027-03-28 02:30, because daylight saving time skips that time';
     expect(notes('30 2 * * *')).toEqual([note]);
     expect(notes('30 */2 * * *')).toEqual([note]);
   });
 
   test('one that they show twice has two runs where the server makes two: west of Greenwich', () => {
     expect(notes('30 1 * * *', 'America/New_York')).toEqual([
-      'two runs on 2027-11-07 01:30: clocks are set back, and show that time twice',
+      'two runs on 2027-11-07 01:30, because daylight saving time repeats that time',
     ]);
   });
 

@@ -27,7 +27,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const made = await place.cli('token', 'create', 'ada', '--role', 'view', '-o', 'json');
     await killed.end('SIGKILL');
     const dev = await startDev(place);
-    expect(dev.said()).toContain('which a killed dev left');
+    expect(dev.said()).toContain('that a killed dev left behind');
     const { secret } = JSON.parse(made.stdout.toString('utf8')) as { secret: string };
     const headers = { authorization: `Bearer ${secret}` };
     expect((await fetch(`${dev.api}/v1/hosts`, { headers })).status).toBe(200);
@@ -69,7 +69,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const [server = 0] = (await pidsNaming(place.root)).filter((pid) => pid !== dev.child.pid);
     process.kill(server, 'SIGKILL');
     expect(await dev.ended).toEqual([7, null]);
-    expect(dev.said()).toContain(`process ${server}, has ended`);
+    expect(dev.said()).toContain(`process ${server}) has exited`);
   });
 
   test('whose agent dies again and again in a step says so, and status too', async () => {
@@ -88,7 +88,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     await run('tar', ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(place.root, 'a')]);
     const to = ['--source', instance, '--target', `sqlite://${place.root}/b`];
     expect((await place.cli('start', 'kv/n1', '--host', 'm1', ...to)).code).toBe(0);
-    const told = /the agent of m1 has ended 3 times in a minute: killed by SIGKILL/;
+    const told = /the agent of m1 has exited 3 times in a minute: killed by SIGKILL/;
     await eventually('a status that says it', async () =>
       told.test((await place.cli('status', 'kv/n1')).stdout.toString('utf8')),
     );

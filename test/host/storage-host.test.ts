@@ -70,7 +70,9 @@ describe('a storage host', () => {
     stream.send(appendMessage(3n, entriesOf(4n, 4n)));
     const fenced = await stream.ended;
     expect(codeOf(fenced)).toBe('session.fenced');
-    expect(fenced?.details).toContain('Stop this client: another one has opened the replica');
+    expect(fenced?.details).toContain(
+      'Stop this client, because another client has opened the replica',
+    );
     expect((await stateOf(client, 'n1')).lastIndex).toBe(3n);
   });
 
@@ -205,7 +207,7 @@ describe('a storage host', () => {
     const place = await makeHostPlace({ n1: 'local' });
     await started(place);
     expect((await stat(place.socket)).mode & 0o777).toBe(0o600);
-    await expect(startHost(place)).rejects.toThrow('another host listens');
+    await expect(startHost(place)).rejects.toThrow('another storage host listens');
   });
 
   test('a disk that fails: the code says so, and the next session reads it anew [LOG-8] [I15]', async () => {

@@ -47,13 +47,11 @@ describe('a configuration as people write it', () => {
     ['behind a value', '{ "host": "m1", // mine\n "roots": ["/d"] }', 'line 1, column 17'],
     ['of several lines', '{\n  /* mine */\n "host": "m1", "roots": ["/d"] }', 'line 2, column 3'],
   ])('a comment of JavaScript %s is named, and nothing else', (_where, text, place) => {
-    expect(problems(text)).toEqual([
-      expect.stringContaining(`${place}: a comment begins with "#"`),
-    ]);
+    expect(problems(text)).toEqual([expect.stringContaining(`${place}: comments start with "#"`)]);
   });
 
   test('an empty file is said to be empty', () => {
-    expect(problems('')).toEqual([expect.stringContaining('nothing but comments or space')]);
+    expect(problems('')).toEqual([expect.stringContaining('only comments or white space')]);
   });
 });
 

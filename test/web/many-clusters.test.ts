@@ -77,7 +77,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('many clusters', () 
     await list.focus();
     await list.press('End');
     const oldest = list.locator(`li[aria-posinset="${clusters}"]`);
-    await oldest.getByText('Under way').waitFor();
+    await oldest.getByText('In progress').waitFor();
     expect(await page.locator('.long-list li').count()).toBeLessThan(mostRows);
     // Members are not listed besides their clusters, however many there are.
     await page.getByRole('heading', { name: 'Single replicas 1', exact: true }).waitFor();

@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     const page = await signedIn();
     await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
     await api.end('SIGKILL');
-    await page.getByText('Connection lost, trying again').waitFor();
+    await page.getByText('Connection lost, reconnecting').waitFor();
     expect(await waiting(page).count()).toBe(1);
     await api.run();
     await environment.client.pause(environment.replica);

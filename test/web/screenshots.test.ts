@@ -25,8 +25,8 @@ const pages = {
   fleet: ['/fleets/prod', 'What to do'],
   cluster: ['/clusters/orders', 'What to do'],
   replica: ['/replicas/orders/n2', 'finish'],
-  schedules: ['/schedules', 'There is none'],
-  inventory: ['/inventory', 'There is none'],
+  schedules: ['/schedules', 'There are no schedules'],
+  inventory: ['/inventory', 'No inventory is stored'],
   audit: ['/audit', 'approve'],
   unknown: ['/clusters/nobody', 'What to do'],
 } as const;

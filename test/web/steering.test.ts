@@ -87,10 +87,10 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       await dialog.getByText('This cannot be undone.').waitFor();
       await dialog.getByText('quorumshift cluster finalize kv').waitFor();
       const send = dialog.getByRole('button', { name: 'Finalize' });
-      await dialog.getByLabel('Type kv to go on').fill('k');
+      await dialog.getByLabel('Type kv to confirm').fill('k');
       expect(await send.isDisabled()).toBe(true);
       expect(await accessibilityProblems(page)).toEqual([]);
-      await dialog.getByLabel('Type kv to go on').fill('kv');
+      await dialog.getByLabel('Type kv to confirm').fill('kv');
       await send.click();
 
       await fleet.untilCluster('kv', 'it is final', ({ outcome }) => outcome === 'finalized');
@@ -115,7 +115,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       const page = await open('/audit', 'view');
       await page.getByText('cluster.complete').first().waitFor();
       await page.getByRole('button', { name: 'Verify the whole log' }).click();
-      await page.getByText(/All \d+ lines follow each other/).waitFor();
+      await page.getByText(/The chain of \d+ lines is intact/).waitFor();
       expect(await accessibilityProblems(page)).toEqual([]);
     });
 

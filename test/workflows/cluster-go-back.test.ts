@@ -27,7 +27,7 @@ function cancelled(state: ClusterState): void {
 
 const goingBack: readonly Row[] = [
   ['one that had failed gets time to answer', {}, (one) => toldToGoBack(one, 0), waits('member')],
-  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'does not go back')],
+  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'cannot roll back')],
   [
     'a step that fails on the way back needs an operator',
     {},
@@ -35,7 +35,7 @@ const goingBack: readonly Row[] = [
       toldToGoBack(one, 100);
       reports(one, 'n2', { rollingBack: true, waiting: waiting('failed') });
     },
-    waits('failed', 'n2 does not go back: why'),
+    waits('failed', 'n2 cannot roll back: why'),
   ],
   [
     'one that only takes long does not',

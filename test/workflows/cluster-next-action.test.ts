@@ -121,7 +121,7 @@ const moving: readonly Row[] = [
     'a member under way is waited for',
     {},
     (one) => reports(one, 'n2'),
-    waits('member', 'n2 is being moved'),
+    waits('member', 'n2 is being migrated'),
   ],
   [
     'its cutover is permitted in a sound group',
@@ -176,7 +176,7 @@ const moving: readonly Row[] = [
     (one) => {
       reports(one, 'n2', asksToCutOver).granted = { digest: 'd', atMs: nowMs - 1 };
     },
-    waits('member', 'has its permission'),
+    waits('member', 'has been approved'),
   ],
   [
     'under "detach" a window that has ended takes the mirror [ROLL-6]',

@@ -19,7 +19,10 @@ function held(state: GroupState): void {
 
 /** Holders have just been asked; they hold it. */
 function checked(state: GroupState): void {
-  Object.assign(state, { reason: 'kv/n1 is being moved', check: { atMs: nowMs + 5, afterMs: 5 } });
+  Object.assign(state, {
+    reason: 'kv/n1 is being migrated',
+    check: { atMs: nowMs + 5, afterMs: 5 },
+  });
 }
 
 const unsure = { group: 'kv', isUnsure: true };
@@ -44,7 +47,7 @@ describe('the lock of a group [I14]', () => {
         takeRequest(one, second);
         checked(one);
       },
-      { do: 'answer', request: second, reason: 'kv/n1 is being moved' },
+      { do: 'answer', request: second, reason: 'kv/n1 is being migrated' },
     ],
     [
       'checks again later',
@@ -53,7 +56,7 @@ describe('the lock of a group [I14]', () => {
         held(one);
         takeRequest(one, second);
         checked(one);
-        one.answered = [{ requestId: 'n2/1', reason: 'kv/n1 is being moved' }];
+        one.answered = [{ requestId: 'n2/1', reason: 'kv/n1 is being migrated' }];
       },
       { do: 'wait', untilMs: nowMs + 5 },
     ],

@@ -209,7 +209,7 @@ test('the lock of a group tells a request that is repeated again why it waits', 
   takeRequest(state, first);
   grant(state, first, nowMs);
   takeRequest(state, request('n2'));
-  const reason = 'kv/n1 is being moved';
+  const reason = 'kv/n1 is being migrated';
   const check = { atMs: nowMs + 5, afterMs: 5 };
   Object.assign(state, { reason, check, answered: [{ requestId: 'n2/1', reason }] });
   // After 15 minutes n2 asks again, and has forgotten the answer.

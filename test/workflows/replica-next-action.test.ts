@@ -109,7 +109,7 @@ const taking: readonly Row[] = [
     {
       more: found(null, (one) => {
         checked(one);
-        one.locks.held = [{ ...lock, isGranted: false, reason: 'kv/n2 is being moved' }];
+        one.locks.held = [{ ...lock, isGranted: false, reason: 'kv/n2 is being migrated' }];
       }),
     },
     waits('lease', { untilMs: startMs + 15 * 60_000 }),

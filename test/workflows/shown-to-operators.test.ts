@@ -24,7 +24,7 @@ function failedIn(phase: 'start' | 'finalize'): ReplicaState {
 test('a replica that does not start on its target: the rollback is offered, as long as there is one', () => {
   expect(failedIn('start').problem).toMatchObject({
     reason: 'exit code 1: why',
-    remedy: 'Repair it. Or go back to the source: "quorumshift rollback kv/n1".',
+    remedy: 'Repair it. Or roll back to the source with "quorumshift rollback kv/n1".',
   });
   expect(failedIn('finalize').problem?.remedy).toBe('Repair it.');
 });

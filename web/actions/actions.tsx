@@ -71,5 +71,5 @@ function missingText(actions: readonly Action[]): string {
     const labels = actions.filter((action) => action.role === role).map(({ label }) => label);
     return labels.length === 0 ? [] : [`${labels.join(', ')}: role ${role}`];
   });
-  return `Your role is ${identity.value?.role ?? 'view'}. It does not suffice for ${needs.join('; ')}.`;
+  return `Your role is ${identity.value?.role ?? 'view'}, which does not allow ${needs.join('; ')}.`;
 }

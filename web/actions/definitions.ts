@@ -50,13 +50,13 @@ export interface Action {
 const resume: Action = {
   label: 'Resume',
   role: 'operate',
-  says: 'Ends a pause, and tries again what failed.',
+  says: 'Continues after a pause, and retries what failed.',
   isMain: true,
 };
 const throttle: Action = {
-  label: 'Limit speed',
+  label: 'Throttle',
   role: 'operate',
-  says: 'Limits copies and comparisons of each replica.',
+  says: 'Limits the rate of each replica’s copies and comparisons.',
   asks: 'rate',
 };
 
@@ -64,39 +64,39 @@ function acceptance(loss: Loss): Action {
   return {
     label: `Accept ${loss}`,
     role: 'approve',
-    says: `The migration continues, and may ${losses[loss]}.`,
+    says: `The migration continues, and will ${losses[loss]}.`,
     reason: 'required',
-    loses: 'If the disk or its files can come back, restore them and resume instead.',
+    loses: 'If you can mount the disk or restore its files, do that and resume instead.',
   };
 }
 
-const finalizes = 'Rollback is possible until now, and never again afterwards.';
+const finalizes = 'You cannot roll back afterwards.';
 
 const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> = {
   replica: {
     approve: {
       label: 'Approve cutover',
       role: 'approve',
-      says: 'The replica changes to its new storage. You can roll back until it is finalized.',
+      says: 'The replica switches to its new storage. You can roll back until it is finalized.',
       isMain: true,
     },
     resume,
     pause: {
       label: 'Pause',
       role: 'operate',
-      says: 'Stops before the next step. Copies stop at once.',
+      says: 'Stops before the next step. Copies are suspended immediately.',
     },
     throttle,
     rollback: {
       label: 'Roll back',
       role: 'approve',
-      says: 'The replica goes back to its old storage, with everything written since. Nothing is lost.',
+      says: 'The replica returns to its old storage, with everything written since the cutover. Nothing is lost.',
       reason: 'required',
     },
     'rollback --cancel': {
       label: 'Cancel rollback',
       role: 'approve',
-      says: 'The replica stays on the new storage, if that has lost nothing.',
+      says: 'The replica stays on the new storage, provided that it has lost no data.',
       reason: 'required',
     },
     ...Object.fromEntries(lossNames.map((loss) => [`accept ${loss}`, acceptance(loss)])),
@@ -109,7 +109,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     abandon: {
       label: 'Abandon',
       role: 'approve',
-      says: 'Ends the workflow and leaves the machine as it is. "quorumshift resume --from-record" continues there.',
+      says: 'Ends the workflow and leaves the machine unchanged. "quorumshift resume --from-record" continues the migration.',
       reason: 'required',
     },
   },
@@ -117,35 +117,39 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     approve: {
       label: 'Approve cutovers',
       role: 'approve',
-      says: 'Its members change to their new storage, one after the other, the leader last.',
+      says: 'The members switch to their new storage one at a time, the leader last.',
       isMain: true,
     },
     resume,
-    pause: { label: 'Pause', role: 'operate', says: 'Begins nothing more. Copies stop at once.' },
+    pause: {
+      label: 'Pause',
+      role: 'operate',
+      says: 'Starts no further step. Copies are suspended immediately.',
+    },
     throttle,
     skip: {
-      label: 'Leave out a member',
+      label: 'Skip a member',
       role: 'approve',
-      says: 'The rollout goes on without a member that is not under way.',
+      says: 'The rollout continues without a member that is not in progress.',
       asks: 'part',
     },
     rollback: {
       label: 'Roll back',
       role: 'approve',
-      says: 'Members go back to their old storage, the newest first. Nothing that was written is lost.',
+      says: 'Members return to their old storage, the most recent first. No write is lost.',
       asks: 'part-or-all',
       reason: 'required',
     },
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storages of all members that soak are moved aside.',
+      says: 'The old storage of every soaking member is moved aside.',
       loses: finalizes,
     },
     abandon: {
       label: 'Abandon',
       role: 'approve',
-      says: "Ends the rollout and leaves a mixed cluster. Its members' migrations go on by themselves.",
+      says: "Ends the rollout and leaves a mixed cluster. Its members' migrations continue independently.",
       reason: 'required',
     },
   },
@@ -153,41 +157,53 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     stop: {
       label: 'Emergency stop',
       role: 'operate',
-      says: 'Nothing begins, and everything under way pauses within seconds. "Resume" ends it.',
+      says: 'Nothing new starts, and everything in progress pauses within seconds, until you resume.',
       reason: 'required',
     },
     approve: {
       label: 'Approve next wave',
       role: 'approve',
-      says: 'The clusters of the next wave begin.',
+      says: 'The clusters of the next wave start.',
       isMain: true,
     },
     resume,
-    pause: { label: 'Pause', role: 'operate', says: 'Begins nothing more. Copies stop at once.' },
+    pause: {
+      label: 'Pause',
+      role: 'operate',
+      says: 'Starts no further step. Copies are suspended immediately.',
+    },
     throttle,
     skip: {
-      label: 'Leave out a cluster',
+      label: 'Skip a cluster',
       role: 'approve',
-      says: 'Leaves out a cluster that has not begun or has failed.',
+      says: 'Skips a cluster that has not started or has failed.',
       asks: 'part',
     },
     rollback: {
       label: 'Roll back',
       role: 'approve',
-      says: 'Every cluster that is not final goes back, the latest first. Nothing that was written is lost.',
+      says: 'Every cluster that is not finalized rolls back, the most recent first. No write is lost.',
       reason: 'required',
     },
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storages of all clusters that soak are moved aside.',
+      says: 'The old storage of every soaking cluster is moved aside.',
       loses: finalizes,
     },
   },
   schedule: {
-    pause: { label: 'Pause', role: 'admin', says: 'Begins no run. One that is under way goes on.' },
-    resume: { label: 'Resume', role: 'admin', says: 'Begins runs again.', isMain: true },
-    trigger: { label: 'Run now', role: 'admin', says: 'Begins a run, within its overlap policy.' },
+    pause: {
+      label: 'Pause',
+      role: 'admin',
+      says: 'Starts no further run. A run in progress continues.',
+    },
+    resume: { label: 'Resume', role: 'admin', says: 'Starts scheduled runs again.', isMain: true },
+    trigger: {
+      label: 'Run now',
+      role: 'admin',
+      says: 'Starts a run, subject to the overlap policy.',
+    },
   },
 };
 

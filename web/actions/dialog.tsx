@@ -43,7 +43,7 @@ export function ActionDialog(options: DialogOptions) {
     try {
       const { path, body } = requestOf(subject, name, given);
       await change(path, { key, body });
-      close(`${action.label}: accepted. The state follows in a moment.`);
+      close(`${action.label}: accepted. The status will update in a moment.`);
     } catch (error) {
       setState(error instanceof Refusal ? error : new Refusal(null));
     }
@@ -72,7 +72,7 @@ export function ActionDialog(options: DialogOptions) {
           />
         </Field>
         {action.loses !== undefined && (
-          <Field label={`Type ${subject.name} to go on`}>
+          <Field label={`Type ${subject.name} to confirm`}>
             <input
               autocomplete="off"
               value={typed}
@@ -81,7 +81,7 @@ export function ActionDialog(options: DialogOptions) {
           </Field>
         )}
         <p class="soft">
-          The same by command: <code>{commandOf(subject, name, given)}</code>
+          Equivalent command: <code>{commandOf(subject, name, given)}</code>
         </p>
         {state instanceof Refusal && (
           <div class="refused" role="alert">

@@ -33,7 +33,7 @@ export function Audit() {
       <h1>Audit log</h1>
       <Verify />
       <label class="search">
-        Only of a subject, such as cluster/kv
+        Filter by subject, such as cluster/kv
         <input
           type="search"
           value={subject}
@@ -44,7 +44,7 @@ export function Audit() {
         />
       </label>
       {refusal !== null && <Refused refusal={refusal} />}
-      {data !== null && lines.length === 0 && <p class="calm">There is no line.</p>}
+      {data !== null && lines.length === 0 && <p class="calm">There are no lines.</p>}
       <ol class="journal">
         {lines.map(({ seq, at, by, action, subject: of, reason, outcome }) => (
           <li key={seq}>
@@ -95,7 +95,7 @@ function Verify() {
         {state === 'reading' ? 'Reading the whole log …' : 'Verify the whole log'}
       </button>{' '}
       <small>
-        The same by command: <code>quorumshift audit verify</code>
+        Equivalent command: <code>quorumshift audit verify</code>
       </small>
       <div aria-live="polite">
         {state instanceof Refusal && <Refused refusal={state} />}
@@ -105,12 +105,12 @@ function Verify() {
               shape={state.whole ? 'done' : 'failed'}
               text={
                 state.whole
-                  ? `All ${state.lines} lines follow each other.`
+                  ? `The chain of ${state.lines} lines is intact.`
                   : `The log is not complete: ${state.problem ?? ''}`
               }
             />
             <p class="soft">
-              Keep this elsewhere, to show later that nothing was written anew:{' '}
+              Store this head elsewhere, to prove later that the log was not rewritten:{' '}
               <code>
                 {state.lines}:{state.hash}
               </code>

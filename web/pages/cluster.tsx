@@ -59,12 +59,12 @@ function Status({
           subject={{ kind: 'cluster', name: cluster.cluster }}
           allowed={actions}
           parts={members.map(({ member }) => member)}
-          loses={`The old storages of ${soaking.join(', ')} will no longer be usable.`}
+          loses={`The old storage of ${soaking.join(', ')} will no longer be usable.`}
         />
       )}
       {isRunning && refusals.length > 0 && (
         <section>
-          <h2>The group may not be touched now</h2>
+          <h2>The group cannot safely lose a member now</h2>
           <ul>
             {refusals.map(({ member, reason }) => (
               <li key={`${member}${reason}`}>
@@ -81,7 +81,7 @@ function Status({
           <small>checked {timeText(checkedMs)}</small>
         </p>
       )}
-      <h2>Members, in their order</h2>
+      <h2>Members, in migration order</h2>
       <ol class="members">
         {inOrder.map((member) => (
           <MemberItem
@@ -97,9 +97,9 @@ function Status({
 }
 
 const modeTexts = {
-  live: 'moves while it runs',
-  stopped: 'is stopped to move',
-  binary: 'is stopped for its new program',
+  live: 'migrates while it runs',
+  stopped: 'is stopped for the migration',
+  binary: 'is stopped for the upgrade',
 } as const;
 
 function MemberItem({
@@ -164,5 +164,5 @@ function openShown(stage: string, waiting: Schemas['Waiting'] | null) {
 }
 
 function roleText({ role, lag }: { readonly role: string; readonly lag: string | null }): string {
-  return lag === null || lag === '0' ? role : `${role}, lacks ${lag} entries`;
+  return lag === null || lag === '0' ? role : `${role}, ${lag} entries behind`;
 }

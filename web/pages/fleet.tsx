@@ -45,7 +45,7 @@ function Status({ run, status }: { readonly run: string; readonly status: FleetS
         <Actions
           subject={{ kind: 'fleet', name: fleet }}
           allowed={actions}
-          loses={`The old storages of ${counts.soaking} clusters that soak will no longer be usable.`}
+          loses={`The old storage of ${counts.soaking} soaking clusters will no longer be usable.`}
         />
       )}
       <h2>Clusters</h2>
@@ -101,12 +101,12 @@ function ClusterRow({
 
 const countNames = {
   begun: 'begun',
-  moving: 'under way',
+  moving: 'in progress',
   soaking: 'soaking',
   finalized: 'finalized',
   failed: 'failed',
   rolledBack: 'rolled back',
-  skipped: 'left out',
+  skipped: 'skipped',
 } as const;
 
 function Counts({ counts }: { readonly counts: FleetStatus['counts'] }) {
@@ -143,8 +143,8 @@ function limitsOf({ policy, counts, bytesPerSecond, startedMs }: FleetStatus) {
     return `${when}, ${from} to ${to} (${timeZone})`;
   });
   return {
-    'Failure budget': `${counts.failed} clusters failed, ${failureBudget} may`,
-    Slots: `${counts.moving} of ${concurrency.clusters} under way, ${counts.soaking}${soaking} soaking; ${concurrency.perMachine} for each machine`,
+    'Failure budget': `${counts.failed} clusters failed, ${failureBudget} allowed`,
+    Slots: `${counts.moving} of ${concurrency.clusters} in progress, ${counts.soaking}${soaking} soaking; ${concurrency.perMachine} per machine`,
     Windows: open.length === 0 ? 'always open' : open.join('; '),
     Speed: bytesPerSecond === null ? null : `at most ${bytesText(bytesPerSecond)}/s each`,
     Deadline:

@@ -26,7 +26,7 @@ export function Inventory() {
       <>
         <h1>Inventory</h1>
         <p class="calm">
-          There is none. <code>quorumshift inventory put</code> sets it.
+          No inventory is stored. <code>quorumshift inventory put</code> sets it.
         </p>
       </>
     );
@@ -87,7 +87,7 @@ function Difference() {
           {state === 'asking' ? 'Asking the machines …' : 'Compare with the machines'}
         </button>{' '}
         <small>
-          The same by command: <code>quorumshift inventory diff</code>
+          Equivalent command: <code>quorumshift inventory diff</code>
         </small>
       </p>
       <div aria-live="polite">

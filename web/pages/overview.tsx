@@ -54,14 +54,16 @@ export function Overview() {
           />
         </label>
       )}
-      {found.length === 0 && !isEmpty && <p class="calm">Nothing under way is called so.</p>}
+      {found.length === 0 && !isEmpty && (
+        <p class="calm">Nothing in progress matches the search.</p>
+      )}
       {kinds.map(({ kind, title }) => {
         const runs = found.filter((run) => run.kind === kind);
         return runs.length === 0 ? null : <Runs key={kind} title={title} runs={runs} />;
       })}
       {!state.isWhole && (
         <p class="soft">
-          The newest 1,000 of each kind are listed; <code>quorumshift list</code> has them all.
+          The newest 1,000 of each kind are listed; <code>quorumshift list</code> lists them all.
         </p>
       )}
       {state.ended.length > 0 && <Ended ended={state.ended} />}
@@ -86,7 +88,7 @@ function Waiting({
       <p class="calm">
         <Mark
           shape="done"
-          text={isIdle ? 'Nothing is under way.' : 'Nothing waits for a person.'}
+          text={isIdle ? 'Nothing is in progress.' : 'Nothing is waiting for you.'}
         />
       </p>
     );
@@ -103,7 +105,7 @@ function Waiting({
           <summary>{rest.length} more</summary>
           <VirtualList
             items={rest}
-            label="More that wait for you"
+            label="More runs waiting for you"
             keyOf={({ kind, name }) => `${kind}/${name}`}
           >
             {waitingRow}
@@ -170,7 +172,7 @@ function Runs({ title, runs }: { readonly title: string; readonly runs: readonly
 function Ended({ ended }: { readonly ended: OverviewState['ended'] }) {
   return (
     <section>
-      <h2>Ended last</h2>
+      <h2>Recently ended</h2>
       <ul class="rows">
         {ended.map(({ kind, name, id, run, closedAt, outcome }) => (
           <li key={`${kind}/${name}/${closedAt}`}>

@@ -38,7 +38,7 @@ export function Proofs({ replica, step }: Named) {
       <h2>Proofs and reports</h2>
       {refusal !== null && <Refused refusal={refusal} />}
       {data === null && refusal === null && <p role="status">Loading …</p>}
-      {data?.items.length === 0 && <p class="soft">There is none yet.</p>}
+      {data?.items.length === 0 && <p class="soft">There are none yet.</p>}
       <ul class="plain">
         {data?.items.map(({ file, kind, bytes, createdAt }) => (
           <li key={file}>

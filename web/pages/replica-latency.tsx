@@ -52,7 +52,7 @@ export function ReplicaLatency({
       {data?.latency === null && <p class="soft">No storage host serves this replica now.</p>}
       {samples.length > 0 && (
         <Chart
-          title="Time of an append"
+          title="Append latency"
           unit="ms"
           timesMs={samples.map(({ atMs }) => atMs)}
           lines={[
@@ -63,7 +63,7 @@ export function ReplicaLatency({
       )}
       {pauses.length > 0 && (
         <>
-          <h3>Pauses of writers</h3>
+          <h3>Write pauses</h3>
           <ul class="bars">
             {pauses.map(({ did, step, ms }) => (
               <li key={step}>

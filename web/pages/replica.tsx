@@ -79,7 +79,7 @@ function Status({
       <ReplicaSpeed progress={progress} />
       {attempt?.lastFailure != null && (
         <p class="refused">
-          {attempt.step}, attempt {attempt.number}, failed before: {attempt.lastFailure}
+          {attempt.step}, attempt {attempt.number}, last failure: {attempt.lastFailure}
         </p>
       )}
       <PhaseLine
@@ -133,7 +133,7 @@ function ReplicaWaiting({
 function Findings({ findings }: { readonly findings: MigrationStatus['findings'] }) {
   return (
     <section>
-      <h2>It cannot begin</h2>
+      <h2>It cannot start</h2>
       <ul>
         {findings.map(({ check, measured, limit, remedy }) => (
           <li key={check}>

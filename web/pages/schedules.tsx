@@ -21,7 +21,7 @@ export function Schedules() {
       {refusal !== null && <Refused refusal={refusal} />}
       {data?.items.length === 0 && (
         <p class="calm">
-          There is none. <code>quorumshift schedule create</code> makes one.
+          There are no schedules. <code>quorumshift schedule create</code> creates one.
         </p>
       )}
       {data?.items.map((schedule) => (
@@ -40,8 +40,8 @@ function One({ schedule }: { readonly schedule: Schedule }) {
         {...(paused
           ? ({ shape: 'held', text: 'Paused' } as const)
           : running > 0
-            ? ({ shape: 'moving', text: 'A run is under way' } as const)
-            : ({ shape: 'waits', text: 'Waits for its next run' } as const))}
+            ? ({ shape: 'moving', text: 'A run is in progress' } as const)
+            : ({ shape: 'waits', text: 'Waiting for its next run' } as const))}
       />
       <Facts
         facts={{
@@ -56,8 +56,9 @@ function One({ schedule }: { readonly schedule: Schedule }) {
                   .slice(0, 3)
                   .map(({ startedAt }) => timeText(startedAt))
                   .join(' · '),
-          Missed: missed > 0 ? `${missed}: the server was away when they were due` : null,
-          'Left out': skipped > 0 ? `${skipped}: the run before was under way` : null,
+          Missed: missed > 0 ? `${missed}, because Temporal was down when they were due` : null,
+          Skipped:
+            skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,
         }}
       />
       <Actions

@@ -29,8 +29,8 @@ export function SignIn() {
         <p role="alert">{reason}</p>
       </form>
       <p>
-        An administrator makes one by <code>quorumshift token create NAME --role view</code>. It is
-        kept in this tab alone, until you close it.
+        An administrator can create one with <code>quorumshift token create NAME --role view</code>.
+        The token is kept only in this tab, until you close it.
       </p>
     </main>
   );

@@ -11,7 +11,7 @@ export function NotYet({
 }) {
   return (
     <>
-      <nav class="way" aria-label="Way here">
+      <nav class="way" aria-label="Breadcrumb">
         <a href="#/">Overview</a>
       </nav>
       <h1>{name}</h1>

@@ -25,7 +25,7 @@ export function PhaseLine({ mode, phase, isOver }: LineState) {
   const place = at === null ? -1 : at === 'ended' ? steps.length : steps.indexOf(at);
   return (
     <>
-      {!isForward && <p>It is rolled back. These steps are left:</p>}
+      {!isForward && <p>It is rolling back. These steps remain:</p>}
       <ol class="phases" aria-label="Steps">
         {steps.map((step, i) => (
           <li

@@ -23,7 +23,7 @@ export function RunHead({
   const { startedAt, closedAt, failure } = report;
   return (
     <>
-      <nav class="way" aria-label="Way here">
+      <nav class="way" aria-label="Breadcrumb">
         <a href="#/">Overview</a>
         {part != null && (
           <>
@@ -57,7 +57,7 @@ export function Silent({ run }: { readonly run: string }) {
     <p class="refused">
       {run === 'running'
         ? 'Its workflow does not answer. Is "quorumshift control" running?'
-        : 'Its workflow is over, and what it knew is gone.'}
+        : 'Its workflow has ended, and its last status is not available.'}
     </p>
   );
 }

@@ -28,7 +28,7 @@ export async function agentIdentity(files: FileLayer, stateDir: string): Promise
   }
   const id = bytes.toString('utf8').trim();
   if (uuidPattern.test(id)) return id;
-  throw fail('config.invalid', { file: path, reason: 'it must hold one uuid' });
+  throw fail('config.invalid', { file: path, reason: 'it must contain one UUID' });
 }
 
 /**

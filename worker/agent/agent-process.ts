@@ -183,6 +183,6 @@ export class AgentProcess {
     if (signalCode === 'SIGKILL') return 'killed by SIGKILL';
     const how = signalCode === null ? `exit code ${exitCode}` : `ended by ${signalCode}`;
     const said = this.#said.trim();
-    return said === '' ? how : `${how}; its last words: ${said.split('\n').slice(-3).join(' ')}`;
+    return said === '' ? how : `${how}; its last output: ${said.split('\n').slice(-3).join(' ')}`;
   }
 }

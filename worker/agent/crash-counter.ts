@@ -42,7 +42,7 @@ export async function endRun(stateDir: string): Promise<void> {
 
 /** `the agent of m1 has ended 5 times in a minute: …` */
 export function endsText(host: string, ends: number, why: string): string {
-  return `the agent of ${host} has ended ${ends} times in a minute: ${why}`;
+  return `the agent of ${host} has exited ${ends} times in a minute: ${why}`;
 }
 
 type AgentRun = Omit<z.infer<typeof agentRunSchema>, 'format'>;

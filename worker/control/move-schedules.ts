@@ -138,7 +138,7 @@ async function moveWatcher(client: Client, schedule: string, countedAgain: numbe
 
 async function terminate(run: WorkflowHandle): Promise<void> {
   try {
-    await run.terminate('it goes on with the code of a newer release');
+    await run.terminate('it continues with the code of a newer release');
   } catch (error) {
     // It has ended already.
     if (!(error instanceof WorkflowNotFoundError)) throw error;

@@ -124,7 +124,7 @@ function startAgent({ address, namespace }: TemporalTarget, options: DevOptions)
     onEnd: (end) => {
       const { why, ends, isMany } = end;
       if (isMany) log(endsText(config.host, ends, why), {}, 'error');
-      else log(`the agent has ended and is started again: ${why}`, {}, 'warn');
+      else log(`the agent has exited and is restarting: ${why}`, {}, 'warn');
       onAgentEnd?.(end);
     },
   });
@@ -162,7 +162,8 @@ async function startServer({ config, log, port, uiPort }: DevOptions): Promise<R
   }
   const dbFile = join(config.stateDir, `temporal-${found.serverVersion}.db`);
   const left = port === undefined ? null : await endLeftServer({ dbFile, port });
-  if (left !== null) log(`ended the Temporal server of process ${left}, which a killed dev left`);
+  if (left !== null)
+    log(`stopped the Temporal server (process ${left}) that a killed dev left behind`);
   const server = await startTemporalServer({
     bin: found.binary,
     dbFile,
@@ -174,7 +175,7 @@ async function startServer({ config, log, port, uiPort }: DevOptions): Promise<R
   let isStopping = false;
   const failed = server.exited.then(() => {
     if (isStopping) return new Promise<never>(() => {});
-    const reason = `the server that dev had started, process ${server.pid}, has ended; see ${dbFile}.log`;
+    const reason = `the Temporal server that dev started (process ${server.pid}) has exited; see ${dbFile}.log`;
     throw fail('temporal.unavailable', { address, reason });
   });
   // Nobody may be waiting yet.

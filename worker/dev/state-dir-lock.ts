@@ -35,7 +35,7 @@ export async function holdStateDir(stateDir: string, log: Log): Promise<HeldStat
     const { holder } = lock;
     const isEnding = (await readFile(file, 'utf8')) === 'ending';
     if (!isEnding || performance.now() > untilMs) throw fail('dev.running', { stateDir, holder });
-    if (looks === 0) log(`waiting for the dev before this one to end: ${holder}`);
+    if (looks === 0) log(`waiting for the previous dev to exit: ${holder}`);
     await delay(pollMs);
   }
 }

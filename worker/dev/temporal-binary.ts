@@ -126,7 +126,7 @@ async function describeDownload(url: string): Promise<DownloadDescription> {
   let bytes = 0;
   for await (const chunk of fetchBytes(url)) {
     bytes += chunk.length;
-    if (bytes > maxDescriptionBytes) throw new Error(`${url} answers more than a description`);
+    if (bytes > maxDescriptionBytes) throw new Error(`${url} returned more data than expected`);
     chunks.push(chunk);
   }
   const answer: unknown = JSON.parse(Buffer.concat(chunks).toString('utf8'));
@@ -173,7 +173,7 @@ async function* fetchBytes(url: string): AsyncGenerator<Buffer> {
   try {
     const response = await fetch(url, { signal: silence.signal });
     if (!response.ok || response.body === null) {
-      throw new Error(`${url} answers ${response.status}`);
+      throw new Error(`${url} responded with status ${response.status}`);
     }
     for await (const chunk of response.body) {
       clearTimeout(timer);

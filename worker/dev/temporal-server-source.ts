@@ -105,7 +105,7 @@ async function installTemporal({
   const target = join(productCache(env), 'bin', 'temporal');
   const turn = await installationTurn(dirname(target), log);
   try {
-    const left = executable(target) ? await probe(target, 'installed by another') : '';
+    const left = executable(target) ? await probe(target, 'installed by another process') : '';
     if (typeof left !== 'string') return left;
     for (const installer of [downloadTemporal, condaInstallTemporal, goInstallTemporal]) {
       const problem = await installer({ target, env, log });
@@ -167,7 +167,7 @@ async function probe(path: string, foundBy: string): Promise<ServerBinary | stri
       timeout: versionTimeoutMs,
     });
     const serverVersion = serverVersionOf(stdout);
-    if (serverVersion === null) return `${path} (${foundBy}) answers "${stdout.trim()}"`;
+    if (serverVersion === null) return `${path} (${foundBy}) printed "${stdout.trim()}"`;
     return { kind: 'binary', binary: path, serverVersion, foundBy };
   } catch (error) {
     const reason = error instanceof Error ? error.message.split('\n')[0] : String(error);

@@ -213,7 +213,7 @@ async function waitUntilReady(options: {
     );
     const problem = await Promise.race([answer, ended]);
     if (problem === null) return null;
-    if (problem === 'ended') return 'the process has ended';
+    if (problem === 'ended') return 'the process has exited';
     if (performance.now() > deadline) {
       return `no answer within ${startTimeoutMs / 1000} s: ${problem.message}`;
     }

@@ -53,7 +53,7 @@ export function recoveryObstacles(
   if (isBack && !canEndBack(record)) {
     const ended = lastEnded === null ? 'its record names none' : `${lastEnded.id} has ended`;
     const actual = migration === null ? ended : `it is in phase ${migration.phase}`;
-    const required = 'a migration must own it, and not be final';
+    const required = 'a migration that is not finalized must own it';
     return [fail('migration.illegal-action', { action: 'roll back', replica, required, actual })];
   }
   if (migration === null) return [];

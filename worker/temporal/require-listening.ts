@@ -9,7 +9,7 @@ const refusedWithinMs = 300;
 
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nothing listens there',
-  ENOTFOUND: 'there is no machine of that name',
+  ENOTFOUND: 'the host name does not resolve',
 };
 
 /**

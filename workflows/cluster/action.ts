@@ -49,5 +49,5 @@ export const paused = waitFor({
 
 export function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {
   const reason = `${spec.member} ${says}`;
-  return waitFor({ kind: 'member', reason, remedy: 'see its own status for more' }, untilMs);
+  return waitFor({ kind: 'member', reason, remedy: 'see the member’s own status' }, untilMs);
 }

@@ -14,15 +14,15 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   if (isHeld && member.back.sentMs === null) return paused;
   const other = membersAt(state, 'moving').find((one) => one !== member);
   if (member.stage === 'soaking' && other !== undefined) {
-    return goBack(other, { next: 'again', reason: 'another member goes back' }, nowMs);
+    return goBack(other, { next: 'again', reason: 'another member is rolling back' }, nowMs);
   }
   if (member.stage === 'soaking' && member.back.sentMs === null) {
     const risk = atRisk(state, member, { nowMs, isRollback: true });
     if (risk !== null) return (risk.do === 'wait' && untilRepaired(state, member)) || risk;
   }
   if (isStuck(state, member, nowMs)) {
-    const reason = `${member.spec.member} does not go back: ${member.reason ?? ''}`;
-    return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
+    const reason = `${member.spec.member} cannot roll back: ${member.reason ?? ''}`;
+    return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
   }
   return goBack(member, member.back, nowMs);
 }
@@ -37,8 +37,8 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
     );
   });
   if (failed === undefined || state.hasSecondRules) return null;
-  const reason = `${spec.member} goes back after ${failed.spec.member}, which has failed: ${failed.reason ?? ''}`;
-  return waitFor({ kind: 'failed', reason, remedy: 'mend it, then resume' });
+  const reason = `${spec.member} rolls back after ${failed.spec.member}, which has failed: ${failed.reason ?? ''}`;
+  return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
 }
 
 /** It was told to go back, and needs an operator. A failure from before that order says nothing. */
@@ -64,6 +64,6 @@ export function goBack(
   if (!isSent) {
     return { do: 'roll-back', member: member.spec.member, back: { next, reason, by } };
   }
-  const says = next === 'out' ? 'goes back' : `goes back: ${reason}`;
+  const says = next === 'out' ? 'is rolling back' : `is rolling back: ${reason}`;
   return memberWait(member, says, isGoingBack(member) ? Infinity : againMs);
 }

@@ -40,7 +40,7 @@ export function atRisk(
     const reason = refusals
       .map(({ member: of, reason: why }) => (of ? `${of}: ${why}` : why))
       .join('; ');
-    const remedy = 'wait: it is checked again; if this stays, mend the group';
+    const remedy = 'wait for the next check; if this persists, repair the group';
     const waiting = { kind: 'health', reason, remedy } as const;
     return waitFor(waiting, checkAgainMs(state, waiting, nowMs));
   }
@@ -51,8 +51,8 @@ export function atRisk(
     return { do: 'transfer', from: name, to: successor.member, isRollback };
   }
   const why = problem === null ? '' : `: ${problem}`;
-  const reason = `${name} leads: its leadership is to go to ${successor.member}${why}`;
-  const waiting = { kind: 'health', reason, remedy: 'wait; it is asked again' } as const;
+  const reason = `${name} is the leader, and must transfer its leadership to ${successor.member}${why}`;
+  const waiting = { kind: 'health', reason, remedy: 'wait; the transfer is retried' } as const;
   // Most hand over within a second; one that cannot is not asked all the time.
   const waitedMs = nowMs - waitingSince(state.waiting, waiting, nowMs);
   const afterMs = Math.max(transferCheckMs, waitedMs / 10);

@@ -93,7 +93,7 @@ function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
     // A last report may come before the server has confirmed the question.
     .filter((one) => one.report === null || isOpen(one) || state.hasOldRules);
   if (silent.length === 0) return { do: 'go-on' };
-  const reason = 'the migrations of before have not reported yet';
+  const reason = 'the earlier migrations have not reported yet';
   // One that is none of the rollout's may end without a report.
   const asked = silent.filter((one) => !isOpen(one)).map(({ contact }) => contact.sinceMs);
   const untilMs = Math.min(...asked.map((sinceMs) => sinceMs + answerMs));
@@ -125,15 +125,15 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const standing = untilResumed(state, final);
   if (standing !== null) return standing;
   const names = final.map(({ spec }) => spec.member).join(', ');
-  const reason = `${names}: the sources are being retired`;
+  const reason = `${names}: finalizing`;
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
 }
 
 /** Before a member begins, all that are to begin pass their preflight. */
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   if (waitsForSlot(state, nowMs)) {
-    const reason = 'its second step waits for a slot of its fleet';
-    const remedy = 'wait; where its fleet is over, or left it out: "cluster resume"';
+    const reason = 'its second step waits for a slot in its fleet';
+    const remedy = 'wait; if its fleet has ended or skipped it, run "cluster resume"';
     return waitFor({ kind: 'slot', reason, remedy });
   }
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
@@ -153,7 +153,7 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   // One that rolls back by itself needs the group's lock, which one under way holds.
   const [moving] = membersAt(state, 'moving');
   if (moving !== undefined && undecided.some(isGoingBack)) {
-    return goBack(moving, { next: 'again', reason: 'another member goes back' }, nowMs);
+    return goBack(moving, { next: 'again', reason: 'another member is rolling back' }, nowMs);
   }
   const reason = undecided
     .map((member) => `${member.spec.member}: ${member.reason ?? member.stage}`)
@@ -182,9 +182,9 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
 
 function untilBegun(state: ClusterState, member: Member, nowMs: number): ClusterAction {
   const { foreign, spec, contact } = member;
-  if (foreign === null) return memberWait(member, 'has been asked for');
-  const is = foreign.phase === null ? 'has not begun' : `is in phase ${foreign.phase}`;
-  const reason = `migration ${foreign.migrationId} of ${spec.member} runs already, and ${is}`;
+  if (foreign === null) return memberWait(member, 'has been requested');
+  const is = foreign.phase === null ? 'has not started' : `is in phase ${foreign.phase}`;
+  const reason = `migration ${foreign.migrationId} of ${spec.member} is already running, and ${is}`;
   const { cluster } = rolloutOf(state);
   const remedy = `finalize it, or roll it back: quorumshift status ${cluster}/${spec.member}`;
   const waiting = { kind: 'member', reason, remedy } as const;
@@ -208,13 +208,13 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   const { report, granted } = member;
   if (report?.waiting?.kind !== 'approval') {
     const { waiting = null } = report ?? {};
-    const says = waiting ? `waits (${waiting.kind}): ${waiting.reason}` : 'is being moved';
+    const says = waiting ? `waits (${waiting.kind}): ${waiting.reason}` : 'is being migrated';
     return memberWait(member, says);
   }
   const { proof } = report;
   const isGranted = granted !== null && granted.digest === (proof?.digest ?? '');
   if (isGranted && nowMs < granted.atMs + sendAgainMs) {
-    return memberWait(member, 'has its permission', granted.atMs + sendAgainMs);
+    return memberWait(member, 'has been approved', granted.atMs + sendAgainMs);
   }
   if (state.paused) return paused;
   const needsApproval = proof !== null || member.step === 'binary';
@@ -240,7 +240,7 @@ function toSoak(state: ClusterState): ClusterAction {
   const but = unwell.map(
     ({ spec, report }) => `; but ${spec.member}: ${report?.soakProblem ?? ''}`,
   );
-  const reason = `all have soaked; the sources are kept until finalize${but.join('')}`;
+  const reason = `all members have soaked; the sources are kept until finalize${but.join('')}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
 }
 

@@ -26,7 +26,7 @@ export async function preflight(state: ClusterState): Promise<void> {
   state.problem = null;
   if (state.isChecked) return;
   const hasBegun = state.members.some(({ stage }) => stage !== 'pending');
-  const what = hasBegun ? 'no other member begins' : 'nothing has begun';
+  const what = hasBegun ? 'no other member starts' : 'nothing has started';
   const reason = `${what}: ${problems.join('; ')}`;
   if (plans.every((plan) => plan.isAway || plan.problems.length === 0)) {
     const remedy = 'start the agents, or the storage hosts, of these machines';
@@ -34,7 +34,7 @@ export async function preflight(state: ClusterState): Promise<void> {
   }
   // What was requested while the machines were asked may have repaired it.
   if (state.news !== seen) return;
-  const remedy = 'mend what is named, then resume: it is checked again';
+  const remedy = 'fix the listed problems, then resume to repeat the checks';
   state.problem = { waiting: { kind: 'failed', reason, remedy }, untilMs: null };
 }
 

@@ -95,25 +95,25 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   skip: {
     check: (state, { member: name }) => {
       const member = knownMember(state, name);
-      const required = 'it must not be under way';
+      const required = 'the member must not be in progress';
       if (!canBeSkipped(member)) {
-        refuseIn(state, `leave ${name} out of`, required, `${name} is ${member.stage}`);
+        refuseIn(state, `skip ${name} in`, required, `${name} is ${member.stage}`);
       }
     },
     apply: (state, { member: name }) => {
       const member = memberNamed(state, name);
       if (member === undefined || !canBeSkipped(member)) return;
-      member.reason ??= 'an operator left it out';
+      member.reason ??= 'an operator skipped it';
       Object.assign(member, { stage: 'skipped', migrationId: null, foreign: null });
       state.problem = null;
     },
   },
   rollback: {
     check: (state, { member: name }) => {
-      const required = 'it must have begun and not be final';
+      const required = 'the member must have started and not be finalized';
       if (name === null) {
         if (state.members.some(canGoBack)) return;
-        refuseIn(state, 'roll back', 'a member must have begun and not be final', 'none is');
+        refuseIn(state, 'roll back', 'a member must have started and not be finalized', 'none is');
       }
       const member = knownMember(state, name);
       if (canGoBack(member)) return;
@@ -161,9 +161,10 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   });
   serveUpdates(state, clusterRequests, {
     check: (name) => {
-      if (state.rollout === null) refuseIn(state, name, 'it must have begun', 'it is being read');
+      if (state.rollout === null)
+        refuseIn(state, name, 'it must have started', 'it is still loading its configuration');
       if (!state.isOver) return;
-      refuseIn(state, name, 'it must not have ended', 'its end is being written down');
+      refuseIn(state, name, 'it must not have ended', 'it is recording its outcome');
     },
     accept: (request) => {
       const { name, given } = request;

@@ -162,7 +162,7 @@ export function takeRollout(state: ClusterState, rollout: ClusterRollout): void 
 
 /** @throws before its snapshot has been read */
 export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRollout {
-  if (rollout === null) throw new Error('the rollout’s snapshot has not been read yet');
+  if (rollout === null) throw new Error('the rollout’s pinned configuration has not been read yet');
   return rollout;
 }
 

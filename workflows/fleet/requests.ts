@@ -43,9 +43,9 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   approve: {
     check: (state) => {
       const isAsked = state.request.policy.approval === 'per-wave';
-      require(state, isAsked, 'approve', 'its policy must ask for each wave');
+      require(state, isAsked, 'approve', 'its policy must require approval for each wave');
       const isWaiting = state.approvedWaves <= waveNumber(state);
-      require(state, isWaiting, 'approve', 'a wave must be waiting for it');
+      require(state, isWaiting, 'approve', 'a wave must be waiting for approval');
     },
     apply: (state) => {
       state.approvedWaves = waveNumber(state) + 1;
@@ -63,11 +63,11 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     check: (state, { cluster }) => {
       const member = clusterNamed(state, cluster);
       if (member === undefined || isStill(member)) return;
-      refuseIn(state, `skip ${cluster} in`, 'it must not be under way', member.standing);
+      refuseIn(state, `skip ${cluster} in`, 'the cluster must not be in progress', member.standing);
     },
     apply: (state, { cluster }) => {
       const member = clusterNamed(state, cluster);
-      const reason = 'an operator left it out';
+      const reason = 'an operator skipped it';
       if (member === undefined) {
         state.skip = [...state.skip, cluster];
         leaveOut(state);
@@ -75,7 +75,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   rollback: {
-    check: (state) => require(state, state.rollback === null, 'roll back', 'it must not yet'),
+    check: (state) =>
+      require(state, state.rollback === null, 'roll back', 'it must not be rolling back'),
     apply: (state, { by, reason }) => {
       state.rollback = { by, reason };
       if (isHeld(state)) return;
@@ -87,7 +88,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   complete: {
     check: (state) => {
       const isSoaking = countsOf(state).soaking > 0;
-      require(state, isSoaking, 'finalize', 'some cluster must be soaking');
+      require(state, isSoaking, 'finalize', 'a cluster must be soaking');
     },
     apply: (state) => {
       for (const member of clustersAt(state, 'soaking', 'soaked')) {

@@ -210,7 +210,7 @@ export function leaveOut(state: FleetState): void {
   for (const { cluster, position } of state.candidates) {
     if (!state.skip.includes(cluster)) continue;
     passPosition(state, position);
-    const reason = 'an operator left it out';
+    const reason = 'an operator skipped it';
     state.endings = [...state.endings, { cluster, outcome: 'skipped', reason }];
   }
 }

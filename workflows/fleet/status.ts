@@ -93,7 +93,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   if (log.problem !== null) return storeWaiting(log.problem.reason);
   if (rollback !== null) return null;
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
-  const remedy = 'mend the cause, then resume; or skip the cluster, or roll back';
+  const remedy = 'fix the cause and resume, skip the cluster, or roll back';
   if (hasSpentBudget(state)) {
     // Those are tried again; the others wait for how that ends.
     if (failed.length === 0) return null;
@@ -125,7 +125,7 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
     if (closed !== undefined) return closed;
     const { soaking: limit } = request.policy.concurrency;
     if (limit !== null && soaking >= limit && moving === 0) {
-      const reason = `${soaking} clusters soak, as many as may at once`;
+      const reason = `${soaking} clusters are soaking, which is the limit`;
       return { kind: 'soak', reason, remedy: 'wait, or finalize' };
     }
     // The next ones begin in a moment.
@@ -140,7 +140,7 @@ function ofSoak(state: FleetState): Reason | null {
   if (soaking === 0) return null;
   const soaked = clustersAt(state, 'soaked').length;
   if (state.request.policy.finalize !== 'manual' || soaked < soaking) {
-    return { kind: 'soak', reason: `${soaking} clusters soak`, remedy: 'wait' };
+    return { kind: 'soak', reason: `${soaking} clusters are soaking`, remedy: 'wait' };
   }
   const reason = `${soaked} clusters have soaked; their sources are kept until finalize`;
   return { kind: 'finalize', reason, remedy: 'finalize, or roll back' };

@@ -85,7 +85,9 @@ async function checkHolders(state: GroupState): Promise<void> {
   const nowMs = Date.now();
   if (nowMs < state.sureAtMs) {
     const until = new Date(state.sureAtMs).toISOString();
-    reasons.push(`the lock’s workflow was lost: until ${until} those who hold it may say so`);
+    reasons.push(
+      `the lock’s workflow was lost, and waits until ${until} for its holders to report`,
+    );
   }
   state.reason = reasons.join('; ');
   if (state.news !== seen) return;
@@ -96,15 +98,16 @@ async function checkHolders(state: GroupState): Promise<void> {
 /** Null when its workflow is gone and nothing is at risk on its machine. */
 async function whyHeld(state: GroupState, holder: Holder): Promise<string | null> {
   const name = replicaText(holder.replica);
-  if (await answer(state, holder, { granted: true, reason: '' })) return `${name} is being moved`;
+  if (await answer(state, holder, { granted: true, reason: '' }))
+    return `${name} is being migrated`;
   const { host, agentId, replica } = holder;
   const gone = `${name}, whose workflow is gone,`;
   try {
     const view = await agentCalls(host).ask.readBinding({ contractVersion, agentId, replica });
     if (view === null || view.migrationId === null || !isInTransition(view.phase)) return null;
-    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it --from-record`;
+    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it with --from-record`;
   } catch {
-    return `${gone} cannot be looked at: machine ${host} does not answer`;
+    return `${gone} cannot be checked, because machine ${host} does not answer`;
   }
 }
 

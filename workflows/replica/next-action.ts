@@ -121,7 +121,7 @@ function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction
   if (found?.recovery?.isRunning !== true) return null;
   const waiting = {
     kind: 'host-unreachable',
-    reason: `${found.recovery.by} recovers the replica on its machine, without Temporal`,
+    reason: `${found.recovery.by} is recovering the replica on its machine, without Temporal`,
     remedy: 'wait until that command has ended',
   } as const;
   return { do: 'wait-for-recovery', waiting, untilMs: nowMs + recoveryEveryMs };
@@ -142,9 +142,9 @@ function nextLockAction({ locks }: ReplicaState, nowMs: number): ReplicaAction |
     if (lock.reason === null && nowMs < shownMs) return waitFor(null, shownMs);
     const reason =
       lock.reason === null
-        ? `the lock of group ${group} is asked for`
+        ? `requesting the lock of group ${group}`
         : `another voter is at risk: ${lock.reason}`;
-    const remedy = 'wait until that one soaks; see status of the one that is named';
+    const remedy = 'wait until that voter is soaking; see its status';
     return waitFor({ kind: 'lease', reason, remedy }, againMs);
   }
   return null;
@@ -163,12 +163,12 @@ function untilAllowed(
   const isAlone = coordinator === null && !isMember;
   if (mode === 'live' || isAlone || nowMs < mayStopUntilMs) return null;
   if (coordinator === null) {
-    const reason = 'its rollout was abandoned before it had begun';
+    const reason = 'its rollout was abandoned before this migration started';
     return { do: 'end', outcome: 'abandoned', reason };
   }
   return waitFor({
     kind: 'approval',
-    reason: 'its rollout checks whether the group can lose this member now',
+    reason: 'its rollout is checking whether the group can lose this member now',
     remedy: 'wait; see the status of the rollout',
   });
 }

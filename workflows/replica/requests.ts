@@ -96,7 +96,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   rollback: {
     check: (state) => {
       const isOpen = state.stage === 'running' && state.rollback === null && canRollBack(state);
-      const required = 'it must have begun and not be final, nor be rolling back already';
+      const required = 'it must have started, and be neither finalized nor already rolling back';
       require(state, isOpen, 'roll back', required);
     },
     apply: (state, given) => {

@@ -67,28 +67,28 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
   if (did === 'soak-validate') {
     afterComparison(state, outcome === 'done' ? null : reason, nowMs);
     if (outcome !== 'different') return;
-    const remedy = 'roll back (into a fresh instance), or finalize to stay on the target';
+    const remedy = 'roll back (into a new instance), or finalize to stay on the target';
     state.problem = { kind: 'failed', reason: state.soak.problem ?? reason, remedy };
   } else if (outcome === 'held') {
     askAfter(state, 'held', checksBeforeAsking, {
       kind: 'held',
       reason: `processes still hold files of the replica: ${String(info['holders'] ?? '')}`,
-      remedy: 'end them, then resume',
+      remedy: 'stop them, then resume',
     });
   } else if (outcome === 'different' && next === 'copy' && isOfCopy(did)) {
     askAfter(state, 'copied', copiesBeforeAsking, {
       kind: 'failed',
-      reason: `${copiesBeforeAsking} copies differed from what they were made of: ${reason}`,
-      remedy: 'look at the machine and its disks, then resume: it is copied again',
+      reason: `${copiesBeforeAsking} copies differed from their source: ${reason}`,
+      remedy: 'check the machine and its disks, then resume to copy again',
     });
   } else if (outcome === 'lost' || outcome === 'stale' || next === 'mirror') {
     askAfter(state, 'mirrored', mirrorsBeforeAsking, {
       kind: 'failed',
-      reason: `it came to "${outcome}" ${mirrorsBeforeAsking} times: ${reason}`,
+      reason: `the result was "${outcome}" ${mirrorsBeforeAsking} times: ${reason}`,
       remedy:
         view.mode === 'live'
-          ? 'look at the storage host and the disk of its mirror, then resume: it is tried again'
-          : 'look at the machine and its disks, then resume: it is tried again',
+          ? 'check the storage host and the mirror’s disk, then resume to retry'
+          : 'check the machine and its disks, then resume to retry',
     });
   } else if (did === 'look' || did === 'rollback-look') state.repeated.held = 0;
 }
@@ -113,7 +113,7 @@ function askAfter(
 /** @param reason null: both instances are equal */
 function afterComparison({ soak }: ReplicaState, reason: string | null, nowMs: number): void {
   soak.validatedMs = nowMs;
-  soak.problem = reason === null ? null : `the way back: ${reason}`;
+  soak.problem = reason === null ? null : `during the rollback: ${reason}`;
 }
 
 /** Its rollback is cancelled: the soak begins anew, and what was requested of the last one ends. */
@@ -175,5 +175,5 @@ export function afterFailure(
 function orRollBack(state: ReplicaState, remedy: string): string {
   if (state.rollback !== null || !canRollBack(state)) return remedy;
   const name = replicaText(state.input.replica);
-  return `${remedy} Or go back to the source: "quorumshift rollback ${name}".`;
+  return `${remedy} Or roll back to the source with "quorumshift rollback ${name}".`;
 }

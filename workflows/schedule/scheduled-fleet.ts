@@ -37,7 +37,7 @@ export async function scheduledFleet(
     const [run] = await store.describeRuns({ workflowIds: [workflowId] });
     const isOurs = run?.rolloutId === rolloutId;
     if (run?.state === 'running' && overlap === 'skip' && !isOurs) {
-      const reason = `${rolloutId} is left out: rollout ${run.rolloutId ?? '?'} of fleet ${fleet} is under way`;
+      const reason = `${rolloutId} was skipped, because rollout ${run.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
       await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
       return { outcome: 'skipped', rolloutId, reason };
     }

@@ -24,7 +24,7 @@ export async function watchSchedule({ schedule, told = 0 }: WatchScheduleRequest
     });
     if (!exists) return;
     if (missed > known) {
-      const text = `${missed - known} runs of schedule ${schedule} were missed: the server was away when they were due`;
+      const text = `${missed - known} runs of schedule ${schedule} were missed, because Temporal was down when they were due`;
       const subject = scheduleWatchWorkflowId(schedule);
       await store.notify({ kind: 'failed', subject, text });
     }

@@ -132,7 +132,7 @@ export async function untilStored<Answer>(
 export function storeWaiting(reason: string): Omit<RolloutWaiting, 'sinceMs'> {
   return {
     kind: 'host-unreachable',
-    reason: `the control plane’s store is waited for: ${reason}`,
+    reason: `waiting for the control plane’s store: ${reason}`,
     remedy: 'start "quorumshift control --config"',
   };
 }

@@ -42,7 +42,7 @@ export function failureOf(error: unknown): Failure {
   const cause = error instanceof ActivityFailure ? error.cause : error;
   const type = cause instanceof ApplicationFailure ? cause.type : null;
   const code = type != null && isCode(type) ? type : null;
-  const remedy = code === null ? 'look at the agent’s log' : errorRegistry[code].remedy;
+  const remedy = code === null ? 'see the agent’s log' : errorRegistry[code].remedy;
   const details: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : null;
   const choices = code === 'migration.needs-choice' && { choices: choicesIn(details) };
   return { kind: kindOf(error, cause, code), reason: messageOf(cause), remedy, ...choices };
@@ -71,7 +71,7 @@ export function requirePassed(replica: string, findings: readonly Finding[]): vo
   const code = 'host.unreachable' satisfies ErrorCode;
   if (areOfHostAway(failed)) throw ApplicationFailure.nonRetryable(summary, code);
   throw ApplicationFailure.nonRetryable(
-    `Cannot start migration of ${replica}: every preflight check must pass: ${summary}`,
+    `Cannot start the migration of ${replica}, because preflight checks failed: ${summary}`,
     'preflight.failed',
     failed,
   );

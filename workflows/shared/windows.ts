@@ -40,11 +40,11 @@ export async function readWindow(windows: readonly MaintenanceWindow[]): Promise
 export function windowWaiting({ changesAtMs }: WindowState): Omit<RolloutWaiting, 'sinceMs'> {
   const opens =
     changesAtMs === null
-      ? 'none opens any more'
+      ? 'no further window will open'
       : `the next one opens at ${new Date(changesAtMs).toISOString()}`;
   return {
     kind: 'window',
     reason: `no maintenance window is open: ${opens}`,
-    remedy: 'wait, or abandon and change it',
+    remedy: 'wait, or abandon the rollout and change its windows',
   };
 }

@@ -47,7 +47,9 @@ async function call({ method, url, timeoutMs }: Call): Promise<string> {
     const text = await textOf(response);
     const { statusCode } = response;
     if (statusCode === 200) return text;
-    throw new Error(`it answers ${statusCode}: ${text.trim().slice(0, shownCharacters)}`);
+    throw new Error(
+      `it responded with status ${statusCode}: ${text.trim().slice(0, shownCharacters)}`,
+    );
   } catch (cause) {
     if (!signal.aborted) throw cause;
     throw new Error(`it did not answer within ${timeoutMs / 1000} s`, { cause });
@@ -67,7 +69,8 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
     bytes += piece.length;
-    if (bytes > mostAnswerBytes) throw new Error(`its answer is above ${mostAnswerBytes} bytes`);
+    if (bytes > mostAnswerBytes)
+      throw new Error(`its response is larger than ${mostAnswerBytes} bytes`);
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString('utf8');

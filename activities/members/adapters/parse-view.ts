@@ -12,7 +12,7 @@ export function parseView(text: string, pick: (answer: unknown) => unknown): Raf
   const parsed = raftViewSchema.safeParse(pick(parseJson(text)));
   if (parsed.success) return parsed.data;
   const reason = z.prettifyError(parsed.error).replaceAll('\n', ' ');
-  throw new Error(`its answer is no member's view: ${reason}`);
+  throw new Error(`its response is not a valid member status: ${reason}`);
 }
 
 function parseJson(text: string): unknown {
@@ -20,6 +20,6 @@ function parseJson(text: string): unknown {
     return JSON.parse(text);
   } catch (cause) {
     const shown = JSON.stringify(text.slice(0, 200));
-    throw new Error(`its answer is no JSON: ${shown}`, { cause });
+    throw new Error(`its response is not JSON: ${shown}`, { cause });
   }
 }

@@ -123,7 +123,7 @@ async function withoutFreshCopy(step: Step, doubt: string): Promise<StepEnding> 
 export function giveUp({ phase, guard }: Step, reason: string): StepEnding {
   const { target, targetTag: tag } = guard.migration;
   const kind = phase === 'copy' ? 'staging' : 'instance';
-  const aside = { kind, uris: target.uris, tag, why: 'a copy back that was given up' } as const;
+  const aside = { kind, uris: target.uris, tag, why: 'a copy back that was abandoned' } as const;
   return {
     outcome: 'lost',
     info: { reason: reason.slice(0, 500) },

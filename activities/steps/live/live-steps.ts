@@ -109,7 +109,7 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
     const { proof } = migration;
     const stale = {
       outcome: 'stale',
-      info: { reason: 'the proof covers too little by now' },
+      info: { reason: 'the proof no longer covers enough of the log' },
     } as const;
     if (proof?.generation !== record.generation) return stale;
     if (await isTooOld(step, proof.file)) return stale;

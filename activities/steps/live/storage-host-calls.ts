@@ -38,9 +38,10 @@ export async function requireServed(
   if (withProcess) return status;
   if (refusal !== '') throw new Error(`it refuses the replica: ${refusal}`);
   if (mirror !== undefined && mirror.logUri !== input.target.log) {
-    throw new Error(`${mirror.logUri} is its mirror: "replica drop" gives it up`);
+    throw new Error(`${mirror.logUri} is its mirror; "replica drop" removes it`);
   }
-  if (former !== undefined) throw new Error(`${former.logUri} was left: "replica drop" deletes it`);
+  if (former !== undefined)
+    throw new Error(`${former.logUri} was detached; "replica drop" deletes it`);
   return status;
 }
 
@@ -59,7 +60,7 @@ export async function requireHostedSnapshots(
   const replica = replicaText(input.replica);
   for (let look = 1; ; look += 1) {
     const { firstIndex, snapshotIndex, withProcess } = await requireServed(context, input);
-    if (withProcess) return 'its process has them, and gives them';
+    if (withProcess) return 'its process owns them, and hands them over';
     const cut = { firstIndex, term: 0n, snapshotIndex };
     const missing = input.source.snapshot === '' ? null : missingEntries(cut);
     const newer = await families
@@ -132,5 +133,5 @@ export async function unlessLost(step: Step, work: () => Promise<StepEnding>): P
 }
 
 function lostEnding(): StepEnding {
-  return { outcome: 'lost', info: { reason: 'the mirror failed and was left' } };
+  return { outcome: 'lost', info: { reason: 'the mirror failed and was detached' } };
 }

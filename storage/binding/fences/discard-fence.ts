@@ -52,15 +52,15 @@ async function whyNeeded(place: FencedPlace, fence: Fence): Promise<string | nul
   const { files } = place;
   const { replica, migration, parked } = fence;
   if (migration === importOwner.migration) {
-    return 'an import has not ended: import again to complete it, or "import --discard"';
+    return 'an import has not finished; import again, or run "import --discard"';
   }
-  if ((await files.stat(parked)) !== null) return `${parked} is there`;
+  if ((await files.stat(parked)) !== null) return `${parked} exists`;
   const { journal } = replicaDirectory(place.stateDir, parseReplica(replica));
   const lines = await readJournal(files, journal);
   const ended = lines.findLast(
     (line) => line['event'] === 'ended' && line['endedMigration'] === migration,
   );
-  const risk = `whoever is still configured with what ${replica} was on would start empty, and forget its votes`;
+  const risk = `a node that is still configured with the old path of ${replica} would start empty, and forget its votes`;
   if (ended?.['result'] === 'finalized') return `${migration} was finalized: ${risk}`;
   if (fence.holds !== 'deleted' || lines.length > 0) return null;
   return `${place.stateDir} has no journal of ${replica}, so ${migration} may have been finalized: ${risk}`;

@@ -62,7 +62,7 @@ export async function lookAt(files: FileLayer, path: string): Promise<AtName> {
   if (stat.kind === 'other') return { kind: 'other', what: 'a symbolic link or special file' };
   const fence = await readFence(files, path);
   return fence === null
-    ? { kind: 'other', what: 'a file that is no fence' }
+    ? { kind: 'other', what: 'a file that is not a fence' }
     : { kind: 'fence', fence };
 }
 

@@ -61,7 +61,7 @@ export async function requireSeparate(files: FileLayer, paths: readonly string[]
     const real = await resolveExisting(files, path);
     const inside = places.find((it) => overlaps(it.real, real));
     if (inside !== undefined) {
-      const reason = `it and ${inside.path} are the same, or one lies inside the other`;
+      const reason = `it and ${inside.path} are the same, or one is inside the other`;
       throw fail('uri.invalid', { uri: path, reason });
     }
     places.push({ path, real });

@@ -77,7 +77,7 @@ export async function findHolders(
   } catch (error) {
     if (hidden.length === 0) return [];
     const code = process.geteuid?.() === 0 ? 'fence.hidden-from-root' : 'fence.cannot-look';
-    const reason = `${listed(hidden)} may not be looked at, and the kernel does not tell whether files are open (${messageOf(error)})`;
+    const reason = `${listed(hidden)} cannot be inspected, and the kernel does not report whether files are open (${messageOf(error)})`;
     throw fail(code, { instance, reason }, { cause: error });
   }
 }
@@ -100,7 +100,7 @@ async function lookAtProcesses(
     }
   }
   // Every PID namespace has a first process; where it does not show, others are hidden as well.
-  if (!seen.has(1)) hidden.push('processes that /proc leaves out (hidepid)');
+  if (!seen.has(1)) hidden.push('processes that /proc hides (hidepid)');
   return { holders, hidden };
 }
 
@@ -123,7 +123,7 @@ export function describeHolders(holders: readonly FileHolder[]): string {
   return listed(
     holders.map(({ pid, command, what, path }) =>
       pid === 0
-        ? `a process that the agent may not look at, or that runs in another container: open file ${path} ("fuser -v" as root on the machine names it)`
+        ? `a process that the agent cannot inspect, or that runs in another container: open file ${path} (run "fuser -v" as root on the machine to find it)`
         : `pid ${pid} (${command}): ${what} ${path}`,
     ),
   );

@@ -64,7 +64,7 @@ export async function decideRollback(
       rollbackStart(swapped(migration, record)) ??
       refuse(store, migration, {
         action: 'roll back',
-        required: 'it must not be final or rolling back already',
+        required: 'it must not be finalized or already rolling back',
       }),
     change: () => ({ rollback: { by: request.by, reason: request.reason, at: store.now() } }),
   });
@@ -169,6 +169,6 @@ function refuse(
   throw fail('migration.illegal-action', {
     ...why,
     replica: replicaText(store.replica),
-    actual: `it is in phase ${phase}${direction === 'back' ? ' of a reversal' : ''}`,
+    actual: `it is in phase ${phase}${direction === 'back' ? ' of a copy back' : ''}`,
   });
 }

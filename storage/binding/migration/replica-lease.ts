@@ -96,7 +96,8 @@ function owned(record: BindingRecord | null): BindingRecord {
 async function endedResult(store: RecordStore, request: OwnRequest): Promise<EndResult | null> {
   for (const line of await readJournal(store.files, store.directory.journal)) {
     if (line['endedMigration'] !== request.input.migrationId) continue;
-    if (line['inputDigest'] !== request.inputDigest) throw conflict(request, 'it ended already');
+    if (line['inputDigest'] !== request.inputDigest)
+      throw conflict(request, 'it has already ended');
     const result = line['result'];
     assert(
       result === 'finalized' || result === 'rolled-back' || result === 'abandoned',
@@ -153,7 +154,7 @@ function conflict(request: OwnRequest, how: string): QuorumshiftError {
   const { migrationId } = request.input;
   return fail('migration.conflict', {
     migration: migrationId,
-    actual: `${how} with an input of another digest than ${request.inputDigest.slice(0, 12)}`,
+    actual: `${how} with an input whose digest is not ${request.inputDigest.slice(0, 12)}`,
   });
 }
 

@@ -39,13 +39,13 @@ function voteText(vote: Uint8Array): string {
 
 /** What `now` has lost of `before`, in words; null if Raft could have led from one to the other. */
 export function regression(now: StateOutline, before: StateOutline): string | null {
-  if (now.term < before.term) return `its term is ${now.term}, after ${before.term}`;
+  if (now.term < before.term) return `its term is ${now.term}, but was ${before.term}`;
   if (now.term === before.term && before.vote !== null && now.vote !== before.vote) {
     return `its vote in term ${now.term} is no longer for ${before.vote}`;
   }
   // A new leader may replace the end of a log by fewer entries of its own term.
   if (endOf(now) < endOf(before) && now.lastTerm <= before.lastTerm) {
-    return `it ends at index ${endOf(now)}, after ${endOf(before)}`;
+    return `it ends at index ${endOf(now)}, but ended at ${endOf(before)}`;
   }
   return null;
 }

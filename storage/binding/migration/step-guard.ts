@@ -83,7 +83,7 @@ export async function beginStep(
     // Entering finalize is itself a durable decision: from here rollback is refused.
     const { phase } = current.migration;
     if (!mayBegin(claim.phase, phase)) {
-      throw late(claim, `the record waits for ${phase}, not ${claim.phase}`);
+      throw late(claim, `the record is in phase ${phase}, not ${claim.phase}`);
     }
     const migration = { ...current.migration, phase: claim.phase };
     const begun = await write({
@@ -121,8 +121,8 @@ export function checkNewer(record: BindingRecord | null, claim: AnyClaim): Owned
     throw fail('record.conflict', {
       action: 'change',
       replica: replicaText(current.record.replica),
-      required: 'the record must know the lease of its owner',
-      actual: `its lease is ${current.record.lease}, the owner's ${token.lease}: an older record was put back`,
+      required: 'the record must have its owner’s lease',
+      actual: `its lease is ${current.record.lease} and the owner's is ${token.lease}, so an older record was restored`,
     });
   }
   if (!isNewer(token, current.record.token)) {
@@ -198,7 +198,7 @@ function endResult(migration: MigrationState): EndResult {
 function leftBehind(migration: MigrationState): LeftAside[] {
   const { direction, leftAside, source, sourceTag, mode } = migration;
   if (direction === 'forward' || mode === 'live') return leftAside;
-  const why = 'the target that was rolled back: its state is in the fresh instance';
+  const why = 'the target that was rolled back; its state is in the new instance';
   return [...leftAside, { kind: 'instance', uris: source.uris, tag: sourceTag, why }];
 }
 
@@ -242,7 +242,8 @@ export function requireCaller(record: BindingRecord, claim: StepClaim | null): v
   throw fail('record.conflict', {
     action: 'change the mirror of',
     replica: replicaText(record.replica),
-    required: 'no migration may own it: steer that instead ("quorumshift status")',
+    required:
+      'no migration may own it (use the migration’s commands instead, see "quorumshift status")',
     actual: `${id} does, in phase ${phase}`,
   });
 }

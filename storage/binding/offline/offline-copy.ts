@@ -78,7 +78,7 @@ async function requireFitting(source: Instance, target: OfflineTarget): Promise<
     throw fail('uri.invalid', { uri: uris.meta, reason });
   }
   if (uris.snapshot === '' && source.state().snapshot !== null) {
-    const reason = 'the source has a snapshot, so the target needs a place for snapshots';
+    const reason = 'the source has a snapshot, so the target needs a snapshot URI';
     throw fail('uri.invalid', { uri: uris.log, reason });
   }
   for (const { path } of placesOf(source.uris)) {

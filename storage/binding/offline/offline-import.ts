@@ -155,7 +155,7 @@ async function discardHeld(target: OfflineTarget): Promise<boolean> {
     throw fail('instance.not-empty', {
       action: 'discard',
       instance: uris.log,
-      actual: `it is whole and partly in place; ${await waysOut(target)}`,
+      actual: `it is complete and partly moved to its path; ${await waysOut(target)}`,
     });
   }
   let found = false;

@@ -70,7 +70,7 @@ async function readStamp(
   refuseNewerFormat(file, json, stampSchema.shape.format.value);
   const parsed = stampSchema.safeParse(json);
   if (parsed.success) return parsed.data;
-  throw fail('data.corrupt', { file, offset: 0, reason: 'it is no generation stamp' });
+  throw fail('data.corrupt', { file, offset: 0, reason: 'it is not a generation stamp' });
 }
 
 function parseJson(bytes: Buffer): unknown {

@@ -143,9 +143,9 @@ function parseLine(bytes: Buffer, place: Place): JournalLine {
     const line: unknown = JSON.parse(bytes.toString('utf8'));
     if (typeof line === 'object' && line !== null) return Object.fromEntries(Object.entries(line));
   } catch (cause) {
-    throw corrupt(place, 'it is no JSON', cause);
+    throw corrupt(place, 'it is not JSON', cause);
   }
-  throw corrupt(place, 'it is no JSON object');
+  throw corrupt(place, 'it is not a JSON object');
 }
 
 function seqOf(line: Buffer, place: Place): number {

@@ -116,7 +116,7 @@ export class RecordStore {
   async #damage(): Promise<string | null> {
     try {
       if ((await this.read()) !== null) return null;
-      return (await this.files.stat(this.directory.recordCopy)) === null ? null : 'it is gone';
+      return (await this.files.stat(this.directory.recordCopy)) === null ? null : 'it is missing';
     } catch (error) {
       if (!hasCode(error, 'record.corrupt')) throw error;
       return error.message;
@@ -133,7 +133,7 @@ export class RecordStore {
     if (last !== copy.revision && last !== copy.revision + 1) {
       throw this.#corrupt(
         recordCopy,
-        `it is of revision ${copy.revision}, the journal of ${String(last)}`,
+        `it has revision ${copy.revision}, and the journal has ${String(last)}`,
       );
     }
     return copy;
@@ -160,7 +160,7 @@ export class RecordStore {
     const parsed = bindingRecordSchema.safeParse(json);
     if (parsed.success) return withPresentPlaces(this.files, parsed.data);
     const [issue] = parsed.error.issues;
-    const reason = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'it does not fit'}`;
+    const reason = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'it is invalid'}`;
     throw this.#corrupt(path, reason);
   }
 
@@ -168,7 +168,7 @@ export class RecordStore {
     try {
       return JSON.parse(bytes.toString('utf8'));
     } catch (cause) {
-      throw this.#corrupt(path, 'it is no JSON', cause);
+      throw this.#corrupt(path, 'it is not JSON', cause);
     }
   }
 

@@ -83,7 +83,7 @@ export async function openReadOnly(
   const isUsed = log.lastIndex >= log.firstIndex || log.firstIndex > 1n || snapshots.isPresent;
   const forgottenVote =
     isUsed && meta.stable === null
-      ? ['there is no metadata: a node would start at term 1 and has forgotten its vote']
+      ? ['there is no metadata, so a node would start at term 1 without its vote']
       : [];
   const warnings = [
     ...log.warnings,

@@ -133,7 +133,7 @@ async function withdrawMeta(uris: InstanceUris, { files }: OpenContext): Promise
 
 /** braft's form for the time in which metadata moves from one store to the other. */
 function mixedProblem(places: LocalPlaces): string | null {
-  return places.meta.kind === 'mixed' ? `${mixedScheme} can only be read` : null;
+  return places.meta.kind === 'mixed' ? `${mixedScheme} is read-only` : null;
 }
 
 function refuseMixed(uris: InstanceUris, places: LocalPlaces): void {
@@ -153,7 +153,7 @@ async function requireLogDirectory(
   places: LocalPlaces,
 ): Promise<void> {
   if (await isDirectory(files, places.log)) return;
-  const dropped = /\s/.test(uris.log) ? ' (white space is dropped, as braft does it)' : '';
+  const dropped = /\s/.test(uris.log) ? ' (white space is dropped, as in braft)' : '';
   const actual = `${places.log} does not exist${dropped}`;
   throw fail('instance.missing', { instance: uris.log, actual });
 }

@@ -67,7 +67,10 @@ function metaPlace(uri: string): MetaPlace {
   if (scheme !== mixedScheme) throw fail('uri.invalid', { uri, reason: 'its scheme is not local' });
   const [merged, single] = pathsIn(uri).map(localPath);
   if (merged === undefined || single === undefined) {
-    throw fail('uri.invalid', { uri, reason: 'it is not merged_path=DIR&&single_path=DIR' });
+    throw fail('uri.invalid', {
+      uri,
+      reason: 'it does not have the form merged_path=DIR&&single_path=DIR',
+    });
   }
   return { kind: 'mixed', directory: single, database: merged };
 }

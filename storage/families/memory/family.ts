@@ -69,7 +69,7 @@ function letGo(cell: Cell): void {
 
 function describe(cell: Cell | undefined): string | null {
   if (cell === undefined) return null;
-  return cell.staging ? 'an unfinished import is there' : 'an instance is there';
+  return cell.staging ? 'it contains an unfinished import' : 'it contains an instance';
 }
 
 async function open(uris: InstanceUris, mode: OpenMode): Promise<Instance> {
@@ -126,7 +126,7 @@ async function stage(uris: InstanceUris): Promise<StagingInstance> {
   const instance = uris.log;
   const found = cells.get(name);
   if (found?.staging === false) {
-    const actual = 'an instance is there';
+    const actual = 'it contains an instance';
     throw fail('instance.not-empty', { action: 'import into', instance, actual });
   }
   const cell = found ?? emptyCell();

@@ -42,7 +42,7 @@ export function contentOf(value: Buffer): Buffer {
   if (kind !== ValueKind.PLAIN && kind !== ValueKind.LZ4) throw new Error(`it is of kind ${kind}`);
   const content = value.subarray(headBytes);
   if (value.length < headBytes || bulkCrc32c(content) !== value.readUInt32LE(1)) {
-    throw new Error('it differs from its checksum');
+    throw new Error('it does not match its checksum');
   }
   return kind === ValueKind.PLAIN ? content : unpack(content, maxPackedBytes);
 }

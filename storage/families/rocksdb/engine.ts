@@ -136,7 +136,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
 
 function storeError(error: Error, action: string, path: string): Error {
   if (/^NotFound: .*CURRENT/.test(error.message)) {
-    const reason = 'it must name the manifest of the database: it is empty, damaged or missing';
+    const reason = 'it should name the database’s manifest, but is empty, damaged or missing';
     return fail(
       'data.corrupt',
       { file: join(path, 'CURRENT'), offset: 0, reason },
@@ -326,7 +326,11 @@ class RocksDbStore implements ChunkStore {
     });
     const limit = new AbortController();
     const late = setTimeout(maxCloseMs, undefined, { signal: limit.signal }).then(() => {
-      throw storeError(new Error('RocksDB does not end: end this process'), 'close', this.#path);
+      throw storeError(
+        new Error('RocksDB does not shut down, so stop this process'),
+        'close',
+        this.#path,
+      );
     });
     try {
       await Promise.race([closed, late]);

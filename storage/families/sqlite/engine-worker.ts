@@ -84,7 +84,7 @@ function setUp(db: Database.Database, { mode, bulk }: DatabaseOptions): void {
   const wanted = bulk ? 'truncate' : 'wal';
   const [journal] = db.prepare(`PRAGMA journal_mode=${wanted}`).raw().all() as string[][];
   if (journal?.[0] !== wanted) {
-    throw new DatabaseError(`its journal mode must be ${wanted}: it is ${journal?.[0]}`, false);
+    throw new DatabaseError(`its journal mode is ${journal?.[0]} instead of ${wanted}`, false);
   }
   if (mode === 'create') {
     db.exec(`

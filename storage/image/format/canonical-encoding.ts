@@ -104,7 +104,7 @@ export class ByteReader {
     try {
       return this.#utf8.decode(bytes);
     } catch {
-      throw this.corrupt('a text is not UTF-8');
+      throw this.corrupt('a string is not UTF-8');
     }
   }
 
@@ -146,7 +146,7 @@ export function decodeMeta(bytes: Buffer, imageOffset: number): RaftMeta {
   };
   reader.end();
   if (meta.votedFor !== null && normaliseVote(meta.votedFor) === null) {
-    throw reader.corrupt('a vote for no one is written as a vote');
+    throw reader.corrupt('an empty vote is encoded as a vote');
   }
   return meta;
 }

@@ -96,7 +96,8 @@ export function writePreamble(minor: number): Buffer {
  * @throws `image.corrupt`, `image.unsupported-version`
  */
 export function readPreamble(bytes: Buffer): number {
-  if (!bytes.subarray(0, imageMagic.length).equals(imageMagic)) throw corrupt(0, 'it is no image');
+  if (!bytes.subarray(0, imageMagic.length).equals(imageMagic))
+    throw corrupt(0, 'it is not an image');
   const [major, minor] = [bytes.readUInt16BE(8), bytes.readUInt16BE(10)];
   if (bytes.readUInt32BE(12) !== crc32c(bytes.subarray(0, 12))) {
     throw corrupt(8, 'the checksum of its version is wrong');

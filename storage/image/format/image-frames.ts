@@ -84,7 +84,7 @@ export async function* readFrames(
       const frame = (await decoded) ?? checkedFrame(read, options);
       if (last) {
         requireIntegrity(frame, integrity.digestBuffer());
-        if (!(await cursor.atEnd())) throw corrupt(cursor.offset, 'bytes follow its end');
+        if (!(await cursor.atEnd())) throw corrupt(cursor.offset, 'there are bytes after its end');
         yield frame;
         return;
       }
@@ -131,7 +131,7 @@ async function readFrame(
   const head = Buffer.from(due.head);
   const header = readFrameHeader(head, offset);
   if (header.sequence !== due.sequence) {
-    throw corrupt(offset, `frame ${header.sequence} is where frame ${due.sequence} is due`);
+    throw corrupt(offset, `found frame ${header.sequence} instead of frame ${due.sequence}`);
   }
   const last = header.section === Section.END;
   const bytes = memory.take(header, header.storedBytes + (last ? 0 : frameHeaderBytes));
@@ -224,7 +224,7 @@ export class FrameMemory {
 function requireIntegrity(frame: Frame, actual: Buffer): void {
   const { integrity } = decodeTrailer(frame.stored, frame.offset);
   if (!actual.equals(integrity)) {
-    throw corrupt(frame.offset, 'the hash of what comes before its end is wrong');
+    throw corrupt(frame.offset, 'the hash of its content is wrong');
   }
 }
 

@@ -60,7 +60,7 @@ export function requireSnapshot(instance: Instance, { snapshot: wanted }: Waterm
   const { snapshot } = instance.state();
   if (wanted === undefined || (snapshot !== null && snapshot.lastIncludedIndex >= wanted)) return;
   const found = snapshot === null ? 'there is none' : `it is at ${snapshot.lastIncludedIndex}`;
-  const reason = `its snapshot must be that at index ${wanted}, or a later one: ${found}`;
+  const reason = `its snapshot is not at index ${wanted} or later (${found})`;
   throw fail('data.corrupt', { file: instance.uris.snapshot, offset: 0, reason });
 }
 
@@ -84,7 +84,10 @@ export async function planLogRecovery(
   const lastIndex = ends[winner];
   const copied = Number(lastIndex - common);
   if (copied > window.entries) {
-    throw diverged({ primary, mirror }, `they differ by ${copied} entries, ${window.entries} may`);
+    throw diverged(
+      { primary, mirror },
+      `they differ by ${copied} entries, and the limit is ${window.entries}`,
+    );
   }
   return { firstIndex, resets, winner, common, lastIndex };
 }

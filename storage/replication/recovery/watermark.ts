@@ -202,6 +202,6 @@ function decode(file: string, bytes: Buffer): WatermarkState {
     return state;
   } catch (cause) {
     if (hasCode(cause, 'format.newer')) throw cause;
-    throw fail('data.corrupt', { file, offset: 0, reason: 'it is no watermark' }, { cause });
+    throw fail('data.corrupt', { file, offset: 0, reason: 'it is not a watermark' }, { cause });
   }
 }

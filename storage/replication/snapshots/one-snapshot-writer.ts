@@ -63,7 +63,7 @@ export class SnapshotTurn {
   /** False if it cannot be ended; otherwise true, when its operations have returned. */
   async take(): Promise<boolean> {
     if (this.#isPreparing) return false;
-    const action = 'go on with an earlier snapshot in';
+    const action = 'continue an earlier snapshot in';
     this.lose(fail('instance.closed', { action, instance: this.#instance }));
     await this.#underWay;
     return true;

@@ -127,7 +127,7 @@ describe('a hook', () => {
     ['exit code 1: cannot open it\nended', shell('echo ended >&2; echo cannot open it; exit 1')],
     ['ended by SIGKILL', shell('kill -9 $$')],
   ])('that ends badly fails with "%s"', async (actual, run) => {
-    const message = `Hook stop of c1/m1 must end with exit code 0: ${actual}`;
+    const message = `The stop hook of c1/m1 failed: ${actual}`;
     await expect(runHook({ ...run, ledgerPath })).rejects.toMatchObject({
       code: 'hook.failed',
       message,

@@ -44,8 +44,12 @@ async function problemOf(adapter: MemberAdapter): Promise<string> {
 
 /** Bad views, and what is said of each. */
 const notViews: [string, unknown, RegExp][] = [
-  ['another shape', { state: 'Leader' }, /no member's view.*role/],
-  ['an index that is a number', { ...view, commitIndex: 7 }, /no member's view.*commitIndex/],
+  ['another shape', { state: 'Leader' }, /not a valid member status.*role/],
+  [
+    'an index that is a number',
+    { ...view, commitIndex: 7 },
+    /not a valid member status.*commitIndex/,
+  ],
   ['an index above 2^64 - 1', { ...view, lastIndex: '18446744073709551616' }, /at most 2\^64/],
   ['a negative term', { ...view, term: '-1' }, /decimal digits/],
   ['an unknown role', { ...view, role: 'king' }, /role/],
@@ -81,8 +85,8 @@ describe('an adapter that runs a command', () => {
   });
 
   test.each([
-    ['garbage', 'echo hello', /no JSON: "hello\\n"/],
-    ['nothing', 'true', /no JSON: ""/],
+    ['garbage', 'echo hello', /not JSON: "hello\\n"/],
+    ['nothing', 'true', /not JSON: ""/],
     ['a failure', 'echo why >&2; exit 3', /^\/bin\/sh: exit code 3: why$/],
     ['its end by a signal', 'kill -9 $$', /ended by SIGKILL/],
   ])('says that it got %s', async (_what, script, said) => {
@@ -171,8 +175,10 @@ describe('an adapter over HTTP', () => {
       if (url === '/elsewhere') response.end(JSON.stringify({ raft: view }));
       else response.writeHead(307, { location: '/elsewhere' }).end();
     });
-    expect(await problemOf(adapter)).toMatch(/^it answers 307/);
-    await expect(adapter.transferLeadership?.('n2')).rejects.toThrow('it answers 307');
+    expect(await problemOf(adapter)).toMatch(/^it responded with status 307/);
+    await expect(adapter.transferLeadership?.('n2')).rejects.toThrow(
+      'it responded with status 307',
+    );
   });
 
   test.each<[string, RequestListener]>([

@@ -154,10 +154,13 @@ describe('what is meant for another agent, or speaks another contract,', () => {
 
 describe('a transfer of the leadership', () => {
   test('that fails says of whom, to whom and why', async () => {
-    const asked = transferLeadership(failing('it answers 307'), { ...request(), to: 'm2' });
+    const asked = transferLeadership(failing('it responded with status 307'), {
+      ...request(),
+      to: 'm2',
+    });
     await expect(asked).rejects.toMatchObject({
       code: 'member.transfer-failed',
-      message: 'Cannot transfer the leadership from c1/m1 to m2: it answers 307',
+      message: 'Cannot transfer the leadership from c1/m1 to m2: it responded with status 307',
     });
   });
 
@@ -168,7 +171,7 @@ describe('a transfer of the leadership', () => {
   });
 
   test.each([
-    ['no adapter', { memberAdapter: () => null }],
+    ['no status adapter is configured for this cluster', { memberAdapter: () => null }],
     ['an adapter that cannot', {}],
   ])('is refused where there is %s', async (_what, changed) => {
     const asked = transferLeadership({ ...context, ...changed }, { ...request(), to: 'm2' });

@@ -41,7 +41,7 @@ describe('a local path with white space, where that directory exists too [FAM-9]
     const typed = `${data}/fir st`;
     expect(instanceUris(families, `local://${typed}`)).toEqual(source);
     await mkdir(typed);
-    const both = new RegExp(`leads to "${data}/first".* but "${typed}" exists`);
+    const both = new RegExp(`resolves to "${data}/first".* but "${typed}" exists`);
     expect(() => instanceUris(families, `local://${typed}`)).toThrow(both);
     expect(() => instanceUris(families, undefined, apart(typed))).toThrow(both);
     expect(instanceUris(families, `local://${data}/first`)).toEqual(source);

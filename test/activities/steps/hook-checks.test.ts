@@ -69,15 +69,15 @@ describe('a hook of the configuration', () => {
   });
 
   it.each([
-    [['@/absent.sh'], 'absent.sh is not there'],
-    [['no-such-program'], '"no-such-program" is in no directory of PATH'],
+    [['@/absent.sh'], 'absent.sh does not exist'],
+    [['no-such-program'], '"no-such-program" is not on PATH'],
     [['@/not-executable'], 'not-executable may not be executed'],
-    [['@/data'], 'data is no file'],
-    [['@/good.sh/inner'], 'inner is not there'],
+    [['@/data'], 'data is not a file'],
+    [['@/good.sh/inner'], 'inner does not exist'],
     [['@/windows.sh'], 'end in CR LF'],
-    [['@/no-interpreter.sh'], '/no/such/shell is not there'],
-    [['@/no-language.sh'], '"no-such-language" is in no directory of PATH'],
-    [['/bin/sh', '@/absent.sh'], 'absent.sh is not there'],
+    [['@/no-interpreter.sh'], '/no/such/shell does not exist'],
+    [['@/no-language.sh'], '"no-such-language", is not on PATH'],
+    [['/bin/sh', '@/absent.sh'], 'absent.sh does not exist'],
   ])(
     'that cannot be run is refused by plan and found by doctor: %j [ROLL-2]',
     async (exec, why) => {

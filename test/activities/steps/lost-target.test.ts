@@ -53,7 +53,7 @@ describe.each(familyPairs)('a stopped replica that has moved from $from to $to',
     await disks.rewriteTarget([{ ...appendOf(0n, 6, 2n), meta: { term: 2n, votedFor: voteA } }]);
     const state = await disks.stateAt(disks.target);
     await disks.decide('rollback');
-    expect((await disks.runToWait()).message).toContain('it ends at index 6, after 9');
+    expect((await disks.runToWait()).message).toContain('it ends at index 6, but ended at 9');
     await disks.decide('target-behind');
     await disks.runTo('ended');
     expect(await disks.stateAt(disks.source)).toEqual(state);
@@ -74,7 +74,7 @@ describe('a stopped replica whose target', () => {
   const [, , pair] = familyPairs;
 
   it.each([
-    { has: 'a lower term', term: 1n, votedFor: voteA, says: 'its term is 1, after 2' },
+    { has: 'a lower term', term: 1n, votedFor: voteA, says: 'its term is 1, but was 2' },
     { has: 'another vote', term: 2n, votedFor: voteB, says: 'its vote in term 2 is no longer' },
     { has: 'lost its vote', term: 2n, votedFor: null, says: 'its vote in term 2 is no longer' },
   ])('has $has waits for an operator [CUT-12]', async ({ term, votedFor, says }) => {

@@ -131,6 +131,6 @@ it.runIf(isRoot)('an agent that may not change owners refuses, and names the use
   const found = findings.find(({ check }) => check === 'owner kept');
   expect(found).toMatchObject({ ok: false });
   expect(found?.measured).toContain(
-    `those of user root (0), group root (0); this process runs as ${uid}`,
+    `belong to user root (0), group root (0), and this process runs as ${uid}`,
   );
 });

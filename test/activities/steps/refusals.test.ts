@@ -164,7 +164,7 @@ describe('how a place is written', () => {
       const place = families.expand(`local://${at('second')}`);
       const target = { ...place, meta: `local-mixed://${both}`, groupId: 'g_1' };
       expect(await refused(context, { ...input('second'), target })).toEqual([
-        'target empty: local-mixed can only be read',
+        'target empty: local-mixed is read-only',
       ]);
     });
   });
@@ -173,7 +173,7 @@ describe('how a place is written', () => {
     await withMachine(async ({ context, input, at, store }) => {
       const target = families.expand(`rocksdb://${relative(process.cwd(), at('second'))}`);
       const wrong = { ...input('second'), target };
-      const reason = 'its path must begin with "/"';
+      const reason = 'must begin with "/"';
       expect(await refused(context, wrong)).toContainEqual(expect.stringContaining(reason));
       const driver = new MachineDriver(context, { name: 'relative', input: wrong });
       await expect(driver.perform(await driver.next())).rejects.toThrow(reason);
@@ -191,7 +191,7 @@ describe('how a place is written', () => {
         return write({ next, audit: { event: 'serve', by: 'test', details: {} } });
       });
       expect(await refused(context, linked)).toEqual([
-        expect.stringMatching(/^places separate: .*it is a link to .*data\/log/),
+        expect.stringMatching(/^places separate: .*it is a symbolic link to .*data\/log/),
       ]);
       const direct = { ...linked, source: { ...linked.source, log: `local://${at('log')}` } };
       expect(await refused(context, direct)).toEqual([]);
@@ -222,10 +222,10 @@ describe('a source whose vote is lost', () => {
       expect(await refused(context, first)).toEqual([]);
       await rm(at('first/raft_meta'), { recursive: true });
       const instance = await families.open(first.source, 'read-only', { files });
-      expect(instance.hazards).toEqual([expect.stringContaining('has forgotten its vote')]);
+      expect(instance.hazards).toEqual([expect.stringContaining('without its vote')]);
       await instance.close();
       expect(await refused(context, first)).toEqual([
-        expect.stringMatching(/^state consistent: .*has forgotten its vote/),
+        expect.stringMatching(/^state consistent: .*without its vote/),
       ]);
     });
   });
@@ -279,7 +279,7 @@ describe('a replica whose records are gone for good', () => {
       const anew = { ...context, config };
       const next = { ...input('third', 'm2'), source: first.target };
       expect(await refused(anew, next)).toEqual([
-        expect.stringMatching(/^record up to date: .*must not be newer than the record's 0/),
+        expect.stringMatching(/^record up to date: .*is newer than the record’s generation 0/),
       ]);
       const image = at('../image.qsi');
       const env = { QUORUMSHIFT_STATE_DIR: config.stateDir };
@@ -295,7 +295,7 @@ describe('a replica that was moved to the target before', () => {
   it('has that as its one finding, not what is missing at the source [ROLL-2]', async () => {
     await withMachine(async ({ context, input }) => {
       await new MachineDriver(context, { name: 'first', input: input('second') }).drive();
-      const there = [expect.stringMatching(/^replica free: .*it is there already$/)];
+      const there = [expect.stringMatching(/^replica free: .*it is already there$/)];
       expect(await refused(context, input('second', 'm2'))).toEqual(there);
       // As an inventory names it that was updated since.
       const updated = { ...input('second', 'm2'), source: input('second').target };

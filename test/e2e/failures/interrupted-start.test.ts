@@ -42,7 +42,7 @@ describe.skipIf(missing('temporal'))('Ctrl-C leaves no process behind', () => {
     await eventually('a migration', async () => said.includes('Migrate it to RocksDB'));
     child.kill('SIGINT');
     expect(await ended).toEqual([130, null]);
-    expect(said).not.toContain('Go on with');
+    expect(said).not.toContain('What to try next');
     await eventually('no process', async () => (await pidsNaming(directory)).length === 0);
   });
 });

@@ -146,7 +146,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     expect(shown.stdout).toMatch(
       /1 {2}copy: [^]* 2 {2}publish: [^]*probe: [^]*Nothing was changed/,
     );
-    const goBack = `Or go back to the source: quorumshift recover ${name} --rollback`;
+    const goBack = `Or roll back to the source: quorumshift recover ${name} --rollback`;
     expect(shown.stdout).toContain(goBack);
     expect((await recover(name, '--rollback')).stdout).not.toContain(goBack);
     expect(await store.read()).toEqual(before);
@@ -169,7 +169,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     for (const phase of ['copy', 'start'] as const) await killIn(phase, store);
     const ended = await recover(name, '--yes');
     expect(ended).toMatchObject({ code: 0 });
-    expect(ended.stdout).toContain(`nothing of ${name} is in transition: it is on`);
+    expect(ended.stdout).toContain(`${name} needs no recovery: it is on`);
     expect((await presentRecord(store)).migration?.phase).toBe('soak');
     expect(await recover(name)).toMatchObject({ code: 0, stderr: '' });
   });
@@ -247,7 +247,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     await environment.start('agent');
     await eventually('it waits for the recovery', async () => {
       const report = await client.status(replica.replica).catch(() => null);
-      return report?.status?.waiting?.reason.includes('recovers the replica on its machine');
+      return report?.status?.waiting?.reason.includes('is recovering the replica on its machine');
     });
     await letBeQuick(replica.replica.member);
     expect(await recovering).toMatchObject({ code: 0 });

@@ -7,7 +7,7 @@ import { missing } from '../../setup/toolchain.ts';
 import { eventually, statusOf } from '../support/migration-environment.ts';
 import { FleetEnvironment, storeless } from './fleet-environment.ts';
 
-const away = 'the control plane’s store is waited for: it does not answer';
+const away = 'waiting for the control plane’s store: it does not answer';
 
 describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', () => {
   let environment: FleetEnvironment;

@@ -128,7 +128,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const unapproved = await as('operate', ...alone);
       expect(unapproved.code).toBe(3);
       expect(unapproved.stderr).toContain('error [auth.approval]');
-      expect(unapproved.stderr).toContain('what to do: Use a token of that role');
+      expect(unapproved.stderr).toContain('what to do: Use a token with that role');
       await environment.files({ approval: 'per-cluster', finalize: 'manual' });
       const started = { t: 'started', cluster: 'a', rolloutId: 'r1', workflowId: 'cluster/a' };
       expect(await json('operate', ...start)).toEqual({ ...started, fresh: true });
@@ -232,7 +232,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     const wrong = await as('view', 'fleet', 'list', '--api', 'nonsense');
     expect(wrong.stderr).toContain('error [usage.invalid]');
     const none = await as('view', 'cluster', 'plan', 'a', ...policy, '--api', '');
-    expect(none.stderr).toContain('--inventory is missing');
+    expect(none.stderr).toContain('--inventory is required');
   });
 
   test('the typed clients are those that the commands have', async () => {

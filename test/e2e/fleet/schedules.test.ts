@@ -115,7 +115,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     await schedules.trigger('beside');
     await eventually('it is told of', async () => {
       const notices = await readFile(environment.path('notices'), 'utf8').catch(() => '');
-      return /left out: rollout by-hand of fleet three is under way/.test(notices);
+      return /skipped, because rollout by-hand of fleet three is in progress/.test(notices);
     });
     await environment.changeViews('c', { changePending: false });
     await client.resume('three');
@@ -149,7 +149,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     await expect(create('taken', '--fleet', 'one', ...yearly)).rejects.toThrow(/schedule\.exists/);
     await expect(create('never', '--fleet', 'one')).rejects.toThrow(/--cron, --every or --at/);
     const past = create('past', '--fleet', 'one', '--at', '2020-01-31T22:00:00Z');
-    await expect(past).rejects.toThrow(/is past/);
+    await expect(past).rejects.toThrow(/is in the past/);
     const third = create('third', '--fleet', 'one', '--cron', '0 22 * * sat#3');
     await expect(third).rejects.toThrow(/comment/);
   });

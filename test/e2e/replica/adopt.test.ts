@@ -124,14 +124,14 @@ describe.skipIf(missing('temporal'))(
       const { replica, running } = await terminatedWhilePaused('left-to-go-back');
       const adopted = await runCli(environment, ['rollback', replica.name, '--from-record']);
       expect(adopted).toMatchObject({ code: 0, stderr: '' });
-      expect(adopted.stdout).toContain('in phase swap: it goes back');
+      expect(adopted.stdout).toContain('in phase swap: it is rolling back');
       await eventually(
         'the decision',
         async () => (await replica.store.read())?.migration?.rollback?.reason === 'operator',
       );
       const again = await runCli(environment, ['rollback', replica.name, '--from-record']);
       expect(again).toMatchObject({ code: 0, stderr: '' });
-      expect(again.stdout).toContain('it was going back already');
+      expect(again.stdout).toContain('it was already rolling back');
       await environment.client.resume(replica.replica);
       await replica.end(running, 'rolled-back');
       const { results } = await statusOf(environment.client, replica.replica);

@@ -68,7 +68,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     const second = await begin('b');
     await eventually('it is told why', async () => {
       const { waiting } = await waits(second.replica, 'lease');
-      return waiting?.reason.includes(`${group}/a is being moved`);
+      return waiting?.reason.includes(`${group}/a is being migrated`);
     });
     // Nothing of it has begun: its record names no migration.
     expect((await environment.storeOf(second.replica).read())?.migration ?? null).toBe(null);

@@ -57,7 +57,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
       const report = await environment.client.status(environment.replica);
       return report.run === 'failed' ? report : null;
     });
-    expect(failure).toMatch(/every preflight check must pass: .*places separate.*target empty/s);
+    expect(failure).toMatch(/preflight checks failed: .*places separate.*target empty/s);
     expect(status?.findings.filter(({ ok }) => !ok).length).toBeGreaterThanOrEqual(2);
     expect(await treeBytes(environment.root)).toEqual(before);
   });
@@ -82,7 +82,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect((await plan(other, 'json')).code).toBe(3);
     const refused = (await plan(other, 'text')).stdout.toString();
     expect(refused).toMatch(/refused target empty: .*\n +what to do: choose an empty place/);
-    expect(refused).not.toContain('repair it first');
+    expect(refused).not.toContain('fix this first');
     const separate = await cli([
       ...['plan', replicaText(environment.replica), '--host', environment.host],
       ...['--source', source, '--target-log', `${environment.uri('local', 'p1')}/log`],
@@ -258,7 +258,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${resume.join(' ')}`);
     const env = { QUORUMSHIFT_STATE_DIR: environment.stateDir };
     expect((await cli(status, env)).stdout.toString()).toMatch(
-      /not over its machine still holds migration abandoned, in phase swap: quorumshift resume/,
+      /not finished its machine still has migration abandoned open, in phase swap: quorumshift resume/,
     );
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
     await waiting('approval');
@@ -271,7 +271,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     await waiting('approval');
     await client.rollback(replica, 'test');
     expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-    expect((await cli(status, env)).stdout.toString()).not.toContain('not over');
+    expect((await cli(status, env)).stdout.toString()).not.toContain('not finished');
   });
 
   test('is told that a namespace is not there', async () => {

@@ -125,7 +125,10 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
   test('is asked for without a source once the record knows it; preflight names what is missing [ROLL-2]', async () => {
     const asked = ['--host', environment.host, '--binary'];
     const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
-    expect(unknown).toMatchObject({ code: 2, stderr: expect.stringMatching(/--source is needed/) });
+    expect(unknown).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/--source is required/),
+    });
 
     await start();
     await soaks();

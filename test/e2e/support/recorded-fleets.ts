@@ -95,9 +95,13 @@ async function recordStaged(environment: FleetEnvironment): Promise<void> {
   });
   await environment.cli('fleet', 'start', 'staged', ...files, '--id', 'staged');
   for (const step of ['storage', 'binary']) {
-    await environment.untilCluster('a', `all have soaked: ${step}`, ({ members, waiting }) => {
-      return waiting?.kind === 'finalize' && members.every((member) => member.step === step);
-    });
+    await environment.untilCluster(
+      'a',
+      `all members have soaked: ${step}`,
+      ({ members, waiting }) => {
+        return waiting?.kind === 'finalize' && members.every((member) => member.step === step);
+      },
+    );
     await environment.until('staged', 'it says so', ({ waiting }) => waiting?.kind === 'finalize');
     await client.pause('staged');
     await client.resume('staged');
@@ -126,7 +130,7 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   await start();
   await member?.terminate('recorded');
   await clusters.approve('a');
-  await environment.untilCluster('a', 'all have soaked', ({ waiting }) => {
+  await environment.untilCluster('a', 'all members have soaked', ({ waiting }) => {
     return waiting?.kind === 'finalize';
   });
   await member?.signal('memberOrder', { order: 'pause', by: 'recorded', operationId: 'pause' });

@@ -153,7 +153,7 @@ test('a primary without a mirror acknowledges nothing once its loss is known, an
   await node.append();
   await node.target.wipe();
   await expect(node.operator.drop()).rejects.toMatchObject(lost);
-  await expect(node.append()).rejects.toThrow('must be at');
+  await expect(node.append()).rejects.toThrow('Cannot find the state of');
   await node.restartHost();
   expect(await node.operator.delete()).toEqual([
     expect.stringContaining('nothing was deleted there'),

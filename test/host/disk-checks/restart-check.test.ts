@@ -43,7 +43,7 @@ test('of one that its disk has damaged it says what it was told [EQ-2]', async (
   const file = await open(join(directory, 'a/log', segment), 'r+');
   await file.write(Buffer.from([0xff]), 0, 1, 100);
   await file.close();
-  await expect(digestElsewhere(uris)).rejects.toThrow(/must open it: .*data.corrupt/);
+  await expect(digestElsewhere(uris)).rejects.toThrow(/cannot open .*.*data.corrupt/);
 });
 
 test('it ends with whoever asked [OPS-1]', async () => {

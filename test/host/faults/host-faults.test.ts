@@ -103,7 +103,7 @@ describe.skipIf(missing('cc'))('no room, an EIO of fsync, a read-only file syste
         await host.fault();
         await operate(host, 'drop');
       }
-      expect(host.log.match(/kv\/n1 goes on without its mirror/g)).toHaveLength(
+      expect(host.log.match(/kv\/n1 continues without its mirror/g)).toHaveLength(
         faultsUnder(family).length,
       );
       for (const { refusals } of host.writers) expect(refusals).toEqual([]);
@@ -196,7 +196,7 @@ describe.skipIf(missing('cc'))('the directory of the records fails', () => {
       await host.fault({ kind: 'write', code: 'EIO', directory: second });
       await faulty.wrote(5n);
       await host.fault();
-      expect(host.log).toContain('kv/n1 goes on without its mirror');
+      expect(host.log).toContain('kv/n1 continues without its mirror');
       await host.checkAll();
     },
   );

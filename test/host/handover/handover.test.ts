@@ -36,7 +36,7 @@ describe('a process that opens its storage itself', () => {
     await raft.nextAsked();
     const { refusal, withProcess } = await new Operator(place).ask((admin) => admin.show('kv/n1'));
     expect(withProcess).toBe(true);
-    expect(refusal).toContain('was asked for it at');
+    expect(refusal).toContain('the handover was requested at');
     await raft.close();
     const { epoch, state } = await raft.take();
     expect(state?.lastIndex).toBe(5n);

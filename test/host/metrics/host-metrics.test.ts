@@ -83,6 +83,6 @@ describe('what a host tells of itself', () => {
     const other = await makeHostPlace({ n1: 'memory' }, () => ({
       metrics: { socket: `${place.directory}/admin.sock` },
     }));
-    await expect(startHost(other)).rejects.toThrow('another host listens on this socket');
+    await expect(startHost(other)).rejects.toThrow('another storage host listens on this socket');
   });
 });

@@ -131,7 +131,7 @@ describe('a proof after an earlier one of the same two instances', () => {
     const report = equivalenceReportSchema.parse(JSON.parse(String(bytes)));
     expect(report.differences[0]).toMatchObject({ part: 'log', index: `${entries + 1n}` });
     failing.refused = /difference/;
-    await expect(mirror.prove()).rejects.toThrow(/could not be kept: .*EIO/);
+    await expect(mirror.prove()).rejects.toThrow(/could not be saved: .*EIO/);
     failing.refused = null;
   });
 

@@ -79,7 +79,7 @@ describe('a primary that is gone', () => {
     expect(refusing.lines.join('\n')).toContain(promoteCommand);
     const shown = (await replica(place, 'show', 'kv/n1')).answer;
     expect(shown['next']).toEqual([promoteCommand]);
-    expect(shown['situation']).toContain(`${primary}/log cannot be used as it is`);
+    expect(shown['situation']).toContain(`${primary}/log is not usable`);
     await expect(openReplica(refusing.client, 'n1').catch(codeOf)).resolves.toBe(
       'instance.missing',
     );
@@ -148,7 +148,7 @@ describe('a promotion is refused, and nothing changes', () => {
     const host = await inDualWrite(place);
     const args = ['promote', 'kv/n1', '--reason', 'why not'];
     const served = await replica(place, ...args);
-    expect([served.code, served.stderr]).toEqual([3, expect.stringContaining('it is served')]);
+    expect([served.code, served.stderr]).toEqual([3, expect.stringContaining('still serves it')]);
     await host.end('SIGTERM');
     // The mirror is away for a moment: it is left, and comes back stale.
     await rename(`${place.directory}/b`, `${place.directory}/b-away`);

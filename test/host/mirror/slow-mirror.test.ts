@@ -77,7 +77,7 @@ test('a mirror that is slower than allowed for as long as allowed is left, durab
   const lines = await readJournal(store.files, store.directory.journal);
   expect(lines.at(-1)?.['event']).toBe('mirror-detached');
   expect(lines.at(-1)?.['cause']).toContain('too slow for 400 ms: its p99 was');
-  expect(log.join()).toContain('goes on without its mirror');
+  expect(log.join()).toContain('continues without its mirror');
   await append();
   await served.close();
 });

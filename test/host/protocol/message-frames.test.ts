@@ -35,5 +35,5 @@ test('messages are the same, wherever the stream is cut', () => {
 test('one that is too large is refused by its length alone', () => {
   const frames = new MessageFrames(mostBytes);
   frames.push(framed(Buffer.alloc(mostBytes + 1)).subarray(0, 4));
-  expect(() => frames.next()).toThrow('at most 100 bytes: it has 101');
+  expect(() => frames.next()).toThrow('has 101 bytes, and the limit is 100');
 });

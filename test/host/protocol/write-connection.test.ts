@@ -49,7 +49,7 @@ describe('a write connection', () => {
     const tooLarge = Buffer.from([0xff, 0xff, 0xff, 0xff]);
     const none = framed(Buffer.from([0x0a, 0xff]));
     for (const [bytes, reason] of [
-      [tooLarge, 'at most'],
+      [tooLarge, 'the limit is'],
       [none, 'cannot be read'],
     ] as const) {
       const connection = new RawWriteConnection(place.socket);

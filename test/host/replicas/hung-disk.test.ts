@@ -117,7 +117,7 @@ describe('one replica whose disk does not answer', () => {
     await called((answer) => client.writeOne(request, answer));
     closing.fails = new RegExp(`^${place.directory}/n2/log`);
     expect(await host.stop()).toEqual([]);
-    expect(lines.join('\n')).toContain('kv/n2 could not be closed as it should: EIO');
+    expect(lines.join('\n')).toContain('kv/n2 could not be closed cleanly: EIO');
     closing.fails = null;
     const other = await start();
     for (const member of ['n1', 'n2', 'n3']) await openReplica(client, member);

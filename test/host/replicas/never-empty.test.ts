@@ -114,7 +114,7 @@ describe('a node that opens its storage itself [CUT-14]', () => {
 
   test('does not pass its log to a new node of its name, also after a release', async () => {
     const { run, at, operator } = await afterFirstRun();
-    await expect(run('other')).rejects.toThrow(/other: the storage host knows it at \S+n1,/);
+    await expect(run('other')).rejects.toThrow(/other: it is registered at \S+n1,/);
     await operator.release();
     expect(await run('other').catch(codeOf)).toBe('replica.other-location');
     // The data of a released replica belongs to another program.

@@ -36,7 +36,7 @@ test('a replica whose segments a process without locks writes is refused alone, 
   const writer = await holdOpen(join(log, segment), 'r+');
   host = await started(place);
   const { answer } = await replica(place, 'show', 'kv/n1');
-  expect(answer['refusal']).toContain(`it must not be open elsewhere: held by pid ${writer.pid} (`);
+  expect(answer['refusal']).toContain(`it is held by pid ${writer.pid} (`);
   expect(answer['situation']).toContain('Stop that process');
   expect((await stateOf(host.client, 'n2')).lastIndex).toBe(0n);
   await host.end('SIGTERM');

@@ -27,7 +27,7 @@ describe('a replica on whose state no node could start', () => {
       const refused = await operator(place, 'show', 'kv/n2');
       expect(refused.answer).toMatchObject({
         refusal: expect.stringContaining('entries 1..4 are missing: the log begins at 5'),
-        situation: expect.stringContaining('add it again: the leader sends it everything'),
+        situation: expect.stringContaining('add it again, so that the leader sends it everything'),
       });
       expect((await operator(place, 'show', 'kv/n1')).answer['refusal']).toBe('');
     },
@@ -52,7 +52,7 @@ describe('a replica whose URI names another family than its storage has', () => 
       const before = await readdir(path);
       await started(place);
       const { refusal } = (await operator(place, 'show', 'kv/n1')).answer;
-      expect(refusal).toContain(`that is ${family}://${path}`);
+      expect(refusal).toContain(`at that path is ${family}://${path}`);
       expect(await readdir(path)).toEqual(before);
     },
   );

@@ -52,7 +52,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     const leader = await braft.leader();
     const follower = braft.names.find((name) => name !== leader) ?? '';
     const isWithProcess = async () =>
-      (await braft.replica(follower, ['show'])).includes('its process has it');
+      (await braft.replica(follower, ['show'])).includes('its process owns it');
     expect(await isWithProcess()).toBe(true);
     await braft.replica(follower, ['mirror', `rocksdb://${braft.directory(follower)}/mirror`]);
     expect(await isWithProcess()).toBe(false);

@@ -66,7 +66,7 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
       new Operator(place).ask(async (admin) => (await admin.show('kv/n1')).refusal);
     await expect
       .poll(shown, { timeout: 20_000 })
-      .toContain('tries again by itself: its disk is full');
+      .toContain('retries automatically: its disk is full');
     await append(2);
     await rm(busy);
     await mirrored;

@@ -95,7 +95,7 @@ describe.skipIf(missing('go'))('a real cluster asked by its agents', () => {
     const refused = transferLeadership(late.context, { ...late.request, to: leader });
     await expect(refused).rejects.toMatchObject({
       code: 'member.transfer-failed',
-      message: expect.stringContaining('it answers 307'),
+      message: expect.stringContaining('it responded with status 307'),
     });
   });
 

@@ -94,7 +94,7 @@ class WorkflowReplica implements MovedReplica {
 
   /** A start is refused while the host is away: nothing has begun, so it is begun anew. */
   #refused(error: unknown): void {
-    if (!String(error).includes('every preflight check must pass: storage host')) throw error;
+    if (!String(error).includes('preflight checks failed: storage host')) throw error;
     this.#options.log(`${this.name}: refused while its host was away`);
   }
 

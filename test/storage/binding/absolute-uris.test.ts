@@ -56,7 +56,7 @@ describe('paths that another process would understand in another way', () => {
   test.each(unexpanded)('what a shell did not replace is refused everywhere: %j', (given) => {
     const uris = typeof given === 'string' ? families.expand(given) : given;
     for (const take of [requestedUris, absoluteUris]) {
-      expect(() => take(families, uris)).toThrow(/nothing replaces "[~$][^/"]*"/);
+      expect(() => take(families, uris)).toThrow(/"[~$][^/"]*" is not expanded/);
     }
   });
 

@@ -168,12 +168,12 @@ describe('looking for open files [CUT-7]', () => {
     }
     expect(await asAnybody([tree])).toBe('nobody holds a file\n');
     await begin(hideFromOthers + openAndStay, path);
-    expect(await asAnybody([tree])).toMatch(/process that the agent may not look at.*below\/file/);
+    expect(await asAnybody([tree])).toMatch(/process that the agent cannot inspect.*below\/file/);
     expect(await asAnybody([tree], { inUse: true })).toBe('nobody holds a file\n');
   });
 
   it('refuses, naming processes, where the kernel does not tell about files either', async () => {
-    const refusal = /^fence.cannot-look .*pid \d+ \(.* may not be looked at.*EACCES/s;
+    const refusal = /^fence.cannot-look .*pid \d+ \(.* cannot be inspected.*EACCES/s;
     expect(await asAnybody(['/etc/passwd'])).toMatch(refusal);
     expect(await asAnybody(['/etc/passwd'], { inUse: true })).toMatch(refusal);
     expect(await asAnybody(['/etc/passwd'], passOver)).toBe('nobody holds a file\n');

@@ -124,7 +124,7 @@ describe.each([rocksdbFamily, sqliteFamily])('family $name', (family) => {
     await rejectsWith('instance.not-empty', () => family.stage(uris, context));
     await writeFile(path, 'something else');
     await rejectsWith('instance.missing', () => family.open(uris, 'read-write', context));
-    strictEqual(await family.occupied(uris, context), 'a file is there');
+    strictEqual(await family.occupied(uris, context), 'the path is a file');
   });
 
   test('a directory that holds something else: refused and untouched [BOOT-1]', async () => {

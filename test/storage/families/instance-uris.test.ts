@@ -57,6 +57,6 @@ describe('".." in a URI', () => {
   });
 
   test('behind a link that leads nowhere it is refused', () => {
-    expect(() => placesOf(`sqlite://${root}/data/dangling/../b`)).toThrow(/leads nowhere/);
+    expect(() => placesOf(`sqlite://${root}/data/dangling/../b`)).toThrow(/dangling symbolic link/);
   });
 });

@@ -163,20 +163,20 @@ describe('an image forged with right checksums is refused [IMG-5]', () => {
   const forgeries: Readonly<Record<string, Forgery>> = {
     'a frame under the number of another': {
       forge: () => changed(3, { sequence: 4n }),
-      reason: 'frame 4 is where frame 3 is due',
+      reason: 'found frame 4 instead of frame 3',
     },
     'content that the integrity hash does not cover': {
       forge: () =>
         changed(2, { stored: storedWith(2, (bytes) => bytes.writeUInt8(0x41, 20)) }, true),
-      reason: 'the hash of what comes before its end is wrong',
+      reason: 'the hash of its content is wrong',
     },
     'another digest in its end': {
       forge: () => changed(-1, { stored: storedWith(-1, (bytes) => bytes.writeUInt8(0, 40)) }),
-      reason: 'its counts or digests are not those of what it holds',
+      reason: 'its counts or digests do not match its content',
     },
     'another vote than its digest covers': {
       forge: () => changed(2, { stored: storedWith(2, (bytes) => bytes.writeUInt8(0x41, 20)) }),
-      reason: 'its counts or digests are not those of what it holds',
+      reason: 'its counts or digests do not match its content',
     },
     'a chunk that claims a gigabyte when decompressed': {
       forge: () => changed(3, { stored: storedWith(3, (bytes) => bytes.writeUInt32LE(2 ** 30)) }),

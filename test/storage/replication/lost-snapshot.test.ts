@@ -36,7 +36,7 @@ test('a snapshot that was acknowledged and is gone: the replica is refused [FAM-
   await removeTree(files, '/lost/snapshot');
   await expect(serve('lost', 'read-write')).rejects.toMatchObject({
     code: 'data.corrupt',
-    message: expect.stringContaining('must be that at index 7, or a later one: there is none'),
+    message: expect.stringContaining('is not at index 7 or later (there is none)'),
   });
 });
 

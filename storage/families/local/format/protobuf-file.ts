@@ -60,12 +60,12 @@ export async function findProtobufFile(
     throw error;
   }
   if (bytes === null) return null;
-  if (bytes.length < lengthBytes) return faulty('short', 'it has no whole length');
+  if (bytes.length < lengthBytes) return faulty('short', 'its length prefix is truncated');
   const isSealed = hasSeal(bytes);
-  if (isSealed === 'wrong') return faulty('damaged', 'it differs from its checksum');
+  if (isSealed === 'wrong') return faulty('damaged', 'it does not match its checksum');
   const length = bytes.readInt32BE(0);
   if (length < 0 || length > bytes.length - lengthBytes) {
-    return faulty('short', `it says ${length} bytes and has ${bytes.length - lengthBytes}`);
+    return faulty('short', `it declares ${length} bytes but has ${bytes.length - lengthBytes}`);
   }
   return { message: bytes.subarray(lengthBytes, lengthBytes + length), isSealed };
 }

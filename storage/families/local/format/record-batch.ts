@@ -101,7 +101,7 @@ function checkPayloads(piece: SegmentPiece, offsets: Uint32Array, crcs: Uint32Ar
     for (let i = 0; i < count; i += 1) {
       const at = offsets[i] as number;
       if (!isPayloadIntact(piece.bytes, at)) {
-        damaged(piece, at, 'a payload differs from its checksum');
+        damaged(piece, at, 'a payload does not match its checksum');
       }
     }
   }

@@ -155,7 +155,7 @@ async function loadListed(
 
 function withoutLogMeta(names: readonly string[]): LoadedLog {
   const segments = names.filter((name) => ['closed', 'open'].includes(parseLogName(name).kind));
-  const warning = `log_meta is absent: braft takes the log for empty and deletes ${segments.length} segment file(s)`;
+  const warning = `log_meta is missing, so braft would treat the log as empty and delete ${segments.length} segment file(s)`;
   const warnings = segments.length > 0 ? [warning] : [];
   return {
     firstIndex: 1n,
@@ -193,7 +193,7 @@ function findOpen(directory: string, names: readonly string[]): Segment | null {
     if (parsed.kind !== 'open') continue;
     // A copy beside it, with a suffix, is a second one to braft too.
     if (first !== undefined) {
-      refuseSegment(join(directory, name), 0, 'there are two names of open segments');
+      refuseSegment(join(directory, name), 0, 'there are two open segments');
     }
     ({ first } = parsed);
   }
@@ -222,12 +222,21 @@ class Loading {
       const last = segment.namedLast ?? segment.last;
       const before = kept.at(-1);
       const expected = before && (before.namedLast ?? before.last) + 1n;
-      if (segment.first > last) refuseSegment(segment.path, 0, 'its name ends before it begins');
+      if (segment.first > last)
+        refuseSegment(segment.path, 0, 'the last index in its name is below the first');
       if (expected !== undefined && segment.first !== expected) {
-        refuseSegment(segment.path, 0, `index ${expected} should follow the segment before`);
+        refuseSegment(
+          segment.path,
+          0,
+          `the previous segment should be followed by index ${expected}`,
+        );
       }
       if (expected === undefined && segment.first > firstIndex) {
-        refuseSegment(segment.path, 0, `the log begins at ${firstIndex}, its segments later`);
+        refuseSegment(
+          segment.path,
+          0,
+          `the log begins at ${firstIndex}, but its segments begin later`,
+        );
       }
       if (expected === undefined && last < firstIndex) this.#remove.push(segment.path);
       else kept.push(segment);
@@ -288,7 +297,7 @@ class Loading {
     if (isTorn && !this.#forWriting) {
       throw fail('log.unfinished-write', { file: path, offset: at });
     } else if (isTorn) {
-      this.#warnings.push(`${path}: zeros from byte ${at} on, never synced, were cut off`);
+      this.#warnings.push(`${path}: unsynced zeros from byte ${at} on were truncated`);
     } else if (end.kind === 'torn') {
       const warning = `${path}: the log ends at byte ${at}: ${end.reason}`;
       this.#warnings.push(warning);
@@ -338,7 +347,7 @@ export async function openSegment(files: FileLayer, path: string): Promise<FileH
     return await files.open(path, 'read');
   } catch (error) {
     if (isErrno(error, 'ENOENT') || isErrno(error, 'EISDIR')) {
-      return refuseSegment(path, 0, 'a name in the directory stands for it, but it is no file');
+      return refuseSegment(path, 0, 'it has a segment’s name, but is not a file');
     }
     throw error;
   }
@@ -394,7 +403,7 @@ export function requireWritable(log: LoadedLog, directory: string): void {
     throw fail('data.corrupt', { file: join(directory, logMetaName), offset: 0, reason });
   }
   if (!log.hasLogMeta) {
-    const reason = 'log_meta is absent: the log is lost, or was never complete';
+    const reason = 'log_meta is missing, so the log is lost or was never complete';
     throw fail('data.corrupt', { file: join(directory, logMetaName), offset: 0, reason });
   }
 }

@@ -31,7 +31,11 @@ export async function readIntent(files: FileLayer, directory: string): Promise<L
     bytes.toString('utf8'),
   );
   if (match?.[3] === undefined || match[1] !== intentFormat) {
-    throw fail('data.corrupt', { file: path, offset: 0, reason: `it is no ${intentFormat}` });
+    throw fail('data.corrupt', {
+      file: path,
+      offset: 0,
+      reason: `it is not in the format ${intentFormat}`,
+    });
   }
   const index = BigInt(match[3]);
   return match[2] === 'reset'

@@ -200,7 +200,7 @@ async function* readRecords(range: RecordRange): AsyncGenerator<EntryBatch> {
       if (count === 0) {
         const wanted = oneRecordBytes(piece);
         if (piece.offset + wanted > limit)
-          refuseSegment(path, piece.offset, 'a record is cut short');
+          refuseSegment(path, piece.offset, 'a record is truncated');
         range.slots?.putBack(piece.bytes);
         pending = fetch(piece.offset, index, wanted);
         continue;

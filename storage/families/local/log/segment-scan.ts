@@ -90,7 +90,7 @@ export async function scanSegment(options: ScanOptions): Promise<SegmentEnd> {
   const window = new Window(file);
   while (offsets.end < fileBytes && offsets.count < maxRecords) {
     const { end } = offsets;
-    if (fileBytes - end < recordHeaderBytes) return torn('a header is cut short');
+    if (fileBytes - end < recordHeaderBytes) return torn('a header is truncated');
     if (window.locate(end, recordHeaderBytes) < 0) {
       await window.load(end, Math.min(nextWindow(offsets), fileBytes - end));
     }
@@ -121,7 +121,7 @@ function walk(window: Window, options: ScanOptions): SegmentEnd | 'configuration
     if (!isRecordHeader(bytes, at)) return { kind: 'corrupt', reason: 'a header is damaged' };
     const length = recordHeaderBytes + readUint32(bytes, at + 12);
     if (isEndMark(bytes, at)) return { kind: 'whole' };
-    if (offsets.end + length > fileBytes) return torn('a payload is cut short');
+    if (offsets.end + length > fileBytes) return torn('a payload is truncated');
     if (recordType(bytes, at) === EntryType.CONFIGURATION) return 'configuration';
     offsets.push(length);
   }
@@ -138,12 +138,12 @@ async function checkConfiguration(window: Window, offset: number): Promise<Segme
   const length = recordBytes(window, offset);
   if (window.locate(offset, length) < 0) await window.load(offset, length);
   const at = window.locate(offset, length);
-  if (at < 0) return torn('a payload is cut short');
+  if (at < 0) return torn('a payload is truncated');
   if (!isPayloadIntact(window.bytes, at))
     return torn('the payload of a CONFIGURATION is damaged', true);
   const payload = window.bytes.subarray(at + recordHeaderBytes, at + length);
   if (decodeConfiguration(payload) !== null) return null;
-  return { kind: 'unparsable', reason: 'a CONFIGURATION is no protobuf message' };
+  return { kind: 'unparsable', reason: 'a CONFIGURATION is not a protobuf message' };
 }
 
 /** `damaged`: whole records may follow, which braft cuts off as well. */

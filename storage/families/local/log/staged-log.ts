@@ -148,7 +148,7 @@ export class StagedLog {
   }
 
   #refuse(file: string, index: bigint): never {
-    const reason = `entry ${index} of the checkpoint is not there`;
+    const reason = `entry ${index} of the checkpoint is missing`;
     throw fail('data.corrupt', { file, offset: 0, reason });
   }
 

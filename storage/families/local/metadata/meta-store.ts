@@ -143,7 +143,7 @@ function stableFrom(message: Buffer, file: string): TermAndVote {
   const { term, votedFor } = decodeStableMeta(message);
   const peer = votedFor && peerOf(votedFor);
   if (votedFor === null || peer === null) {
-    throw fail('data.corrupt', { file, offset: 0, reason: 'its votedfor is no peer' });
+    throw fail('data.corrupt', { file, offset: 0, reason: 'its votedfor is not a peer' });
   }
   return { term, votedFor: isAnyPeer(peer) ? null : votedFor };
 }

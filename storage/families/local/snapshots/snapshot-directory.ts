@@ -95,11 +95,11 @@ export async function findSnapshots(files: FileLayer, directory: string): Promis
   const path = join(directory, snapshotName(newest));
   const table = await readTable(files, path);
   if (table === null) {
-    const warning = `${path} has no readable ${snapshotTableName}: braft sees no snapshot`;
+    const warning = `${path} has no readable ${snapshotTableName}, so braft sees no snapshot`;
     return { current: null, names, warnings: [warning], fault: null };
   }
   if (table instanceof QuorumshiftError) {
-    const warning = `${table.message}: a node cannot load its snapshot, and does not start`;
+    const warning = `${table.message}, so a node cannot load its snapshot and does not start`;
     return { current: null, names, warnings: [warning], fault: table };
   }
   const auxiliary = await readAuxiliary(files, path);
@@ -122,7 +122,7 @@ function larger(a: bigint, b: bigint): bigint {
 
 function indexWarning(path: string, named: bigint, meta: SnapshotMeta): string[] {
   if (meta.lastIncludedIndex === named) return [];
-  return [`${path} says last included index ${meta.lastIncludedIndex}`];
+  return [`${path} declares the last included index ${meta.lastIncludedIndex}`];
 }
 
 /**

@@ -84,7 +84,7 @@ export async function unlistedWarning(
   if (names.length === 0) return [];
   const rest = names.length > namesTold ? ` and ${names.length - namesTold} more` : '';
   const told = names.slice(0, namesTold).join(', ');
-  return [`${snapshot.path} does not list ${told}${rest}: that is no part of the snapshot`];
+  return [`${snapshot.path} does not list ${told}${rest}, so that is not part of the snapshot`];
 }
 
 /**

@@ -30,7 +30,7 @@ describe('raft_meta [FAM-9]', () => {
     'absent beside a log of %s: a hazard of the start if it was used',
     async (_, content, used) => {
       const instance = await open(await directoryOf(content));
-      expect(instance.hazards.join().includes('has forgotten its vote')).toBe(used);
+      expect(instance.hazards.join().includes('without its vote')).toBe(used);
       const withMeta = await open(
         await directoryOf({ ...content, 'raft_meta/raft_meta': raftMeta7 }),
       );

@@ -33,7 +33,7 @@ describe('log_meta [FAM-9]', () => {
   test('row 1: absent beside segments: an empty log with a warning; a writer refuses', async () => {
     const content = { [closed(1, 2)]: records(2) };
     const instance = await opensAs(content, [1, 0]);
-    expect(instance.warnings.join()).toContain('log_meta is absent');
+    expect(instance.warnings.join()).toContain('log_meta is missing');
     await writerRefuses(content);
   });
 
@@ -155,7 +155,7 @@ describe('records of a closed segment [FAM-9]', () => {
     ['a damaged CONFIGURATION', Buffer.concat([records(2), flipped(configuration, -1)])],
     [
       'a CONFIGURATION that is no message',
-      Buffer.concat([records(2), record({ type: 3, payload: 'no protobuf' })]),
+      Buffer.concat([records(2), record({ type: 3, payload: 'not a protobuf' })]),
     ],
   ])('rows 9, 12, 15: %s: refused', async (_, segment) => {
     await refuses({ ...logMeta1, [closed(1, 3)]: segment });
@@ -219,7 +219,7 @@ describe('records of the open segment [FAM-9]', () => {
   test.each<[string, Buffer]>([
     ['a damaged header', flipped(records(3), 33)],
     ['an unknown checksum kind', record({ kind: 2 })],
-    ['a CONFIGURATION that is no message', record({ type: 3, payload: 'no protobuf' })],
+    ['a CONFIGURATION that is no message', record({ type: 3, payload: 'not a protobuf' })],
   ])('rows 12, 15: %s: refused', async (_, bytes) => {
     await refuses(opened(bytes));
   });

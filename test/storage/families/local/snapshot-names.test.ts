@@ -113,7 +113,7 @@ test('what a snapshot does not list is named, and stays behind [FAM-9]', async (
   const source = await replicaWith(listed, more);
   const instance = await families.open(source, 'read-only', { files });
   expect(instance.warnings).toContainEqual(
-    expect.stringContaining('does not list deep/forgotten, forgotten, other: that is no part'),
+    expect.stringContaining('does not list deep/forgotten, forgotten, other, so that is not part'),
   );
   expect(instance.hazards.join()).not.toContain('list');
   const reader = await instance.snapshots.latest();
