@@ -287,6 +287,11 @@ export interface KeepRequest {
     | undefined;
   /** The URI schemes that the process can open by itself. */
   schemes: string[];
+  /**
+   * Since minor version 8: the process sends and reads whole trees (SnapshotFile). Otherwise it is
+   * not asked for a replica whose snapshot has anything but listed, regular files.
+   */
+  wholeTree?: boolean | undefined;
 }
 
 export interface KeepResponse {
@@ -340,18 +345,50 @@ export interface WriteSnapshotRequest {
 export interface SnapshotBegin {
   replica: ReplicaName | undefined;
   epoch: bigint;
-  metadata: SnapshotMetadata | undefined;
+  metadata:
+    | SnapshotMetadata
+    | undefined;
+  /**
+   * Since minor version 8: the client sends everything under the snapshot's directory. Otherwise it
+   * may not replace a snapshot that has unlisted files (snapshot.client-too-old).
+   */
+  wholeTree?: boolean | undefined;
 }
 
-/** The bytes that follow are this file's, until the next file or the end. */
+/**
+ * The bytes that follow are this file's, until the next file or the end.
+ *
+ * A whole tree is sent in this order, in both directions: the names that the Raft library lists
+ * (braft: add_file), then the unlisted ones. A host before minor version 8 ignores `unlisted` and
+ * `absent`, so a client must not send them to it.
+ */
 export interface SnapshotFile {
-  /** Relative, "/"-separated. */
+  /**
+   * Relative, "/"-separated, UTF-8, without "..". A listed name is kept as it was given, also
+   * "./data" or "/data". A directory has one more "/" at its end, and no bytes.
+   */
   path: string;
+  /**
+   * Send it for every listed name, even if it is empty. Without it, a name inside a listed
+   * directory counts as unlisted.
+   */
   userMetadata?:
     | Buffer
     | undefined;
   /** Known when it is read; ignored when it is written. */
   bytes: bigint;
+  /**
+   * Since minor version 8: a file or directory that is on disk and not listed, also inside a listed
+   * directory. It has no user_metadata. A directory that is not empty may be left out.
+   */
+  unlisted?:
+    | boolean
+    | undefined;
+  /**
+   * Since minor version 8: a listed name with nothing on disk. It has no bytes, the path is exactly
+   * the listed name, and a reader creates neither it nor its parent directories.
+   */
+  absent?: boolean | undefined;
 }
 
 export interface SnapshotEnd {
@@ -361,7 +398,14 @@ export interface SnapshotEnd {
 }
 
 export interface ReadSnapshotRequest {
-  replica: ReplicaName | undefined;
+  replica:
+    | ReplicaName
+    | undefined;
+  /**
+   * Since minor version 8: the client understands `unlisted` and `absent`. Otherwise a snapshot that
+   * needs them is refused (snapshot.client-too-old).
+   */
+  wholeTree?: boolean | undefined;
 }
 
 export interface ReadSnapshotResponse {
@@ -2444,7 +2488,7 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
 };
 
 function createBaseKeepRequest(): KeepRequest {
-  return { registration: undefined, schemes: [] };
+  return { registration: undefined, schemes: [], wholeTree: undefined };
 }
 
 export const KeepRequest: MessageFns<KeepRequest> = {
@@ -2454,6 +2498,9 @@ export const KeepRequest: MessageFns<KeepRequest> = {
     }
     for (const v of message.schemes) {
       writer.uint32(18).string(v!);
+    }
+    if (message.wholeTree !== undefined) {
+      writer.uint32(24).bool(message.wholeTree);
     }
     return writer;
   },
@@ -2485,6 +2532,14 @@ export const KeepRequest: MessageFns<KeepRequest> = {
             }
 
             message.schemes.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.wholeTree = reader.bool();
             continue;
           }
         }
@@ -2847,7 +2902,7 @@ export const WriteSnapshotRequest: MessageFns<WriteSnapshotRequest> = {
 };
 
 function createBaseSnapshotBegin(): SnapshotBegin {
-  return { replica: undefined, epoch: 0n, metadata: undefined };
+  return { replica: undefined, epoch: 0n, metadata: undefined, wholeTree: undefined };
 }
 
 export const SnapshotBegin: MessageFns<SnapshotBegin> = {
@@ -2863,6 +2918,9 @@ export const SnapshotBegin: MessageFns<SnapshotBegin> = {
     }
     if (message.metadata !== undefined) {
       SnapshotMetadata.encode(message.metadata, writer.uint32(26).fork()).join();
+    }
+    if (message.wholeTree !== undefined) {
+      writer.uint32(32).bool(message.wholeTree);
     }
     return writer;
   },
@@ -2904,6 +2962,14 @@ export const SnapshotBegin: MessageFns<SnapshotBegin> = {
             message.metadata = SnapshotMetadata.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.wholeTree = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2918,7 +2984,7 @@ export const SnapshotBegin: MessageFns<SnapshotBegin> = {
 };
 
 function createBaseSnapshotFile(): SnapshotFile {
-  return { path: "", userMetadata: undefined, bytes: 0n };
+  return { path: "", userMetadata: undefined, bytes: 0n, unlisted: undefined, absent: undefined };
 }
 
 export const SnapshotFile: MessageFns<SnapshotFile> = {
@@ -2934,6 +3000,12 @@ export const SnapshotFile: MessageFns<SnapshotFile> = {
         throw new globalThis.Error("value provided for field message.bytes of type uint64 too large");
       }
       writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.unlisted !== undefined) {
+      writer.uint32(32).bool(message.unlisted);
+    }
+    if (message.absent !== undefined) {
+      writer.uint32(40).bool(message.absent);
     }
     return writer;
   },
@@ -2973,6 +3045,22 @@ export const SnapshotFile: MessageFns<SnapshotFile> = {
             }
 
             message.bytes = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.unlisted = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.absent = reader.bool();
             continue;
           }
         }
@@ -3049,13 +3137,16 @@ export const SnapshotEnd: MessageFns<SnapshotEnd> = {
 };
 
 function createBaseReadSnapshotRequest(): ReadSnapshotRequest {
-  return { replica: undefined };
+  return { replica: undefined, wholeTree: undefined };
 }
 
 export const ReadSnapshotRequest: MessageFns<ReadSnapshotRequest> = {
   encode(message: ReadSnapshotRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.replica !== undefined) {
       ReplicaName.encode(message.replica, writer.uint32(10).fork()).join();
+    }
+    if (message.wholeTree !== undefined) {
+      writer.uint32(16).bool(message.wholeTree);
     }
     return writer;
   },
@@ -3079,6 +3170,14 @@ export const ReadSnapshotRequest: MessageFns<ReadSnapshotRequest> = {
             }
 
             message.replica = ReplicaName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.wholeTree = reader.bool();
             continue;
           }
         }

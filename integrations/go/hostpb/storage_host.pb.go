@@ -1699,7 +1699,10 @@ type KeepRequest struct {
 	// As for Register: the host serves the replica, also after a restart, whenever it has it.
 	Registration *RegisterRequest `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
 	// The URI schemes that the process can open by itself.
-	Schemes       []string `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`
+	Schemes []string `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`
+	// Since minor version 8: the process sends and reads whole trees (SnapshotFile). Otherwise it is
+	// not asked for a replica whose snapshot has anything but listed, regular files.
+	WholeTree     *bool `protobuf:"varint,3,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1746,6 +1749,13 @@ func (x *KeepRequest) GetSchemes() []string {
 		return x.Schemes
 	}
 	return nil
+}
+
+func (x *KeepRequest) GetWholeTree() bool {
+	if x != nil && x.WholeTree != nil {
+		return *x.WholeTree
+	}
+	return false
 }
 
 type KeepResponse struct {
@@ -2152,10 +2162,13 @@ func (*WriteSnapshotRequest_Bytes) isWriteSnapshotRequest_Part() {}
 func (*WriteSnapshotRequest_End) isWriteSnapshotRequest_Part() {}
 
 type SnapshotBegin struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Metadata      *SnapshotMetadata      `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Replica  *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Epoch    uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Metadata *SnapshotMetadata      `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// Since minor version 8: the client sends everything under the snapshot's directory. Otherwise it
+	// may not replace a snapshot that has unlisted files (snapshot.client-too-old).
+	WholeTree     *bool `protobuf:"varint,4,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2211,14 +2224,34 @@ func (x *SnapshotBegin) GetMetadata() *SnapshotMetadata {
 	return nil
 }
 
+func (x *SnapshotBegin) GetWholeTree() bool {
+	if x != nil && x.WholeTree != nil {
+		return *x.WholeTree
+	}
+	return false
+}
+
 // The bytes that follow are this file's, until the next file or the end.
+//
+// A whole tree is sent in this order, in both directions: the names that the Raft library lists
+// (braft: add_file), then the unlisted ones. A host before minor version 8 ignores `unlisted` and
+// `absent`, so a client must not send them to it.
 type SnapshotFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Relative, "/"-separated.
-	Path         string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Relative, "/"-separated, UTF-8, without "..". A listed name is kept as it was given, also
+	// "./data" or "/data". A directory has one more "/" at its end, and no bytes.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Send it for every listed name, even if it is empty. Without it, a name inside a listed
+	// directory counts as unlisted.
 	UserMetadata []byte `protobuf:"bytes,2,opt,name=user_metadata,json=userMetadata,proto3,oneof" json:"user_metadata,omitempty"`
 	// Known when it is read; ignored when it is written.
-	Bytes         uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Since minor version 8: a file or directory that is on disk and not listed, also inside a listed
+	// directory. It has no user_metadata. A directory that is not empty may be left out.
+	Unlisted *bool `protobuf:"varint,4,opt,name=unlisted,proto3,oneof" json:"unlisted,omitempty"`
+	// Since minor version 8: a listed name with nothing on disk. It has no bytes, the path is exactly
+	// the listed name, and a reader creates neither it nor its parent directories.
+	Absent        *bool `protobuf:"varint,5,opt,name=absent,proto3,oneof" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2272,6 +2305,20 @@ func (x *SnapshotFile) GetBytes() uint64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *SnapshotFile) GetUnlisted() bool {
+	if x != nil && x.Unlisted != nil {
+		return *x.Unlisted
+	}
+	return false
+}
+
+func (x *SnapshotFile) GetAbsent() bool {
+	if x != nil && x.Absent != nil {
+		return *x.Absent
+	}
+	return false
 }
 
 type SnapshotEnd struct {
@@ -2328,8 +2375,11 @@ func (x *SnapshotEnd) GetMutation() *Mutation {
 }
 
 type ReadSnapshotRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Replica *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	// Since minor version 8: the client understands `unlisted` and `absent`. Otherwise a snapshot that
+	// needs them is refused (snapshot.client-too-old).
+	WholeTree     *bool `protobuf:"varint,2,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2369,6 +2419,13 @@ func (x *ReadSnapshotRequest) GetReplica() *ReplicaName {
 		return x.Replica
 	}
 	return nil
+}
+
+func (x *ReadSnapshotRequest) GetWholeTree() bool {
+	if x != nil && x.WholeTree != nil {
+		return *x.WholeTree
+	}
+	return false
 }
 
 type ReadSnapshotResponse struct {
@@ -2598,10 +2655,13 @@ const file_storage_host_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eDeleteResponse\"q\n" +
+	"\x0eDeleteResponse\"\xa4\x01\n" +
 	"\vKeepRequest\x12H\n" +
 	"\fregistration\x18\x01 \x01(\v2$.quorumshift.host.v1.RegisterRequestR\fregistration\x12\x18\n" +
-	"\aschemes\x18\x02 \x03(\tR\aschemes\"\xbf\x01\n" +
+	"\aschemes\x18\x02 \x03(\tR\aschemes\x12\"\n" +
+	"\n" +
+	"whole_tree\x18\x03 \x01(\bH\x00R\twholeTree\x88\x01\x01B\r\n" +
+	"\v_whole_tree\"\xbf\x01\n" +
 	"\fKeepResponse\x126\n" +
 	"\x04open\x18\x01 \x01(\v2 .quorumshift.host.v1.StorageUrisH\x00R\x04open\x12\x18\n" +
 	"\x06served\x18\x02 \x01(\tH\x00R\x06served\x126\n" +
@@ -2621,21 +2681,31 @@ const file_storage_host_proto_rawDesc = "" +
 	"\x04file\x18\x02 \x01(\v2!.quorumshift.host.v1.SnapshotFileH\x00R\x04file\x12\x16\n" +
 	"\x05bytes\x18\x03 \x01(\fH\x00R\x05bytes\x124\n" +
 	"\x03end\x18\x04 \x01(\v2 .quorumshift.host.v1.SnapshotEndH\x00R\x03endB\x06\n" +
-	"\x04part\"\xa4\x01\n" +
+	"\x04part\"\xd7\x01\n" +
 	"\rSnapshotBegin\x12:\n" +
 	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12A\n" +
-	"\bmetadata\x18\x03 \x01(\v2%.quorumshift.host.v1.SnapshotMetadataR\bmetadata\"t\n" +
+	"\bmetadata\x18\x03 \x01(\v2%.quorumshift.host.v1.SnapshotMetadataR\bmetadata\x12\"\n" +
+	"\n" +
+	"whole_tree\x18\x04 \x01(\bH\x00R\twholeTree\x88\x01\x01B\r\n" +
+	"\v_whole_tree\"\xca\x01\n" +
 	"\fSnapshotFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12(\n" +
 	"\ruser_metadata\x18\x02 \x01(\fH\x00R\fuserMetadata\x88\x01\x01\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x04R\x05bytesB\x10\n" +
-	"\x0e_user_metadata\"d\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x1f\n" +
+	"\bunlisted\x18\x04 \x01(\bH\x01R\bunlisted\x88\x01\x01\x12\x1b\n" +
+	"\x06absent\x18\x05 \x01(\bH\x02R\x06absent\x88\x01\x01B\x10\n" +
+	"\x0e_user_metadataB\v\n" +
+	"\t_unlistedB\t\n" +
+	"\a_absent\"d\n" +
 	"\vSnapshotEnd\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x129\n" +
-	"\bmutation\x18\x02 \x01(\v2\x1d.quorumshift.host.v1.MutationR\bmutation\"Q\n" +
+	"\bmutation\x18\x02 \x01(\v2\x1d.quorumshift.host.v1.MutationR\bmutation\"\x84\x01\n" +
 	"\x13ReadSnapshotRequest\x12:\n" +
-	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\"\xb4\x01\n" +
+	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\"\n" +
+	"\n" +
+	"whole_tree\x18\x02 \x01(\bH\x00R\twholeTree\x88\x01\x01B\r\n" +
+	"\v_whole_tree\"\xb4\x01\n" +
 	"\x14ReadSnapshotResponse\x12C\n" +
 	"\bmetadata\x18\x01 \x01(\v2%.quorumshift.host.v1.SnapshotMetadataH\x00R\bmetadata\x127\n" +
 	"\x04file\x18\x02 \x01(\v2!.quorumshift.host.v1.SnapshotFileH\x00R\x04file\x12\x16\n" +
@@ -2802,6 +2872,7 @@ func file_storage_host_proto_init() {
 		(*Mutation_LastKept)(nil),
 	}
 	file_storage_host_proto_msgTypes[11].OneofWrappers = []any{}
+	file_storage_host_proto_msgTypes[27].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[28].OneofWrappers = []any{
 		(*KeepResponse_Open)(nil),
 		(*KeepResponse_Served)(nil),
@@ -2813,7 +2884,9 @@ func file_storage_host_proto_init() {
 		(*WriteSnapshotRequest_Bytes)(nil),
 		(*WriteSnapshotRequest_End)(nil),
 	}
+	file_storage_host_proto_msgTypes[34].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[35].OneofWrappers = []any{}
+	file_storage_host_proto_msgTypes[37].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[38].OneofWrappers = []any{
 		(*ReadSnapshotResponse_Metadata)(nil),
 		(*ReadSnapshotResponse_File)(nil),
