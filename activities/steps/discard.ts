@@ -51,13 +51,27 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
   };
 }
 
-/** A node that a supervisor has started on an emptied source passes its probe too. */
+/** braft takes no lock, so a read may fail only because the node has just renamed a file. */
+const readsOfRunningSource = 3;
+
+/** A node passes its probe also on a source that was emptied, or has lost a file since its start. */
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
+  let doubt = await runningSourceDoubt(step);
+  for (let reads = 1; doubt !== null && reads < readsOfRunningSource; reads += 1) {
+    doubt = await runningSourceDoubt(step);
+  }
+  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt);
+}
+
+/** Null also for a source that its node has locked: nobody else can read that one (CUT-12). */
+async function runningSourceDoubt(step: Step): Promise<string | null> {
   const reading = await readOutline(step.context, copyOf(step.guard.migration, 'source'));
+  if ('damage' in reading) {
+    return reading.isInUse === true ? null : `the source cannot be read: ${reading.damage}`;
+  }
   const expected = await expectedOutline(inspect(step), 'source');
-  const lost = 'outline' in reading && expected ? regression(reading.outline, expected) : null;
-  if (lost === null) return deleteTarget(step);
-  return keepTarget(step, `the source has gone backwards since it was unfenced: ${lost}`);
+  const lost = expected && regression(reading.outline, expected);
+  return lost === null ? null : `the source has gone backwards since it was unfenced: ${lost}`;
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {

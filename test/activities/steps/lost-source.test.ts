@@ -1,4 +1,5 @@
 import { rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 
 import { describe, expect, it } from 'vitest';
 
@@ -165,6 +166,22 @@ describe('a stopped replica whose source', () => {
       expect(await disks.stateAt(disks.source)).toEqual(state);
     },
   );
+
+  it.each([
+    { loses: 'its entries', file: /^log_\D*\d/, says: 'the source has gone backwards' },
+    { loses: 'its vote', file: /^raft_meta$/, says: 'the source cannot be read' },
+  ])('loses $loses under the running node keeps its target [CUT-11]', async ({ file, says }) => {
+    const disks = await TwoDisks.soaking(pair);
+    const state = await disks.stateAt(disks.target);
+    await disks.decide('rollback');
+    await disks.runTo('probe-back');
+    disks.nodeRuns = true;
+    const name = (await disks.names('old')).findLast((one) => file.test(basename(one))) ?? '';
+    await rm(join(disks.path('old'), name));
+    await disks.runTo('ended');
+    expect(await disks.stateAt(disks.parked('target'))).toEqual(state);
+    expect(JSON.stringify((await disks.journal()).at(-1))).toContain(says);
+  });
 
   it('has lost a file keeps the copy that an earlier release has not validated yet [CUT-11]', async () => {
     const disks = await TwoDisks.create(pair);

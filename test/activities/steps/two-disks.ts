@@ -60,6 +60,8 @@ export class TwoDisks {
   readonly root: string;
   readonly source: InstanceUris;
   readonly target: InstanceUris;
+  /** A node has the files open, and takes no lock, as braft does. */
+  nodeRuns = false;
   readonly #driver: MachineDriver;
 
   private constructor(root: string, { from, to, other, deleteSource = false }: Setting) {
@@ -72,7 +74,9 @@ export class TwoDisks {
         : { ...families.expand(`${to}://${root}/data/new/b`), ...target };
     const given = migrationInput('m1', { source: this.source, target: this.target, deleteSource });
     const input = to === undefined ? { ...given, mode: 'binary' as const } : given;
-    const context = machineContext(files, { root, families });
+    const holder = { pid: 1, command: 'node', what: 'descriptor', path: root } as const;
+    const findHolders = async () => (this.nodeRuns ? [holder] : []);
+    const context = { ...machineContext(files, { root, families }), findHolders };
     this.#driver = new MachineDriver(context, { name: 'two disks', input });
   }
 
