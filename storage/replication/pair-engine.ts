@@ -226,9 +226,10 @@ export class PairEngine implements StoreEngine {
     if (!this.#mirrorIsLate) await mirror;
   }
 
-  /** The highest position that the change leaves as it is, at most the watermark's own. */
+  /** The highest position that the change leaves as it is, at most what was acknowledged. */
   async #positionBelow({ resetTo, lastKept }: MutationPlan): Promise<LogPosition> {
-    const { index, term } = this.#options.watermark.state;
+    const { lastAcknowledged, state } = this.#options.watermark;
+    const { index, term } = lastAcknowledged ?? state;
     if (resetTo !== undefined) return { index: 0n, term: 0n };
     if (lastKept === undefined || lastKept >= index) return { index, term };
     return { index: lastKept, term: (await entryTerm(this.#primary, lastKept)) ?? 0n };

@@ -131,15 +131,14 @@ export class Watermark {
   }
 
   /**
-   * Names a change before its first effect, lowered to `position` where that is below. Durable when
-   * resolved.
+   * Names a change before its first effect, with the acknowledged position that it leaves as it is.
+   * Durable when resolved.
    */
   name(named: NamedChange, position: LogPosition): Promise<void> {
     return this.#change(() => {
       assert(this.#state.named === null, 'one change at a time has a name');
       this.#acknowledged = null;
-      const lower = position.index < this.#state.index ? position : this.#state;
-      return { ...this.#state, index: lower.index, term: lower.term, named };
+      return { ...this.#state, index: position.index, term: position.term, named };
     });
   }
 
