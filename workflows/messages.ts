@@ -93,7 +93,7 @@ export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
 export type MemberOrder = Operation & {
   /** Another migration of the replica is not meant; absent from earlier releases. */
   readonly migrationId?: string;
-} &
+} & OfCancel &
   // What has not begun at `notAfterMs` (Unix time; the end of the window) is to be asked for anew.
   (
     | { readonly order: 'begin'; readonly notAfterMs?: number }
@@ -189,8 +189,16 @@ export interface MigrateClusterResult {
 
 export const clusterStatusQuery = defineQuery<ClusterStatus>('clusterStatus');
 
+/** Orders and reports cross: by this a migration knows an order that is older than its cancel. */
+interface OfCancel {
+  /** When an operator last cancelled the migration's rollback; 0: never. Absent: not told. */
+  readonly cancelledMs?: number;
+}
+
+export interface SentMemberReport extends MemberReport, OfCancel {}
+
 /** Of a member's migration: each report is whole, and the newest counts. */
-export const memberReportSignal = defineSignal<[MemberReport]>('memberReport');
+export const memberReportSignal = defineSignal<[SentMemberReport]>('memberReport');
 
 /** Report to this fleet, now and from now on. */
 export const coordinateClusterSignal =

@@ -240,6 +240,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     state.isChecked = false;
     // It holds no slot while it soaks, so it takes one again.
     state.needsSlot = true;
+    // The rollback came too late for members that were being finalized, but not for this step.
+    const rollback = state.rollsBackAll === true ? state.rollback : null;
+    if (rollback !== null && patched('rollback-skips-second-step')) rollBack(state, null, rollback);
   },
 };
 

@@ -31,6 +31,10 @@ export class Member {
   isRecorded?: 'yes' | 'maybe';
   /** It has reported that it rolls back; `cancelled`: and then that it does not any more. */
   turn?: 'back' | 'cancelled' | undefined;
+  /** The rollout has ordered it to roll back. */
+  isOrderedBack?: boolean;
+  /** The last cancel of a rollback that it has reported. */
+  cancelledMs?: number;
   /** When the failure began that was resumed last. Reports that still name it are outdated. */
   resumedFailureMs?: number;
   /** Who finalizes it, and when that was sent. */
@@ -194,6 +198,7 @@ export function beginAnew(member: Member): void {
   const { spec, step, attempt, size, migrationId, report } = member;
   const isSpent = migrationId !== null && report?.outcome === 'rolled-back';
   Object.assign(member, new Member(spec, step), { attempt: attempt + (isSpent ? 1 : 0), size });
+  member.isOrderedBack = false;
 }
 
 function failMember(member: Member, reason: string): void {

@@ -108,8 +108,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   protected async send(to: string, order: Order): Promise<void> {
     const member = memberNamed(this.state, to);
     if (member === undefined || member.migrationId === null) return;
-    const { migrationId } = member;
-    const sent = { ...order, operationId: uuid4(), migrationId };
+    const { migrationId, cancelledMs = 0 } = member;
+    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), memberOrderSignal, sent);
     if (!isThere) this.#lose(member, migrationId);
   }

@@ -26,7 +26,7 @@ import {
   retry,
   type Member,
 } from './members.ts';
-import { receiveReport } from './results.ts';
+import { receiveCancel, receiveReport } from './results.ts';
 import { chooseRules, chooseThirdRules } from './rules.ts';
 import {
   clusterNameOf,
@@ -143,10 +143,13 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 
 export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(memberReportSignal, (report) => {
+  setHandler(memberReportSignal, ({ cancelledMs, ...report }) => {
     // Before its snapshot is read no member is known; each is asked for a report later.
     if (state.rollout === null) return;
     chooseThirdRules(state);
+    if (cancelledMs !== undefined && patched('cancel-is-reported')) {
+      receiveCancel(state, report, cancelledMs);
+    }
     // An older run may have taken such a member for one that goes on: it stands by that.
     receiveReport(state, report, Date.now(), () => patched('recalled-member-ends'));
   });

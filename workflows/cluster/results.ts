@@ -52,6 +52,20 @@ export function receiveReport(
   state.news += 1;
 }
 
+/** Before the report itself, which does not show a rollback that was cancelled at once. */
+export function receiveCancel(
+  state: ClusterState,
+  report: MemberReport,
+  cancelledMs: number,
+): void {
+  const member = memberNamed(state, report.member);
+  if (member?.migrationId !== report.migrationId) return;
+  if (cancelledMs <= (member.cancelledMs ?? 0)) return;
+  member.cancelledMs = cancelledMs;
+  const goesOn = !report.rollingBack && report.outcome === null;
+  if (goesOn && member.isOrderedBack === true) stopRollback(state, member);
+}
+
 function notePhase(state: ClusterState, member: Member, report: MemberReport): void {
   const isNewest =
     report.migrationId === member.migrationId && report.seq > (member.report?.seq ?? 0);
@@ -70,8 +84,10 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
  */
 function stopRollback(state: ClusterState, member: Member): void {
   member.turn = 'cancelled';
+  member.isOrderedBack = false;
   Object.assign(member, { stage: 'failed', isHandled: true, wantsRetry: false, back: null });
   state.rollback = null;
+  state.rollsBackAll = false;
   for (const other of state.members) {
     if (other.stage !== 'soaking' || other.back?.sentMs !== null) continue;
     Object.assign(other, { back: null, reason: null });

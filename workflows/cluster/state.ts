@@ -102,6 +102,8 @@ export class ClusterState {
   /** Who lets cutovers begin; null: nobody yet. */
   approvedBy: string | null = null;
   rollback: Decision | null = null;
+  /** That rollback is of all members, not of one. */
+  rollsBackAll?: boolean;
   abandon: Decision | null = null;
   /** Its second step begins when its fleet has a slot. */
   needsSlot = false;
@@ -229,6 +231,7 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
 export function sendOrder(state: ClusterState, member: Member, order: Order): void {
   if (order.order === 'pause') member.isPaused = true;
   if (order.order === 'resume') member.isPaused = false;
+  if (order.order === 'rollback') member.isOrderedBack = true;
   if (order.order === 'resume' && !state.hasSecondRules) noteResume(member);
   state.orders = [...state.orders, { to: member.spec.member, order }];
 }
@@ -236,6 +239,7 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
 /** Rolls one member back, or (null) all that can be; what has not begun is left out. */
 export function rollBack(state: ClusterState, name: string | null, { by, reason }: Decision): void {
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
+  if (name === null) state.rollsBackAll = true;
   // Applied to the members once it is known how an earlier run has left them.
   if (name === null && state.found !== 'yes') return;
   const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses: state.pauses };

@@ -76,6 +76,20 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     leaveOut(state);
   },
 
+  async 'read-machines'({ state }, { position }) {
+    const { snapshot } = state.request;
+    // A rollback goes from the last cluster to the first.
+    let from = Math.max(0, position - pageClusters + 1);
+    while (from <= position) {
+      const request = { snapshot, from, limit: pageClusters };
+      const page = await untilStored(state, () => storeCalls().readFleetPage(request));
+      for (const member of state.clusters) {
+        member.hosts = page.clusters[member.position - from]?.hosts ?? member.hosts;
+      }
+      from = page.next ?? Infinity;
+    }
+  },
+
   /** Results are durable before their clusters are forgotten here. */
   async record({ state }) {
     const { fleet, rolloutId } = state.request;

@@ -34,6 +34,8 @@ export interface FleetActions {
   /** Writes results down. */
   record: object;
   'read-clusters': { readonly from: number };
+  /** Reads the machines of the cluster at this position, and of some before it. */
+  'read-machines': { readonly position: number };
   'read-window': object;
   /** Asks whether the workflows of clusters that say nothing still run. */
   ask: { readonly clusters: readonly string[] };
@@ -121,7 +123,18 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
 function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
   const again = whoBegins(failed, slotsOf(state));
-  return again.length === 0 ? null : { do: 'retry', clusters: namesOf(again) };
+  if (again.length === 0) return null;
+  return toReadMachines(state, again) ?? { do: 'retry', clusters: namesOf(again) };
+}
+
+/**
+ * A cluster that soaks is handed over without its machines (clusters.ts), so it would fit any slot.
+ * They are read when it is chosen, and then the choice is made again.
+ */
+function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): FleetAction | null {
+  const unknown = chosen.find(({ hosts }) => hosts.length === 0);
+  if (unknown === undefined || state.hasSecondRules) return null;
+  return { do: 'read-machines', position: unknown.position };
 }
 
 /** In reverse order of their beginning; what is under way stands still until its turn. */
@@ -133,9 +146,13 @@ function toRollBack(state: FleetState): FleetAction | null {
   const next = open
     .filter(({ rollingBack, retry }) => !rollingBack || retry)
     .toSorted((a, b) => b.begun - a.begun);
-  const chosen = whoBegins(next, new Slots(limits, { underWay: going, soaking: 0 }));
+  // Without a bound, every run would read the machines of all clusters while the slots are taken.
+  const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
+  const slots = new Slots(limits, { underWay: going, soaking: 0 });
+  const chosen = whoBegins(state.hasSecondRules ? next : near, slots);
   const clusters = namesOf([...foreign, ...chosen]);
-  return clusters.length === 0 ? null : { do: 'roll-back', clusters };
+  if (clusters.length === 0) return null;
+  return toReadMachines(state, chosen) ?? { do: 'roll-back', clusters };
 }
 
 /** Where the policy says so, a wave is finalized once all of it has soaked. */

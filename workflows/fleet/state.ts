@@ -54,6 +54,8 @@ export class FleetState {
   readonly version = 1;
   /** It replays a history that an earlier release wrote, and has to decide as that one did. */
   hasOldRules = false;
+  /** The same for the rules that came after those. */
+  hasSecondRules = false;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   /** From here on, clusters that an earlier run has begun are looked for; null: all are known. */

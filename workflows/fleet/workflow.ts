@@ -74,6 +74,7 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
     state.hasOldRules = !patched('fleet-rules-2');
+    state.hasSecondRules = !patched('fleet-rules-3');
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') ({ outcome } = action);

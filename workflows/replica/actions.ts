@@ -148,6 +148,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     }
     const answer = await calls.change.decideForward(request);
     afterRollbackCancelled(state);
+    const isMember = state.rollout.coordinator !== null;
+    if (isMember && patched('cancel-is-reported')) state.rollout.cancelledMs = Date.now();
     afterStep(state, answer, Date.now());
   },
 

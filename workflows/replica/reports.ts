@@ -1,5 +1,5 @@
 /** Tells a migration's rollout how it stands, whenever that matters to the rollout. */
-import { memberReportSignal, type MemberReport } from '../messages.ts';
+import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import { keepSent } from '../shared/keep-sent.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
@@ -37,9 +37,10 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
 /** Not each step: what a rollout decides by, and what it shows. */
 function whatMatters(state: ReplicaState): readonly unknown[] {
   const { rollout, waiting, view, outcome, hasFailed } = state;
+  const { coordinator, asked, cancelledMs } = rollout;
   return [
     // What follows is urgent.
-    [rollout.coordinator, rollout.asked, view?.rollingBack, view?.direction, outcome, hasFailed],
+    [coordinator, asked, cancelledMs, view?.rollingBack, view?.direction, outcome, hasFailed],
     // An operator had to decide, and has: what was reported before must not stand.
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
@@ -54,7 +55,7 @@ function isPassing(state: ReplicaState, sent: string | null): boolean {
   return stoodThen === false && JSON.stringify(urgentThen) === JSON.stringify(urgentNow);
 }
 
-function nextReport(state: ReplicaState): MemberReport {
+function nextReport(state: ReplicaState): SentMemberReport {
   const { input, view, waiting, outcome, rollout, soak, hasFailed } = state;
   rollout.reports += 1;
   return {
@@ -69,5 +70,6 @@ function nextReport(state: ReplicaState): MemberReport {
     outcome,
     reason: state.reason ?? state.rollback?.reason ?? null,
     failed: hasFailed,
+    ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };
 }

@@ -204,7 +204,8 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
   else if (order.order === 'abandon') replicaRequests.abandon.apply(state, order);
   else if (order.order === 'rollback') {
-    const isPossible = isOpen || canRollBack(state);
+    const isOutdated = (order.cancelledMs ?? never) < (state.rollout.cancelledMs ?? 0);
+    const isPossible = !isOutdated && (isOpen || canRollBack(state));
     if (isPossible && state.rollback === null) replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
     if (isOpen || isSoaking(state)) replicaRequests.complete.apply(state, order);

@@ -181,6 +181,8 @@ export class RolloutLink {
   reports: number;
   /** It has allowed the replica to be stopped, until then. */
   mayStopUntilMs = 0;
+  /** When an operator last cancelled a rollback; absent: not in this chain of runs. */
+  cancelledMs?: number;
 
   constructor(coordinator: string | null, nowMs: number) {
     this.coordinator = coordinator;
