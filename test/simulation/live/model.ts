@@ -3,6 +3,7 @@
  * disks, the node's writes and the faults. It reads no record and uses no rule of the product.
  */
 import { readWhole } from '../../../storage/files/durable-files.ts';
+import type { Loss } from '../../../core/losses.ts';
 import type { Disks } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { tokensAt, tokensIn } from '../machine/raft-node.ts';
@@ -77,6 +78,15 @@ export class LiveModel {
   damaged(disk: DataDisk): void {
     this.troubled(disk);
     this.#damaged.add(disk);
+  }
+
+  /**
+   * No loss that a live migration offers gives up an acknowledged write. But a disk that is mounted
+   * again after the operator has given it up hides what was written to its mount point since.
+   */
+  accept(loss: Loss): void {
+    const disk = loss.startsWith('source') ? 'old' : 'new';
+    if (!this.#disks.disk(disk).isMounted) this.damaged(disk);
   }
 
   setWhole(disk: DataDisk, isWhole: boolean): void {

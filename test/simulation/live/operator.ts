@@ -2,7 +2,7 @@
  * The operator of a live migration also reads `replica show`, and does what the storage host
  * advises: starts it again, promotes a side, or gives the replica up.
  */
-import { messageOf } from '../../../core/errors.ts';
+import { hasCode, messageOf } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
@@ -31,10 +31,11 @@ export class LiveOperator extends Operator {
   readonly #machine: LiveMachine;
   readonly #model: LiveModel;
   #troubledLooks = 0;
+  /** The storage host has not answered the last promotion, which may have had its effect. */
+  #isUnanswered = false;
 
   constructor(server: Server, { input, machine, model }: Parts) {
-    // No loss that a live migration offers gives up an acknowledged write.
-    super(server, { input, model: { accept: () => {}, hasSoundCopy: () => model.hasSoundCopy() } });
+    super(server, { input, model });
     this.#world = server.world;
     this.#machine = machine;
     this.#model = model;
@@ -52,6 +53,8 @@ export class LiveOperator extends Operator {
   async lookAtHost({ isCalm, nodeRuns }: { isCalm: boolean; nodeRuns: boolean }): Promise<boolean> {
     const shown = await this.show();
     if (shown === null) return true;
+    if (this.#isUnanswered && shown.migrationId === '') this.hasPromoted = true;
+    this.#isUnanswered = false;
     const { reason = '', remedy = '' } = this.status()?.waiting ?? {};
     const advice = [...shown.next, remedy].filter((text) => text.includes('replica promote'));
     const isTroubled = shown.refusal !== '' || advice.length > 0 || !nodeRuns;
@@ -66,7 +69,8 @@ export class LiveOperator extends Operator {
     }
     if (this.#troubledLooks <= looksFirst + 1) return shown.refusal !== '';
     if (await this.#promote(advice)) this.#troubledLooks = 0;
-    else await this.#giveUp(shown.refusal || reason || 'the node does not start');
+    else if (!this.#isUnanswered)
+      await this.#giveUp(shown.refusal || reason || 'the node does not start');
     return true;
   }
 
@@ -81,6 +85,8 @@ export class LiveOperator extends Operator {
         return (this.hasPromoted = true);
       } catch (error) {
         this.#world.note('operator', `cannot promote the ${side}: ${messageOf(error)}`);
+        this.#isUnanswered = hasCode(error, 'host.unreachable');
+        if (this.#isUnanswered) return false;
       }
     }
     return false;

@@ -29,6 +29,8 @@ export class Operator {
   readonly workflowId: string;
   /** No sound copy is left, and the operator replaces the member. */
   hasGivenUp = false;
+  /** By hand, past the hooks. */
+  stopNode: () => void = () => {};
   readonly #server: Server;
   readonly #world: World;
   readonly #input: MigrationInput;
@@ -83,8 +85,9 @@ export class Operator {
 
   /** @param isCalm no disk is about to come back, and no fault is in force */
   async look(isCalm: boolean): Promise<void> {
-    const { waiting, actions = [] } = this.status() ?? {};
-    if (waiting == null) return;
+    const { waiting, paused, actions = [] } = this.status() ?? {};
+    // A step that is paused in the middle is no wait: its progress says "paused".
+    if (waiting == null) return paused === true ? this.request('resume') : undefined;
     this.#show(waiting);
     if (waiting.kind === 'approval') await this.request('approve');
     else if (['paused', 'held', 'host-unreachable'].includes(waiting.kind))
@@ -99,6 +102,7 @@ export class Operator {
   async #followRemedy({ reason, remedy }: Waiting, actions: readonly string[]): Promise<void> {
     const resumes = this.#resumes.get(reason) ?? 0;
     this.#resumes.set(reason, resumes + 1);
+    if (remedy.startsWith('Stop that process')) this.stopNode();
     if (resumes < resumesFirst) return this.request('resume');
     const losses = actions.filter((action) => action.startsWith('accept'));
     if (losses.length > 0) return this.request(this.#world.pick(losses));

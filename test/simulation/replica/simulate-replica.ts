@@ -59,6 +59,10 @@ class ReplicaSimulation implements MachineObserver {
     this.#operator = operator;
     this.#faults = new Faults({ server, machine, model, operator }, faults);
     machine.node.onWrite = (write) => model.acknowledge(write);
+    operator.stopNode = () => {
+      world.note('operator', 'stops the node');
+      machine.node.stop();
+    };
   }
 
   async run(): Promise<void> {

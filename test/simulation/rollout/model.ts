@@ -20,7 +20,7 @@ const reportedMs = 90_000;
 const permissionMs = 90_000;
 
 export function isForward(step: string): boolean {
-  return forwardSteps.has(step);
+  return forwardSteps.has(step) || step === 'stop-again' || step === 'digest-again';
 }
 
 export function isRollback(step: string): boolean {

@@ -82,7 +82,7 @@ class RolloutSimulation implements AgentObserver {
   beforeTask(node: RaftNode, task: ActivityTask): void {
     const { name } = task;
     this.#model.beforeTask(node, task);
-    if (isForward(name)) this.#faults.reach('step', node);
+    if (isForward(name) && !name.endsWith('-again')) this.#faults.reach('step', node);
     else if (isRollback(name)) this.#faults.reach('rollback step', node);
     else if (name === 'finalize') this.#faults.reach('finalize', node);
   }
