@@ -103,7 +103,8 @@ async function mayHoldTarget(step: Step): Promise<boolean> {
   if (results.some(({ info }) => info['accepted'] === 'target-lost')) return true;
   if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
   const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
-  return holdsAnything(files, parked);
+  // An instance without paths is never parked.
+  return parked.length === 0 || holdsAnything(files, parked);
 }
 
 async function keepTarget(step: Step, reason: string): Promise<StepEnding> {

@@ -25,6 +25,7 @@ export const scenarios: Readonly<Record<string, AnyScenario>> = {
     reachable: [
       ...stoppedPhases.map((phase) => `phase ${phase}`),
       ...faultKinds.map((kind) => `fault ${kind}`),
+      ...['source', 'target'].map((side) => `in memory: ${side}`),
     ],
   },
   cluster: {

@@ -31,7 +31,7 @@ export interface LiveFault extends Omit<Fault, 'kind'> {
   readonly kind: LiveFaultKind;
 }
 
-export interface LivePlan extends Omit<Plan, 'faults'> {
+export interface LivePlan extends Omit<Plan, 'faults' | 'inMemory'> {
   readonly host: Partial<HostConfig>;
   readonly faults: readonly LiveFault[];
 }

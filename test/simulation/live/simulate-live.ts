@@ -7,7 +7,7 @@ import { contractVersion } from '../../../core/ids.ts';
 import { isPhase } from '../../../core/phases.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
 import { host } from '../machine/machine.ts';
-import { families } from '../machine/raft-node.ts';
+import { families } from '../machine/disks.ts';
 import { directories } from '../replica/model.ts';
 import { checkResult } from '../replica/true-status.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';

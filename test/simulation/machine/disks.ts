@@ -6,8 +6,18 @@ import { dirname } from 'node:path';
 
 import { makeDirectories, readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
+import type { InstanceUris } from '../../../storage/contracts.ts';
+import { createLocalFamily } from '../../../storage/families/local/family.ts';
+import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import type { World } from '../world.ts';
+import { memoryContent, removeMemory, simulatedMemory } from './memory-instance.ts';
+
+/** A few entries in each segment, so that a small log has several. */
+export const families = new FamilyRegistry([
+  createLocalFamily({ maxSegmentBytes: 120 }),
+  simulatedMemory,
+]);
 
 export const diskNames = ['old', 'new', 'state'] as const;
 
@@ -26,6 +36,8 @@ export interface Disk {
 const maxFileBytes = 16 * 1024 * 1024;
 
 export class Disks {
+  /** The directory whose instance is in the `memory` family instead, under that name. */
+  inMemory: string | null = null;
   readonly #world: World;
   readonly #disks: Record<DiskName | 'root', Disk>;
 
@@ -36,6 +48,8 @@ export class Disks {
   }
 
   async format(): Promise<void> {
+    // The family keeps its instances for the whole process, also those of the last run.
+    if (this.inMemory !== null) await removeMemory(this.urisOf(this.inMemory));
     for (const name of diskNames) {
       await makeDirectories(this.#disks.root.files, `/${name}`);
       await this.replace(name, new Map());
@@ -64,11 +78,22 @@ export class Disks {
     return treeAt(this.#disks[name].files, `/${name}`);
   }
 
+  /** The content of the instance in memory, if its name begins with `path`. */
+  async memoryAt(path: string): Promise<Buffer[]> {
+    const { inMemory } = this;
+    return inMemory?.startsWith(path) === true ? memoryContent(this.urisOf(inMemory)) : [];
+  }
+
+  urisOf(directory: string): InstanceUris {
+    return families.expand(`${directory === this.inMemory ? 'memory' : 'local'}://${directory}`);
+  }
+
   /** Every file of the machine that is not on the state's disk, also below a mount point. */
   async dataFiles(): Promise<Buffer[]> {
     const trees = [await this.content('old'), await this.content('new')];
     trees.push(await treeAt(this.#disks.root.files, ''));
-    return trees.flatMap((tree) => [...tree.values()].filter((content) => content !== null));
+    const files = trees.flatMap((tree) => [...tree.values()].filter((content) => content !== null));
+    return this.inMemory === null ? files : [...files, ...(await this.memoryAt('/'))];
   }
 
   /** A new disk with this content, durably. */

@@ -15,9 +15,10 @@ import { shells } from '../boundaries/hooks.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
-import { diskNames, Disks } from './disks.ts';
+import { diskNames, Disks, families } from './disks.ts';
+import { allowingMemory } from './memory-instance.ts';
 import { ProcessFiles, type Watch } from './process-files.ts';
-import { families, RaftNode } from './raft-node.ts';
+import { RaftNode } from './raft-node.ts';
 
 /** Where faults enter, and checks look on. */
 export interface MachineObserver {
@@ -113,7 +114,8 @@ export class Machine {
       memberAdapter: () => null,
       log: quiet,
     };
-    const activities = { ...createHostActivities(context), ...createControlActivities(context) };
+    const steps = allowingMemory(createHostActivities(context));
+    const activities = { ...steps, ...createControlActivities(context) };
     return { files, activities, tasks: new Set() };
   }
 
@@ -138,7 +140,9 @@ export class Machine {
 
   /** The supervisor starts the node, which may be against the stop hook's wish. */
   async supervise(): Promise<void> {
-    if (this.node.runsOn !== null) return;
+    // No fence would keep it from an instance in memory.
+    const isUnguarded = !this.#isWanted && this.node.directory === this.disks.inMemory;
+    if (this.node.runsOn !== null || isUnguarded) return;
     await this.#observer().beforeStart('supervisor');
     if (await this.node.start()) this.#world.note('node', `restarts on ${this.node.directory}`);
   }
@@ -187,7 +191,7 @@ export class Machine {
 
   async #carryOut({ hook: name, env }: HookRun): Promise<string | null> {
     const { node } = this;
-    const directory = (env['QUORUMSHIFT_LOG_URI'] ?? '').replace(/^local:\/\/|\/log$/g, '');
+    const directory = (env['QUORUMSHIFT_LOG_URI'] ?? '').replace(/^\w+:\/\/|\/log$/g, '');
     if (name === 'repoint') node.directory = directory;
     if (name === 'stop') node.stop();
     if (name === 'stop' || name === 'start') this.#isWanted = name === 'start';

@@ -41,13 +41,13 @@ export class ProcessFiles implements FileLayer {
     const disk = this.#diskAt(path);
     const open = () => disk.files.open(path, mode, how);
     const isNew = mode === 'create' || mode === 'create-exclusive';
-    const handle = await (isNew ? this.#change({ call: 'create', path }, open) : open());
+    const handle = await (isNew ? this.change({ call: 'create', path }, open) : open());
     const alive = () => (this.#diskAt(path), handle);
     return {
       read: async (...given) => alive().read(...given),
-      write: (...given) => this.#change({ call: 'write', path }, () => handle.write(...given)),
-      truncate: (bytes) => this.#change({ call: 'write', path }, () => handle.truncate(bytes)),
-      sync: () => this.#change({ call: 'sync', path }, () => handle.sync()),
+      write: (...given) => this.change({ call: 'write', path }, () => handle.write(...given)),
+      truncate: (bytes) => this.change({ call: 'write', path }, () => handle.truncate(bytes)),
+      sync: () => this.change({ call: 'sync', path }, () => handle.sync()),
       size: async () => alive().size(),
       close: () => handle.close(),
     };
@@ -66,27 +66,27 @@ export class ProcessFiles implements FileLayer {
   }
 
   makeDirectory(path: string) {
-    return this.#change({ call: 'mkdir', path }, (files) => files.makeDirectory(path));
+    return this.change({ call: 'mkdir', path }, (files) => files.makeDirectory(path));
   }
 
   removeFile(path: string) {
-    return this.#change({ call: 'remove', path }, (files) => files.removeFile(path));
+    return this.change({ call: 'remove', path }, (files) => files.removeFile(path));
   }
 
   removeDirectory(path: string) {
-    return this.#change({ call: 'remove', path }, (files) => files.removeDirectory(path));
+    return this.change({ call: 'remove', path }, (files) => files.removeDirectory(path));
   }
 
   rename(path: string, to: string) {
-    return this.#change({ call: 'rename', path }, (files) => files.rename(path, to));
+    return this.change({ call: 'rename', path }, (files) => files.rename(path, to));
   }
 
   exchange(path: string, other: string) {
-    return this.#change({ call: 'exchange', path }, (files) => files.exchange(path, other));
+    return this.change({ call: 'exchange', path }, (files) => files.exchange(path, other));
   }
 
   syncDirectory(path: string) {
-    return this.#change({ call: 'sync', path }, (files) => files.syncDirectory(path));
+    return this.change({ call: 'sync', path }, (files) => files.syncDirectory(path));
   }
 
   async lock(path: string, kind: 'exclusive' | 'shared') {
@@ -101,12 +101,21 @@ export class ProcessFiles implements FileLayer {
     };
   }
 
+  /** Opens something that is no file, and closes it when the process dies. */
+  async hold<Held extends { close(): Promise<void> }>(open: () => Promise<Held>): Promise<Held> {
+    this.#diskAt('/');
+    const held = await open();
+    this.#locks.add({ release: () => held.close() });
+    if (!this.isAlive) this.kill();
+    return held;
+  }
+
   #diskAt(path: string): Disk {
     if (!this.isAlive) throw new Killed('the process was killed');
     return this.#disks.at(path);
   }
 
-  async #change<Result>(change: Change, make: (files: FileLayer) => Promise<Result>) {
+  async change<Result>(change: Change, make: (files: FileLayer) => Promise<Result>) {
     let result: Result | undefined;
     this.#diskAt(change.path);
     await this.#watch(change, async () => {

@@ -5,15 +5,10 @@
  */
 import type { Instance } from '../../../storage/contracts.ts';
 import { entryAt, EntryType } from '../../../storage/entry-batch.ts';
-import { createLocalFamily } from '../../../storage/families/local/family.ts';
-import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { applyToInstance, type ModelMutation } from '../../../storage/testing/state-model.ts';
 import type { World } from '../world.ts';
-import { treeAt, type Disks } from './disks.ts';
+import { families, treeAt, type Disks } from './disks.ts';
 import { ProcessFiles } from './process-files.ts';
-
-/** A few entries in each segment, so that a small log has several. */
-export const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 120 })]);
 
 export function tokensIn(contents: Iterable<Buffer | null>): Set<string> {
   const text = [...contents].map((content) => content?.toString('latin1') ?? '').join('\n');
@@ -27,6 +22,7 @@ export function pathsOf(directory: string): string[] {
 
 /** What a node would find at `directory` now. */
 export async function tokensAt(disks: Disks, directory: string): Promise<Set<string>> {
+  if (directory === disks.inMemory) return tokensIn(await disks.memoryAt(directory));
   const contents: (Buffer | null)[] = [];
   for (const path of pathsOf(directory)) {
     contents.push(...(await treeAt(disks.at(path).files, path)).values());
@@ -71,9 +67,12 @@ export class RaftNode {
     if (this.#running !== null) return true;
     const { directory } = this;
     const files = new ProcessFiles(this.#disks);
-    const uris = families.expand(`local://${directory}`);
+    const uris = this.#disks.urisOf(directory);
     try {
-      const mode = (await files.stat(`${directory}/log`)) === null ? 'create' : 'read-write';
+      const found = await (directory === this.#disks.inMemory
+        ? families.familyOf(uris).occupied(uris, { files })
+        : files.stat(`${directory}/log`));
+      const mode = found === null ? 'create' : 'read-write';
       const instance = await families.open(uris, mode, { files });
       // It loads its snapshot, and applies its log.
       await this.#tokensUpTo(instance, instance.state().lastIndex);

@@ -69,7 +69,8 @@ export class Model {
     const wanted = [...this.#needed].filter((token) => this.#proven?.has(token) ?? true);
     for (const disk of ['old', 'new'] as const) {
       if (this.#struck.has(disk) || (disk === 'new' && !this.#isPublished)) continue;
-      const found = tokensIn((await this.#disks.content(disk)).values());
+      const files = (await this.#disks.content(disk)).values();
+      const found = tokensIn([...files, ...(await this.#disks.memoryAt(`/${disk}`))]);
       if (found.size > 0 && wanted.every((token) => found.has(token))) return true;
     }
     return false;
@@ -99,6 +100,8 @@ export class Model {
   /** Checks that the product starts no node that finds nothing. */
   async beforeStart(directory: string, by: 'hook' | 'supervisor'): Promise<void> {
     const side = sideOf(directory);
+    // No fence is removed there, so the start itself is what lets the node in.
+    if (directory === this.#disks.inMemory && by === 'hook') await this.#checkOpening(side);
     const found = await tokensAt(this.#disks, directory);
     const missing = this.#missingIn(found);
     const hasNothing = missing.length > 0 && ![...this.#needed].some((token) => found.has(token));
@@ -112,6 +115,7 @@ export class Model {
   /** Makes a change of the agent, and checks what it has done. */
   async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
     if (path.startsWith('/state') || (call !== 'remove' && call !== 'exchange')) return make();
+    if (path.startsWith('memory://')) return this.#aroundWithdrawal(path, make);
     const side = sideOf(path);
     const { files } = this.#disks.at(path);
     const isFile = call === 'remove' && (await files.stat(path))?.kind === 'file';
@@ -128,6 +132,12 @@ export class Model {
       if ((await this.#disks.at(path).files.stat(path))?.kind === 'file') return false;
     }
     return true;
+  }
+
+  async #aroundWithdrawal(uri: string, make: () => Promise<void>): Promise<void> {
+    const removed = Buffer.concat(await this.#disks.memoryAt('/'));
+    await make();
+    await this.#checkRemoval(sideOf(uri.replace('memory://', '')), uri, removed);
   }
 
   async #checkRemoval(side: Side, path: string, content: Buffer): Promise<void> {

@@ -1,4 +1,5 @@
 /** What happens to one migration: its policy, and faults that strike at its steps. Plain JSON. */
+import type { Side } from '../../../core/migration/losses.ts';
 import { phaseNames, stepsFrom, type Phase } from '../../../core/phases.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import { World } from '../world.ts';
@@ -49,6 +50,8 @@ export interface Plan {
   readonly seed: number;
   readonly policy: Partial<MigrationInput['policy']>;
   readonly faults: readonly Fault[];
+  /** This side is of the `memory` family; absent: both are `local`. */
+  readonly inMemory?: Side;
 }
 
 const forward = [...stepsFrom('stop', 'stopped'), 'soak', 'soak'] as const;
@@ -85,7 +88,13 @@ export function planOf(seed: number): Plan {
     soakSeconds: 150,
     deleteSource: world.oneIn(2),
   };
-  return { seed, policy, faults: withinLimits(faults) };
+  const plan = { seed, policy, faults: withinLimits(faults) };
+  if (!world.oneIn(5)) return plan;
+  const inMemory = world.pick(['source', 'target'] as const);
+  const disk = inMemory === 'source' ? 'new' : 'old';
+  // An instance in memory has no stamp by which an older record is noticed.
+  const possible = plan.faults.filter(({ kind }) => kind !== 'state directory is restored');
+  return { ...plan, inMemory, faults: possible.map((one) => ({ ...one, disk })) };
 }
 
 /** An older record is noticed only by the stamps, so their disks must be whole (CUT-12). */

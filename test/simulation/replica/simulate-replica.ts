@@ -7,7 +7,6 @@ import { contractVersion } from '../../../core/ids.ts';
 import { isPhase } from '../../../core/phases.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
 import { host, Machine, type MachineObserver } from '../machine/machine.ts';
-import { families } from '../machine/raft-node.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -37,17 +36,19 @@ class ReplicaSimulation implements MachineObserver {
   #failedRuns = 0;
   #isOver = false;
 
-  constructor(world: World, { policy, faults }: Plan) {
+  constructor(world: World, { policy, faults, inMemory }: Plan) {
     const server = new Server(world);
     const machine = new Machine(server, directories.source, () => this);
+    machine.disks.inMemory = inMemory === undefined ? null : directories[inMemory];
+    world.reached.add(`in memory: ${inMemory ?? 'neither'}`);
     const model = new Model(world, machine.disks);
     const input = migrationInputSchema.parse({
       contractVersion,
       migrationId: 'm1',
       replica: { cluster: 'kv', member: 'n1' },
       host,
-      source: families.expand(`local://${directories.source}`),
-      target: families.expand(`local://${directories.target}`),
+      source: machine.disks.urisOf(directories.source),
+      target: machine.disks.urisOf(directories.target),
       policy,
       requestedBy: 'operator',
     });

@@ -5,7 +5,6 @@
 import { ApplicationFailure } from '@temporalio/common';
 
 import type { AgentContext } from '../../../activities/agent-context.ts';
-import type { HostActivities } from '../../../activities/contract.ts';
 import {
   createControlActivities,
   createHostActivities,
@@ -19,6 +18,7 @@ import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { shells } from '../boundaries/hooks.ts';
+import { allowingMemory } from '../machine/memory-instance.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -126,18 +126,6 @@ export function runTask(activities: Activities, task: ActivityTask): Promise<unk
   const activity = activities[task.name];
   if (activity === undefined) throw new Error(`there is no activity ${task.name}`);
   return task.run(activity);
-}
-
-/** The preflight rightly refuses instances in memory. */
-function allowingMemory(real: HostActivities): HostActivities {
-  return {
-    ...real,
-    preflight: async (request) => {
-      const answer = await real.preflight(request);
-      const findings = answer.findings.filter(({ check }) => check !== 'places durable');
-      return { ...answer, findings };
-    },
-  };
 }
 
 /** The `memory` family keeps its instances for the whole process, so the last run's are removed. */
