@@ -54,7 +54,7 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
 /** braft takes no lock, so a read may fail only because the node has just renamed a file. */
 const readsOfRunningSource = 3;
 
-/** A node passes its probe also on a source that was emptied, or has lost a file since its start. */
+/** A node also passes its probe on a source that was emptied, or has lost a file since. */
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
   let doubt = await runningSourceDoubt(step);
   for (let reads = 1; doubt !== null && reads < readsOfRunningSource; reads += 1) {

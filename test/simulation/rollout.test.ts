@@ -13,7 +13,7 @@ test.each([
   ['cluster', '80'],
   ['fleet', '50'],
 ])(
-  'rollouts of a %s keep their guarantees under the faults of fixed seeds [I14] [ROLL-3]',
+  'rollouts of a %s keep their guarantees under the faults of fixed seeds [I14] [ROLL-3] [ROLL-6] [OPS-1] [OPS-3] [OPS-6]',
   async (scenario, seeds) => {
     const options = ['--scenario', scenario, '--seed', '1', '--seeds', seeds];
     const { code, output } = await runSimulator(...options);

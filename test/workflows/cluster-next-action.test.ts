@@ -233,6 +233,11 @@ const failing: readonly Row[] = [
   ],
 ];
 
+function finalizedAgo(state: ClusterState, agoMs: number): void {
+  all(state, soaks);
+  for (const member of state.members) member.final = { by: 'test', sentMs: nowMs - agoMs };
+}
+
 const ending: readonly Row[] = [
   [
     'all that have moved soak together',
@@ -267,6 +272,8 @@ const ending: readonly Row[] = [
     },
     { do: 'finalize' },
   ],
+  ['it has ten minutes', {}, (one) => finalizedAgo(one, 599_999), waits('member', 'retired')],
+  ['and is then sent again', {}, (one) => finalizedAgo(one, 600_000), { do: 'finalize' }],
   [
     'all are final',
     {},

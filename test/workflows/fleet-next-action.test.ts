@@ -192,6 +192,26 @@ const rows: readonly Row[] = [
     null,
   ],
   [
+    'it first reads the machines of a cluster that was handed over without them',
+    {},
+    (one) => {
+      for (const member of begin(one, 'soaked', 'soaked')) member.hosts = [];
+      one.rollback = asked;
+    },
+    { do: 'read-machines', position: 1 },
+    null,
+  ],
+  [
+    'it says so if only clusters are left that failed to roll back',
+    {},
+    (one) => {
+      failed(one).rollingBack = true;
+      one.rollback = asked;
+    },
+    { do: 'wait' },
+    'failed',
+  ],
+  [
     'results are recorded before their clusters are forgotten [OPS-4]',
     {},
     (one) => {

@@ -242,7 +242,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     state.needsSlot = true;
     // The rollback came too late for members that were being finalized, but not for this step.
     const rollback = state.rollsBackAll === true ? state.rollback : null;
-    if (rollback !== null && patched('rollback-skips-second-step')) rollBack(state, null, rollback);
+    if (rollback !== null && !state.hasThirdRules) rollBack(state, null, rollback);
   },
 };
 

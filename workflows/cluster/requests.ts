@@ -147,9 +147,8 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
     // Before its snapshot is read no member is known; each is asked for a report later.
     if (state.rollout === null) return;
     chooseThirdRules(state);
-    if (cancelledMs !== undefined && patched('cancel-is-reported')) {
+    if (cancelledMs !== undefined && !state.hasThirdRules)
       receiveCancel(state, report, cancelledMs);
-    }
     // An older run may have taken such a member for one that goes on: it stands by that.
     receiveReport(state, report, Date.now(), () => patched('recalled-member-ends'));
   });

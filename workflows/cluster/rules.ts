@@ -9,9 +9,10 @@ export function chooseRules(state: ClusterState): void {
   chooseThirdRules(state);
 }
 
-/** The same for {@link ClusterState.hasSecondRules} alone. */
+/** The same for {@link ClusterState.hasSecondRules} and the rules after those alone. */
 export function chooseThirdRules(state: ClusterState): void {
   state.hasSecondRules = !patched('cluster-rules-3');
+  state.hasThirdRules = !patched('cluster-rules-4');
 }
 
 /** Marks a check of the group that an earlier release has decided on, while that is replayed. */

@@ -66,6 +66,8 @@ export class ClusterState {
   hasOldRules = false;
   /** The same for the rules that came after those: it is also true whenever `hasOldRules` is. */
   hasSecondRules = false;
+  /** And for the next ones. */
+  hasThirdRules = false;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   rollout: ClusterRollout | null = null;
@@ -245,6 +247,8 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
   const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses: state.pauses };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
+    // A resume from before must not begin it anew once it is back.
+    if (isMeant && !state.hasThirdRules) member.wantsRetry = false;
     if (isMeant) rollBackMember(member, back);
     else if (name !== null) continue;
     else if (member.stage === 'pending') {

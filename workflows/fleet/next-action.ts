@@ -84,7 +84,8 @@ function toEnd(state: FleetState, nowMs: number): FleetAction | null {
   if (state.clusters.length > 0) return null;
   const { finalized, rolledBack } = countsOf(state);
   if (state.rollback !== null) {
-    return { do: 'end', outcome: finalized === 0 ? 'rolled-back' : 'partly' };
+    const isBack = finalized === 0 && state.hasPartlyMoved !== true;
+    return { do: 'end', outcome: isBack ? 'rolled-back' : 'partly' };
   }
   // The last wave has begun and ended; what it does not reach is not migrated.
   const isThrough = state.cursor >= (wavesOf(state).at(-1)?.to ?? 0);

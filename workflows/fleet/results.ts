@@ -15,7 +15,9 @@ export function endCluster(
   state.news += 1;
 }
 
-export function countEnded({ ended }: FleetState, outcome: ClusterResult['outcome']): void {
+export function countEnded(state: FleetState, outcome: ClusterResult['outcome']): void {
+  const { ended } = state;
+  if (outcome === 'partly') state.hasPartlyMoved = true;
   if (outcome === 'finalized') ended.finalized += 1;
   else if (outcome === 'rolled-back') ended.rolledBack += 1;
   else ended.skipped += 1;

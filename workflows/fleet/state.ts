@@ -81,6 +81,8 @@ export class FleetState {
     rolledBack: 0,
     skipped: 0,
   };
+  /** A cluster has ended with some of its members finalized. It is counted as skipped. */
+  hasPartlyMoved?: boolean;
   /** Left out by name before they began. */
   skip: readonly string[] = [];
   /** Waves that may begin, and those whose beginning is in the audit log: so many. */

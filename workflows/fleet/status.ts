@@ -91,7 +91,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   }
   if (state.paused) return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
   if (log.problem !== null) return storeWaiting(log.problem.reason);
-  if (rollback !== null) return null;
+  if (rollback !== null) return ofRollback(state);
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
   if (hasSpentBudget(state)) {
@@ -108,6 +108,16 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   if (moving > 0) return null;
   if (failed.length > 0) return { kind: 'failed', reason: `failed: ${firstOf(failed)}`, remedy };
   return ofSoak(state);
+}
+
+/** Null while any cluster goes back, or is about to. */
+function ofRollback({ clusters, hasSecondRules }: FleetState): Reason | null {
+  const stuck = clusters.filter(
+    (one) => one.standing === 'failed' && one.rollingBack && !one.retry,
+  );
+  if (stuck.length === 0 || stuck.length < clusters.length || hasSecondRules) return null;
+  const reason = `failed to roll back: ${firstOf(stuck.map(({ cluster }) => cluster))}`;
+  return { kind: 'failed', reason, remedy: 'fix the cause, then resume; or skip the cluster' };
 }
 
 /** Why no other cluster begins; undefined: none is to. */

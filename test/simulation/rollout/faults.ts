@@ -104,6 +104,7 @@ export class Faults {
     const lasts = kind.endsWith('while') ? `, ${forMs / 1000} s` : '';
     world.note('fault', `${kind} (${node.name}${lasts})`);
     world.reached.add(`fault ${kind}`);
+    if (kind.includes('fails')) this.#targets.model.broken();
     if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
     return strikes[kind]({ ...this.#targets, node, choice, untilMs });
   }

@@ -60,6 +60,9 @@ export class Model {
   #stop: { arrivedMs: number } | null = null;
   /** Something has happened after which a step that has failed may be taken again. */
   #mayRetry = false;
+  /** Something has failed or was to go back, so a rollout may stop and ask its operator. */
+  #mayStop = false;
+  readonly #finalized = new Set<RaftNode>();
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
     this.#server = server;
@@ -74,6 +77,7 @@ export class Model {
     if (kind === 'replica') this.#bypassed.add(cluster);
     if (kind !== 'cluster' || action !== 'rollback') this.#mayRetry = true;
     if (['approve', 'throttle', 'pause', 'stop'].includes(action)) return;
+    if (action !== 'resume' && action !== 'complete') this.#mayStop = true;
     if (kind !== 'fleet') this.#steered.add(cluster);
     else if (action === 'resume') this.#stop = null;
     for (const seen of this.#seen.values()) seen.isKept = false;
@@ -84,12 +88,29 @@ export class Model {
     this.#mayRetry = true;
   }
 
+  /** A hook or a disk begins to fail. */
+  broken(): void {
+    this.#mayStop = true;
+  }
+
+  /** A cluster's status says that a member has failed. */
+  stands(reason: string): void {
+    if (!this.#mayStop) this.#world.violate('a rollout stops without a cause', reason);
+  }
+
   leftOut(cluster: string): void {
     this.#steered.add(cluster);
     this.#leftOut.add(cluster);
   }
 
   ended(outcome: string): void {
+    const nodes = [...this.#groups.values()].flatMap((group) => group.nodes);
+    const wrong = nodes
+      .filter(({ cluster }) => !this.#leftOut.has(cluster))
+      .find((node) => this.#finalized.has(node) !== (outcome === 'finalized'));
+    if (wrong !== undefined && outcome !== 'partly') {
+      this.#world.violate('the outcome is wrong', `${outcome} does not hold for ${wrong.name}`);
+    }
     const [open] =
       [...this.#seen].find(([n, seen]) => seen.isOpen && !this.#leftOut.has(n.cluster)) ?? [];
     if (open === undefined) return;
@@ -101,6 +122,8 @@ export class Model {
 
   /** The next run of a rollout does not know what was requested of this one. */
   terminated(workflowId: string): void {
+    // It takes a member that goes back at the end of a window for one that has failed.
+    this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
     if (workflowId.startsWith('fleet/')) this.#stop = null;
     for (const seen of this.#seen.values()) seen.isKept = false;
@@ -160,6 +183,7 @@ export class Model {
     const seen = this.#seenOf(node);
     const { view } = (answer ?? {}) as Partial<StepAnswer>;
     if (view !== undefined) seen.isOpen = view.migrationId !== null && view.phase !== 'ended';
+    if (name === 'finalize' && answer !== null) this.#finalized.add(node);
     // An order that is still on its way counts as a later request.
     if (name === 'decideForward') seen.isKept = answer !== null && this.#server.inFlight === 0;
     if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;

@@ -108,6 +108,7 @@ export class Operator {
       const isPlain = kind === 'replica' && ['soak', 'finalize'].includes(waiting.kind);
       if (isNews && !isPlain) this.#world.note('status', text);
       this.#shown.set(workflowId, text);
+      if (kind === 'cluster' && waiting.kind === 'stopped') this.#model.stands(waiting.reason);
     }
   }
 
