@@ -173,7 +173,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
     },
   );
 
-  // What each decision is, tables prove (test/workflows); that they fit, random-operators.test.ts.
+  // What each decision is, tables prove (test/workflows); that they fit, the simulator.
   test.runIf(isLong)(
     'paused while a member’s probe runs, abandoned when it soaks, started again and resumed: that member goes on, too [ROLL-5] [OPS-3]',
     { timeout: 400_000 },

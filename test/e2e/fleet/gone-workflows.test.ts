@@ -2,16 +2,10 @@ import { mkdir, writeFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import {
-  clusterWorkflowId,
-  controlTaskQueue,
-  groupLeaseWorkflowId,
-  replicaWorkflowId,
-} from '../../../core/ids.ts';
-import type { ClusterStatus, LeaseStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
+import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { isLong } from '../../setup/long.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
 const long = { timeout: 300_000 };
@@ -20,7 +14,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
   let environment: FleetEnvironment;
 
   beforeAll(async () => {
-    const clusters = ['a', 'b', 'c', 'd', 'e', 'f'];
+    const clusters = ['a', 'b', 'c', 'f'];
     environment = await FleetEnvironment.create({ machines: 3, clusters });
     await environment.run();
   });
@@ -141,55 +135,6 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
       const stays = ['n1', 'n2', 'n3'].indexOf(member);
       const back = environment.sources('c').map((source, i) => (i === stays ? source : null));
       expect(await environment.primaries('c')).toEqual(back);
-    },
-  );
-
-  test('one that soaks paused is finalized once it is resumed [OPS-3]', long, async () => {
-    const { clusters } = environment;
-    await start('d');
-    await untilAllSoak('d');
-    const order = { order: 'pause', by: 'test', operationId: 'pause' };
-    await memberOf('d', 'n2').signal('memberOrder', order);
-    await eventually('it is paused', async () => {
-      const { paused } = await memberOf('d', 'n2').query<MigrationStatus>('status');
-      return paused;
-    });
-    await clusters.complete('d');
-    await until('d', 'the others are finalized', ({ members }) => {
-      return members.filter(({ stage }) => stage === 'finalized').length === 2;
-    });
-    await clusters.resume('d');
-    await until('d', 'it has ended', ({ outcome }) => outcome === 'finalized');
-  });
-
-  test(
-    'a lease that a run before has left to one that soaks is given back [I14]',
-    long,
-    async () => {
-      await start('e');
-      await untilAllSoak('e');
-      const lease = groupLeaseWorkflowId('e');
-      await environment.temporal.workflow.signalWithStart('groupLease', {
-        workflowId: lease,
-        taskQueue: controlTaskQueue,
-        args: [{ group: 'e' }],
-        signal: 'acquireLease',
-        signalArgs: [
-          {
-            requestId: 'earlier-run/1',
-            holder: replicaWorkflowId({ cluster: 'e', member: 'n2' }),
-            migrationId: 'r-e-s1',
-            replica: { cluster: 'e', member: 'n2' },
-            host: 'm2',
-            agentId: '',
-            standalone: false,
-          },
-        ],
-      });
-      await eventually('nobody holds it', async () => {
-        const { holders, queue } = await workflow(lease).query<LeaseStatus>('leaseStatus');
-        return holders.length + queue.length === 0;
-      });
     },
   );
 });

@@ -11,12 +11,12 @@ import { eventually } from '../support/eventually.ts';
 const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
 
 /** Machines answer late: the report is there before their records are. */
-const campaign = { bin, clusters: 1, actions: 0, delayMs: 300, seed: 5, patienceMs: 0, log: quiet };
+const setting = { bin, clusters: 1, delayMs: 300, seed: 5, log: quiet };
 
 test.skipIf(missing('temporal'))(
   'a rollout that is started again goes on, though a last report came before it read the records',
   () =>
-    withClusters(campaign, {}, async ({ temporal }, [rollout]) => {
+    withClusters(setting, {}, async ({ temporal }, [rollout]) => {
       if (rollout === undefined) throw new Error('there is one cluster');
       const { cluster } = rollout;
       const client = new ClusterClient({ client: temporal, identity: 'operator' });

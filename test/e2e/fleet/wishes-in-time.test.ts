@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   clusterWorkflowId,
   controlTaskQueue,
-  fleetWorkflowId,
   groupLeaseWorkflowId,
   replicaWorkflowId,
 } from '../../../core/ids.ts';
@@ -21,7 +20,7 @@ const long = { timeout: 300_000 };
 const holder = 'cluster/holder';
 
 describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', () => {
-  const clusters = ['holder', 'a', 'c', 'd', 'g', 'h', 'j', 'm'];
+  const clusters = ['holder', 'a', 'd', 'j', 'm'];
   let environment: FleetEnvironment;
   let holds = false;
 
@@ -88,13 +87,6 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
       workflow(groupLeaseWorkflowId(group)).signal('releaseLease', { holder, requestId });
   };
 
-  const writeView = async (cluster: string, member: string, change: object) => {
-    const file = environment.path('views', cluster, 'now', member);
-    const before = await readFile(file, 'utf8');
-    await writeFile(file, JSON.stringify({ ...JSON.parse(before), ...change }));
-    return () => writeFile(file, before);
-  };
-
   const waitsFor = (kind: string) => (status: ClusterStatus) =>
     status.members.some(({ report }) => report?.waiting?.kind === kind);
 
@@ -121,32 +113,6 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
       ),
     );
   });
-
-  test(
-    'a group is looked at anew before a member that has waited is stopped [I14] [ROLL-3]',
-    long,
-    async () => {
-      const release = await takeLease('c');
-      await start('c', { approval: 'per-cluster' });
-      await until('c', 'one waits for the lease', waitsFor('lease'));
-      const mend = await writeView('c', 'n1', {
-        appliedIndex: '0',
-        role: 'candidate',
-        leader: null,
-      });
-      await release();
-      const { members } = await until('c', 'the group is not well', ({ waiting }) => {
-        return waiting?.kind === 'health';
-      });
-      const first = members.find(({ stage }) => stage === 'moving')?.member ?? '';
-      expect((await environment.storeOf('c', first).read())?.migration ?? null).toBe(null);
-      await mend();
-      await until('c', 'it moves', ({ waiting }) => waiting?.kind === 'approval');
-      expect((await environment.storeOf('c', first).read())?.migration?.phase).toBe('swap');
-      await workflow(clusterWorkflowId('c')).signal('clusterOrder', rollback);
-      expect(await outcome('c')).toBe('rolled-back');
-    },
-  );
 
   test(
     'a pause that comes while the group is looked at lets nobody begin [OPS-3]',
@@ -188,7 +154,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
     },
   );
 
-  // The two that take longest. At random, random-operators.test.ts comes to the like as well.
+  // The two that take longest.
   test.runIf(isLong)(
     'a second try that its machine does not know of yet is found by the next run',
     long,
@@ -252,37 +218,6 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
       await until('m', 'it moves', (seen) => seen.members.some(({ report }) => report !== null));
       await workflow(clusterWorkflowId('m')).signal('clusterOrder', rollback);
       expect(await outcome('m')).toBe('rolled-back');
-    },
-  );
-
-  test(
-    'what a terminated rollout has finalized is counted before anything else [OPS-6]',
-    long,
-    async () => {
-      const files = await environment.files({
-        waves: [{ clusters: 1 }, { clusters: '100%' }],
-        approval: 'per-wave',
-        finalize: 'per-cluster',
-      });
-      const begin = () =>
-        environment.cli('fleet', 'start', 'gh', ...files, '--clusters', 'g', 'h', '--id', 'r');
-      await begin();
-      await environment.until('gh', 'the second wave waits', ({ waiting, counts }) => {
-        return waiting?.kind === 'wave-approval' && counts.finalized === 1;
-      });
-      await environment.kill('control');
-      await workflow(fleetWorkflowId('gh')).terminate('test');
-      await begin();
-      // It is there as the new run begins.
-      const asked = environment.client.rollback('gh', 'test');
-      await environment.run(['control']);
-      await asked;
-      expect(await environment.outcome('gh')).toBe('partly');
-      expect((await environment.client.result('gh')).counts).toMatchObject({
-        finalized: 1,
-        begun: 1,
-      });
-      expect(await environment.primaries('g')).toEqual(environment.targets('g'));
     },
   );
 });

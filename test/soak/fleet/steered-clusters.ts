@@ -1,16 +1,13 @@
-/** Simulated clusters whose machines answer late, for operators who steer them at random. */
+/** Simulated clusters whose machines answer late, so that requests and reports cross. */
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
 import { clusterNames, placed, SimulatedFleet, simulatedRollouts } from './simulated-fleet.ts';
 
-export interface OperatorCampaign {
+interface Setting {
   readonly bin: string;
   readonly clusters: number;
-  /** Of each operator, before everything is brought home. */
-  readonly actions: number;
   readonly delayMs: number;
   readonly seed: number;
-  readonly patienceMs: number;
   readonly log: (line: string) => void;
 }
 
@@ -21,7 +18,7 @@ const machines = 6;
 
 /** @param policy besides that all soak until an operator finalizes them */
 export async function withClusters(
-  { bin, clusters, delayMs, seed, log }: OperatorCampaign,
+  { bin, clusters, delayMs, seed, log }: Setting,
   policy: Readonly<Record<string, unknown>>,
   steer: (fleet: SimulatedFleet, rollouts: readonly ClusterRollout[]) => Promise<void>,
 ): Promise<void> {
