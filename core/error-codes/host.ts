@@ -55,6 +55,13 @@ export const hostErrors = {
     remedy:
       'The replica receives writes faster than they can be copied. Try again under a lower write load.',
   },
+  'mirror.overtaken': {
+    ...refused,
+    message:
+      'Cannot {action} "{instance}": in {attempts} attempts, the node compacted or rewrote its log before it was read',
+    remedy:
+      'Nothing is damaged. Raise the throttle or remove it ("quorumshift throttle <replica> none"), or make the node keep more entries after a snapshot. Then resume.',
+  },
   'host.unreachable': {
     ...away,
     message: 'Cannot reach the storage host at {socket}: {reason}',

@@ -1,14 +1,18 @@
 /**
  * Keeps a proof valid while the replica is written (EQ-5). Every change since the proof's cut is
- * tracked, so a cutover has to compare only what has changed.
+ * tracked, so a cutover has to compare only what has changed: new entries, and a new snapshot.
+ * That extends the proof without changing its digest, so an approval of it stays valid.
  */
 import { fail, hasCode } from '../../core/errors.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import type { Instance } from '../../storage/contracts.ts';
+import { compareInstances } from '../../storage/equivalence/compare.ts';
+import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import type { ChangeTracker } from '../../storage/replication/change-tracker.ts';
 import { requireSameTail } from '../../storage/replication/log-match.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import { withPinned } from '../../storage/replication/pinned-pair.ts';
+import { isUnreadable } from '../disk-checks/lost-state.ts';
 
 /** So few changed entries are left to the barrier: reading them takes a part of a millisecond. */
 const fewEntries = 64n;
@@ -29,6 +33,7 @@ export class HeldProof {
   /** Both sides were found equal up to here, at the cut from which `#since` tracks. */
   #lastIndex: bigint;
   #since: ChangeTracker;
+  #isVoid = false;
 
   constructor(parts: {
     readonly proof: Proof;
@@ -42,19 +47,25 @@ export class HeldProof {
     this.#since = parts.since;
   }
 
-  /** Whether a snapshot was published since: no cutover can rest on it then. */
+  /** Whether a later snapshot was found to differ: no cutover can rest on the proof then. */
   get isVoid(): boolean {
+    return this.#isVoid;
+  }
+
+  /** Whether a snapshot was published that {@link bringForward} has not compared yet. */
+  get lacksSnapshot(): boolean {
     return this.#since.snapshotReplaced;
   }
 
   /**
    * Requires both to hold the same in what has changed since the cut, and the same metadata.
-   * @throws `pair.diverged`; `proof.stale` when the mirror was left or a snapshot published since,
+   * @throws `pair.diverged`; `proof.stale` when the mirror was left, a snapshot is not compared
+   * yet,
    *   or when more than `maxBytes` of entries have changed, null being any number
    */
   async requireSameSince({ primary, mirror }: Sides, maxBytes: number | null): Promise<void> {
     if (mirror === null) throw this.#stale('a proof of the current mirror');
-    if (this.#since.snapshotReplaced) throw this.#stale('a proof made after the newest snapshot');
+    if (this.lacksSnapshot) throw this.#stale('a proof made after the newest snapshot');
     await requireSameTail({ primary, mirror }, { from: this.#firstChanged(), maxBytes });
   }
 
@@ -65,11 +76,12 @@ export class HeldProof {
   /**
    * Moves the cut forward: compares on both sides what has changed until now, while writing goes
    * on. Little is left to compare when writers have to wait.
-   * @throws as {@link requireSameSince}, and when the mirror was left; the cut stays then
+   * @throws `pair.diverged`; `proof.stale` when the mirror was left or the snapshots differ. The
+   *   cut stays then
    */
-  async bringForward(): Promise<void> {
+  async bringForward(options: TransferOptions = {}): Promise<void> {
     for (let round = 0; round < mostRounds; round += 1) {
-      await this.#moveCut();
+      await this.#moveCut(options);
       const { lastIndex } = this.pair.instance.state();
       if (lastIndex - this.#firstChanged() < fewEntries) return;
     }
@@ -85,10 +97,13 @@ export class HeldProof {
     return lowest === null || lowest > this.#lastIndex ? this.#lastIndex + 1n : lowest;
   }
 
-  async #moveCut(): Promise<void> {
+  async #moveCut(options: TransferOptions): Promise<void> {
     try {
       await withPinned(this.pair, async ({ primary, mirror, keep }) => {
-        await this.requireSameSince({ primary, mirror }, null);
+        if (mirror === null) throw this.#stale('a proof of the current mirror');
+        // The log first, because a compaction may soon drop it. The snapshots stay readable.
+        await requireSameTail({ primary, mirror }, { from: this.#firstChanged(), maxBytes: null });
+        if (this.lacksSnapshot) await this.#requireSameSnapshot(primary, mirror, options);
         this.release();
         this.#lastIndex = primary.state().lastIndex;
         this.#since = keep();
@@ -98,4 +113,35 @@ export class HeldProof {
       if (!hasCode(error, 'image.source-changed')) throw error;
     }
   }
+
+  /** The validation that follows a stale proof finds the same, and reports what is wrong. */
+  async #requireSameSnapshot(a: Instance, b: Instance, options: TransferOptions): Promise<void> {
+    const isEqual = await compareInstances(withoutLog(a), withoutLog(b), options).then(
+      ({ equal }) => equal,
+      (error: unknown) => {
+        if (isUnreadable(error)) return false;
+        throw error;
+      },
+    );
+    if (isEqual) return;
+    this.#isVoid = true;
+    throw this.#stale('a proof of the newest snapshot, which differs or cannot be read');
+  }
+}
+
+/** A pinned view, as if its log were empty. */
+function withoutLog(view: Instance): Instance {
+  const { uris, family, snapshots, warnings, hazards } = view;
+  const state = view.state();
+  return {
+    uris,
+    family,
+    snapshots,
+    warnings,
+    hazards,
+    state: () => ({ ...state, firstIndex: state.lastIndex + 1n }),
+    read: (from, to, options) => view.read(from, to, options),
+    apply: (mutation) => view.apply(mutation),
+    close: async () => {},
+  };
 }

@@ -293,15 +293,25 @@ export class LiveMirror {
     }
     const loss = await this.#checks.mirrorLoss('names');
     if (loss !== null) throw stale(`invalid, because ${loss}`, held.proof.source.digest);
-    await held.bringForward();
+    await held.bringForward(this.#stoppable({}));
     const prepared = await this.#prepareCutover(held, caller);
     let pauseMs = 0;
-    await this.#whileStill(async () => {
-      const begun = performance.now();
-      await this.#swap(prepared);
-      pauseMs = performance.now() - begun;
+    await this.#holdingSnapshots(async () => {
+      if (held.lacksSnapshot) await held.bringForward(this.#stoppable({}));
+      await this.#whileStill(async () => {
+        const begun = performance.now();
+        await this.#swap(prepared);
+        pauseMs = performance.now() - begun;
+      });
     });
     return pauseMs;
+  }
+
+  /** New snapshots wait, so that frequent ones cannot overtake `work`. Appends continue. */
+  async #holdingSnapshots(work: () => Promise<void>): Promise<void> {
+    const { snapshots } = this.#options.pair().engine;
+    do await snapshots.ended();
+    while (!(await snapshots.between(work)));
   }
 
   async #prepareCutover(held: HeldProof, caller: Caller): Promise<PreparedCutover> {

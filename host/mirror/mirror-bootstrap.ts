@@ -40,6 +40,9 @@ export interface MirrorBootstrapOptions {
   readonly digestElsewhere?: DigestElsewhere | undefined;
 }
 
+/** A copy that is slower than the node's log compaction would start again for ever. */
+const mostOvertakenCopies = 10;
+
 /** An instance at an earlier state of the primary. */
 interface Base {
   instance: Instance;
@@ -92,7 +95,11 @@ export class MirrorBootstrap {
   async #openBase(options: TransferOptions): Promise<Base> {
     const { families, files, uris } = this.#options;
     let found: ClosedBase = { since: null, isShown: false };
-    for (;;) {
+    for (let overtaken = 0; ;) {
+      if (overtaken === mostOvertakenCopies) {
+        const instance = this.#options.pair.instance.uris.log;
+        throw fail('mirror.overtaken', { action: 'copy', instance, attempts: overtaken });
+      }
       try {
         return { instance: await families.open(uris, 'read-write', { files }), ...found };
       } catch (error) {
@@ -109,6 +116,7 @@ export class MirrorBootstrap {
           hasCode(error, 'image.resume-mismatch') ||
           hasCode(error, 'instance.not-empty');
         if (!isOfNoUse) throw error;
+        if (hasCode(error, 'image.source-changed')) overtaken += 1;
         const family = families.familyOf(uris);
         // Afterwards nothing would say whose it is.
         if (await family.hasWrittenShared?.(uris, { files }))

@@ -21,6 +21,7 @@ import {
   stampNamed,
   stampOf,
 } from '../../storage/binding/record/generation-stamp.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import {
   requireAcknowledged,
@@ -63,6 +64,7 @@ export async function promoteSide(
   const lock = await lockReplica(store);
   try {
     const before = await store.read();
+    requireFamilies(families, before);
     const sides = sidesOf(store, promotion, before);
     const held = await requireHolds(store, options, { ...sides, promotion });
     const written = await store.locked(async ({ record, write }) => {

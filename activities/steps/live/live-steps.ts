@@ -8,7 +8,7 @@
  */
 import { join } from 'node:path';
 
-import { hasCode, messageOf } from '../../../core/errors.ts';
+import { fail, hasCode, messageOf } from '../../../core/errors.ts';
 import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
@@ -158,7 +158,14 @@ async function prove(step: Step, readWithinSeconds: number | null): Promise<Proo
         client.prove({ ...asked, readWithinSeconds }, onProgress),
       );
     } catch (error) {
-      if (!hasCode(error, 'image.source-changed') || cut === cutsBeforeGivingUp) throw error;
+      if (!hasCode(error, 'image.source-changed')) throw error;
+      if (cut < cutsBeforeGivingUp) continue;
+      const instance = step.guard.record.primary.uris.log;
+      throw fail(
+        'mirror.overtaken',
+        { action: 'validate', instance, attempts: cut },
+        { cause: error },
+      );
     }
   }
 }

@@ -97,7 +97,8 @@ export class PairSnapshots implements SnapshotStorage {
   readonly #sides: SnapshotSides;
   #open: Opening | null = null;
   readonly #awaiting: (() => void)[] = [];
-  #changingSides: Promise<void> | null = null;
+  /** Work that no snapshot may begin beside. */
+  readonly #holds = new Set<Promise<void>>();
   /** Operations that a mirror has not finished. */
   readonly #given = new Set<Promise<void>>();
 
@@ -130,11 +131,12 @@ export class PairSnapshots implements SnapshotStorage {
   async between(work: () => Promise<void>): Promise<boolean> {
     if (this.areWritten) return false;
     const worked = work();
-    this.#changingSides = worked.catch(() => {});
+    const hold = worked.catch(() => {});
+    this.#holds.add(hold);
     try {
       await worked;
     } finally {
-      this.#changingSides = null;
+      this.#holds.delete(hold);
     }
     return true;
   }
@@ -172,8 +174,8 @@ export class PairSnapshots implements SnapshotStorage {
   }
 
   async #takeTurn(opening: Opening): Promise<void> {
-    while (this.#changingSides !== null || this.#open !== null) {
-      await this.#changingSides;
+    while (this.#holds.size > 0 || this.#open !== null) {
+      await Promise.all(this.#holds);
       const open = this.#open;
       if (open === null) continue;
       if (await open.turn.take()) {

@@ -10,9 +10,11 @@ import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
+import type { RateLimit } from '../../../storage/image/rate-limit.ts';
 import { withPinned } from '../../../storage/replication/pinned-pair.ts';
+import { snapshotOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { openPairAt } from '../../storage/replication/pair-family.ts';
+import { openPairAt } from '../../../storage/testing/pair-family.ts';
 import { FailingFiles } from '../support/failing-files.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 1024 * 1024 })]);
@@ -67,7 +69,15 @@ async function paired(fullEverySeconds = 86_400) {
     ({ epoch } = await served.open({ opener: '', resumes: 0n }));
   };
   const truncate = (firstKept: bigint) => served.apply(epoch, { truncate: { firstKept } });
-  return { disk, failing, served, append, reopen, truncate };
+  const snapshot = async (index: bigint) => {
+    const { meta, files } = snapshotOf(index, `at ${index}`);
+    const writer = await served.beginSnapshot(epoch, meta);
+    for (const file of files) await writer.file(file, [file.content]);
+    await served.apply(epoch, { snapshot: await writer.prepare() });
+  };
+  const rewrite = () =>
+    served.apply(epoch, { truncate: { lastKept: last - 1n }, entries: entriesAfter(last - 1n, 1) });
+  return { disk, failing, served, append, reopen, truncate, snapshot, rewrite };
 }
 
 const readBy = async (proving: Promise<{ bytesRead: number }>) => (await proving).bytesRead;
@@ -155,6 +165,66 @@ describe('a proof after an earlier one of the same two instances', () => {
     onTestFinished(() => next.close());
     expect(await readBy(next.mirror.prove())).toBeGreaterThanOrEqual(wholeBytes);
   });
+});
+
+describe('a snapshot after the proof', () => {
+  test('is compared by the cutover, which still rests on the approved digest [EQ-5]', async () => {
+    const { served, append, truncate, snapshot } = await paired();
+    const { proof } = await served.mirror.prove();
+    await append(3);
+    await snapshot(3000n);
+    await truncate(3001n);
+    await served.mirror.cutOver(proof.source.digest);
+    expect(served.mirror.sides.primary.uris.log).toBe('local:///mirrors/b/log');
+  });
+
+  test('that differs on the mirror voids the proof, and the next validation reports it [EQ-5]', async () => {
+    const { disk, served, snapshot } = await paired();
+    await served.mirror.prove();
+    await snapshot(3000n);
+    const file = await disk.open(
+      '/mirrors/b/snapshot/snapshot_00000000000000003000/data',
+      'read-write',
+    );
+    await file.write(Buffer.from('D'), 0);
+    await file.close();
+    await expect(served.mirror.cutOver()).rejects.toMatchObject({ code: 'proof.stale' });
+    expect(served.mirror.sides.primary.uris.log).toBe('local:///data/a/log');
+    await expect(served.mirror.prove()).rejects.toMatchObject({ code: 'state.different' });
+  });
+
+  test('cannot keep a cutover from happening, however many follow it [EQ-5]', async () => {
+    const { served, append, snapshot } = await paired();
+    const { proof } = await served.mirror.prove();
+    const done = new AbortController();
+    const snapshots = (async () => {
+      for (let index = entries; !done.signal.aborted; index += 1n) {
+        await snapshot(index);
+        await append(1);
+      }
+    })();
+    await served.mirror.cutOver(proof.source.digest).finally(() => done.abort());
+    await snapshots;
+    const next = await served.mirror.prove({ readWithinSeconds: 0 });
+    expect(next.proof.source.uris.log).toBe('local:///mirrors/b/log');
+  });
+});
+
+test('a copy that the node keeps overtaking stops, and blames no disk', async () => {
+  const { served, rewrite } = await paired();
+  await served.mirror.drop();
+  await served.mirror.begin(families.expand('local:///mirrors/b'));
+  const rateLimit: RateLimit = { bytesPerSecond: null };
+  const overtake = () => {
+    if (rateLimit.bytesPerSecond === 0) return;
+    rateLimit.bytesPerSecond = 0;
+    void rewrite().then(() => (rateLimit.bytesPerSecond = null));
+  };
+  await expect(served.mirror.bootstrap({ rateLimit, onProgress: overtake })).rejects.toMatchObject({
+    code: 'mirror.overtaken',
+  });
+  await served.mirror.bootstrap();
+  await served.mirror.prove();
 });
 
 describe('a proof that is cut off', () => {

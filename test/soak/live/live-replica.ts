@@ -24,7 +24,13 @@ const patienceMs = 600_000;
 
 /** What an operator may be told while things are killed and written: ask again. */
 // A process of a host that was killed may hold an instance until it has ended too.
-const passing = ['host.unreachable', 'proof.stale', 'image.source-changed', 'instance.locked'];
+const passing = [
+  'host.unreachable',
+  'proof.stale',
+  'image.source-changed',
+  'mirror.overtaken',
+  'instance.locked',
+];
 
 export interface LiveReplicaOptions {
   readonly name: string;
