@@ -207,6 +207,8 @@ export interface MachineAnswer extends PingAnswer {
   readonly version: string;
   /** Its clock, milliseconds since 1970. */
   readonly nowMs: number;
+  /** The URI schemes of its families. Absent from agents that have only the built-in ones. */
+  readonly schemes?: readonly string[];
   /** Of what it has on the machine: permissions, roots, hooks. */
   readonly findings: readonly Finding[];
 }

@@ -5,6 +5,7 @@ import { discardImport, type OfflineTarget } from '../storage/binding/offline/of
 import { requireUnnamed } from '../storage/binding/record/named-instances.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
+import type { FamilyRegistry } from '../storage/family-registry.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { print, type OutputFormat } from './text/output.ts';
 
@@ -15,9 +16,10 @@ import { print, type OutputFormat } from './text/output.ts';
 export async function offlineTarget(
   uris: InstanceUris,
   { stateDir }: { readonly stateDir: string },
+  families: FamilyRegistry = defaultFamilies(),
 ): Promise<OfflineTarget> {
-  const target = { families: defaultFamilies(), files: nodeFileLayer, uris };
-  const family = target.families.familyOf(uris);
+  const target = { families, files: nodeFileLayer, uris };
+  const family = families.familyOf(uris);
   if (family.places(uris).length === 0) {
     throw fail('usage.invalid', {
       reason: `the target "${uris.log}" is not durable: ${family.name} loses its data when the process exits`,

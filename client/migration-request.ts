@@ -6,7 +6,7 @@ import { contractVersion, type ReplicaName } from '../core/ids.ts';
 import { migrationInputSchema, type MigrationInput } from '../schemas/migration.ts';
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
-import { defaultFamilies } from '../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../storage/families/registry.ts';
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
@@ -35,7 +35,6 @@ export interface MigrationRequest {
 
 /** @throws `usage.invalid` naming the field, `uri.*` */
 export function migrationInput(request: MigrationRequest, identity: string): MigrationInput {
-  const families = defaultFamilies();
   const { requestedBy = identity, standalone = null } = request;
   const parsed = migrationInputSchema.safeParse(
     asSent({

@@ -10,7 +10,7 @@ import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-ro
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import { rolloutPolicySchema, type RolloutPolicy } from '../schemas/rollout-policy.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
-import { defaultFamilies } from '../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../storage/families/registry.ts';
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
@@ -46,7 +46,6 @@ export interface ClusterRolloutRequest {
 export function clusterRollout(request: ClusterRolloutRequest, identity: string): ClusterRollout {
   const { cluster } = request;
   const policy = rolloutPolicy(request.policy);
-  const families = defaultFamilies();
   const targetOf = ({ member, host, target }: RolloutMemberRequest) => {
     if (target === null) return null;
     if (target !== undefined) return requestedUris(families, target);

@@ -12,6 +12,12 @@ export type ErrorDetails<Code extends ErrorCode> = Readonly<
   Record<Placeholders<(typeof errorRegistry)[Code]['message']>, string | number | bigint>
 >;
 
+/**
+ * A family's module may bring its own copy of this file, and the bundled commands have one too.
+ * The mark makes `instanceof` hold across copies.
+ */
+const mark = Symbol.for('quorumshift.error');
+
 /** An error of the registry. `message` is filled in; `details` are JSON-safe strings. */
 export class QuorumshiftError extends Error {
   override readonly name = 'QuorumshiftError';
@@ -24,9 +30,21 @@ export class QuorumshiftError extends Error {
     this.details = details;
   }
 
+  static override [Symbol.hasInstance](value: unknown): value is QuorumshiftError {
+    return value instanceof Error && mark in value && Object.hasOwn(errorRegistry, codeOf(value));
+  }
+
+  get [mark](): true {
+    return true;
+  }
+
   get definition(): ErrorDefinition {
     return errorRegistry[this.code];
   }
+}
+
+function codeOf(error: Error): string {
+  return 'code' in error ? String(error.code) : '';
 }
 
 /** Makes (does not throw) the error `code` with its details. */

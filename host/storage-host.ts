@@ -30,6 +30,7 @@ import { servedService } from './protocol/read-responses.ts';
 import { findReplica } from './replicas/find-replica.ts';
 import { HostedReplicas, type HostedReplica } from './replicas/hosted-replicas.ts';
 import { readRegistrations, type Registration } from './replicas/registration.ts';
+import type { ServedReplicaOptions } from './replicas/served-replica-options.ts';
 import { ServedReplica } from './replicas/served-replica.ts';
 
 /** Beyond the entries: names, metadata, framing. */
@@ -217,6 +218,10 @@ function hostedReplicas(
   const policy = { onFailure, limitMs, slow };
   const { fullValidationEverySeconds } = config;
   const by = `storage host (pid ${process.pid})`;
+  const elsewhere: Pick<ServedReplicaOptions, 'digestElsewhere' | 'reopenElsewhere'> = {
+    digestElsewhere: (uris, signal) => digestElsewhere(uris, signal, families.modules),
+    reopenElsewhere: (instances, signal) => reopenElsewhere(instances, signal, families.modules),
+  };
   return ({ replica, uris: urisOf, create }) => {
     const appended = metrics?.appendsOf(replicaText(replica));
     const watched = appended === undefined ? {} : { appended };
@@ -230,8 +235,7 @@ function hostedReplicas(
         replica,
         uris,
         create,
-        digestElsewhere,
-        reopenElsewhere,
+        ...elsewhere,
         ...shared,
       };
     };

@@ -11,7 +11,11 @@ export { compareInstances, compareWithImage } from '../storage/equivalence/compa
 export type { Comparison, CompareOptions } from '../storage/equivalence/compare.ts';
 export { digestInstance } from '../storage/equivalence/state-digest.ts';
 export type { DigestOptions } from '../storage/equivalence/state-digest.ts';
-export { defaultFamilies } from '../storage/families/registry.ts';
+export { crc32c } from '../storage/bulk/native-packages.ts';
+export type * from '../storage/engines/chunk-store.ts';
+export { engineFamily, engineLimits } from '../storage/engines/engine-family.ts';
+export type { EngineDefinition } from '../storage/engines/engine-family.ts';
+export { defaultFamilies, loadFamilies } from '../storage/families/registry.ts';
 export { FamilyRegistry } from '../storage/family-registry.ts';
 export type { FileLayer } from '../storage/files/file-layer.ts';
 export { fileSink, streamSink } from '../storage/image/image-sink.ts';

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 
+import { familyModulesSchema } from './family-modules.ts';
 import { nameSchema } from './names.ts';
 
 /** Shown as the limit of a hook whose configuration gives none. */
@@ -128,6 +129,7 @@ export const agentConfigSchema = z.strictObject({
     .array(z.string().startsWith('/'))
     .min(1)
     .describe('Storage may be read and written below these directories only.'),
+  familyModules: familyModulesSchema,
   reserveBytes: z
     .number()
     .int()

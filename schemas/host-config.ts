@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 
+import { familyModulesSchema } from './family-modules.ts';
 import { instanceUrisSchema, replicaNameSchema } from './migration.ts';
 
 /** sun_path of a unix socket has 108 bytes, its end included. */
@@ -138,6 +139,7 @@ const settingsSchema = z.strictObject({
     .nullable()
     .default(null)
     .describe('Where Prometheus reads /metrics. null: nowhere.'),
+  familyModules: familyModulesSchema,
   roots: z
     .array(z.string().startsWith('/'))
     .default([])

@@ -10,13 +10,26 @@ import type {
 } from './contracts.ts';
 import { parseUri } from './uris/instance-uris.ts';
 
-export class FamilyRegistry {
-  readonly #byScheme = new Map<string, Family>();
+export interface RegistryOptions {
+  /** The modules that its families were loaded from, for child processes to load too. */
+  readonly modules?: readonly string[];
+  /** Makes the family of any other scheme. Absent: other schemes are refused. */
+  readonly otherwise?: (scheme: string) => Family | undefined;
+}
 
-  constructor(families: readonly Family[]) {
+export class FamilyRegistry {
+  readonly modules: readonly string[];
+  readonly schemes: readonly string[];
+  readonly #byScheme = new Map<string, Family>();
+  readonly #otherwise: RegistryOptions['otherwise'];
+
+  constructor(families: readonly Family[], options: RegistryOptions = {}) {
+    this.modules = options.modules ?? [];
+    this.#otherwise = options.otherwise;
     for (const family of families) {
       for (const scheme of family.schemes) this.#byScheme.set(scheme, family);
     }
+    this.schemes = [...this.#byScheme.keys()];
   }
 
   get families(): readonly Family[] {
@@ -29,9 +42,8 @@ export class FamilyRegistry {
    */
   familyOf(uris: InstanceUris): Family {
     const given = [uris.log, uris.meta, uris.snapshot].filter((uri) => uri !== '');
-    const families = new Set(given.map((uri) => this.#familyOfUri(uri)));
-    const [family] = families;
-    if (family === undefined || families.size > 1) {
+    const [family, ...others] = given.map((uri) => this.#familyOfUri(uri));
+    if (family === undefined || others.some(({ name }) => name !== family.name)) {
       throw fail('uri.mixed-families', { actual: given.join(', ') });
     }
     return family;
@@ -52,9 +64,9 @@ export class FamilyRegistry {
 
   #familyOfUri(uri: string): Family {
     const { scheme } = parseUri(uri);
-    const family = this.#byScheme.get(scheme);
+    const family = this.#byScheme.get(scheme) ?? this.#otherwise?.(scheme);
     if (family === undefined) {
-      const known = [...this.#byScheme.keys()].join(', ');
+      const known = this.schemes.join(', ');
       throw fail('uri.unknown-scheme', { uri, scheme, known });
     }
     return family;

@@ -7,6 +7,7 @@ import { firstLease, ownReplica } from '../../storage/binding/migration/replica-
 import { readControl } from '../../storage/binding/record/control-file.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import { namingAlone, requireUnnamed } from '../../storage/binding/record/named-instances.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
 import {
@@ -44,6 +45,7 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
   const { files, families } = context;
   const { replica, source, target } = input;
   const record = await store.read();
+  requireFamilies(families, record);
   await requireNotNewer({ files, families, replica, record, named: [source, target] });
   const owned = await ownReplica(store, {
     ...request,

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Finding } from '../contract.ts';
+import { checkMachineFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { requireFreeBytes, requireFreeInodes, spareInodes } from './free-space.ts';
 import { requireRunnable } from './hook-checks.ts';
@@ -23,6 +24,7 @@ export async function checkMachine(context: AgentContext): Promise<readonly Find
     await requireRunnable([...Object.entries(hooks), ...own]);
     return 'all are';
   });
+  await checkMachineFamilies(context, check);
   return findings;
 }
 

@@ -21,6 +21,7 @@ import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.
 import type { PreflightAnswer } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import { modeOf, requireHostedSnapshots, requireServed } from '../steps/live/storage-host-calls.ts';
+import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes } from './hook-checks.ts';
@@ -40,6 +41,7 @@ export async function preflight(
   const nothing = { entries: '0', bytes: 0, mode };
   const { findings, check } = gatherFindings();
   await checkHooks(context, { replica: input.replica, mode }, check);
+  if (!(await checkFamilies(context, { input, mode }, check))) return { findings, ...nothing };
   if (mode === 'binary') {
     const size = await checkReplacement(context, request, check);
     return { findings, mode, ...size };

@@ -28,6 +28,7 @@ export async function readMachine(context: AgentContext): Promise<MachineAnswer>
     contractVersions: { min: contractVersion, max: contractVersion },
     version: await productVersion(),
     nowMs,
+    schemes: context.families.schemes,
     findings: [
       await ownerOnly('state directory', config.stateDir),
       await ownerOnly("storage host's admin socket", config.hostAdminSocket),

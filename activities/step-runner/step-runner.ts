@@ -12,6 +12,7 @@ import {
   type StepEnding,
 } from '../../storage/binding/migration/step-guard.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import {
   checkAddressee,
@@ -43,7 +44,9 @@ export async function runStep(
   const { phase, request, attempt, body } = call;
   checkAddressee(context, request);
   const store = recordStore(context, request);
-  const standing = phase === 'finalize' ? (await store.read())?.migration : null;
+  const record = await store.read();
+  requireFamilies(context.families, record);
+  const standing = phase === 'finalize' ? record?.migration : null;
   if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
     await requireFinalizable(context, standing);
   }

@@ -5,7 +5,7 @@ import type { StartMigration } from '../../schemas/http/migration.ts';
 import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
 import { fieldProblems, UnfitFields } from '../problems.ts';
 
@@ -34,7 +34,6 @@ export function migrationInput(
 }
 
 function instanceUris(given: StartMigration['source'], pointer: string): InstanceUris {
-  const families = defaultFamilies();
   try {
     return requestedUris(families, given);
   } catch (error) {

@@ -4,7 +4,7 @@ import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import { messageOf } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { FieldProblem } from '../../schemas/http/problem.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { pointerOf } from '../problems.ts';
 import { bodyText } from './json-body.ts';
 
@@ -29,7 +29,7 @@ export function readInventory(bytes: Buffer): InventoryReading {
   } catch (error) {
     return { ok: false, errors: [{ in: 'body', pointer: '', detail: messageOf(error) }] };
   }
-  const checked = checkInventory(defaultFamilies(), text);
+  const checked = checkInventory(controlPlaneFamilies, text);
   if (checked.ok) {
     const content = canonicalJson(checked.inventory);
     return { ok: true, given: { content, digest: inventoryDigest(content) } };

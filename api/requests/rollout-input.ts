@@ -4,7 +4,7 @@ import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-
 import { fail } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ApiContext } from '../context.ts';
 import type { Asker } from './idempotent-changes.ts';
 
@@ -27,7 +27,7 @@ export async function rolloutsOf(
   // The same for the same call, so that one that is repeated finds the rollout that it started.
   const made = `r-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
   const name = { rolloutId: rolloutId ?? made, requestedBy: by };
-  return clusterRollouts(defaultFamilies(), { inventory, policy, selection, name });
+  return clusterRollouts(controlPlaneFamilies, { inventory, policy, selection, name });
 }
 
 async function presentInventory(store: ApiContext['store']): Promise<DeclaredInventory> {

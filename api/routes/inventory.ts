@@ -24,7 +24,7 @@ import {
 } from '../../schemas/http/inventory.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inventorySchema } from '../../schemas/inventory.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { answer, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import { cursorOf, placeOf } from '../requests/cursor.ts';
@@ -126,7 +126,7 @@ function addComparison(app: ApiApp, { store, changes, clients }: ApiContext): vo
     const members = inventory.clusters.flatMap((cluster) => cluster.members);
     const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
     const asked = await clients(by).machines.replicas(hosts);
-    const all = inventoryDifferences(defaultFamilies(), inventory, asked);
+    const all = inventoryDifferences(controlPlaneFamilies, inventory, asked);
     const [against, open] = [all.filter(contradicts), all.filter((one) => !contradicts(one))];
     return {
       revision,

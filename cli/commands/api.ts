@@ -72,7 +72,7 @@ export async function serveApi(
 }
 
 export function apiText(url: string, { authentication }: ApiConfig): string {
-  const ready = `the API is ready at ${url}; its reference is at ${url}/docs, and the web page at ${url}/`;
+  const ready = `the API is ready at ${url}, with its reference at ${url}/docs and the web page at ${url}/`;
   if (authentication === 'tokens') return ready;
   return `${ready}; NO TOKEN is required, so anyone who can connect has full access`;
 }

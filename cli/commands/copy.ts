@@ -1,9 +1,9 @@
 /** `quorumshift copy`: offline, on this machine, without Temporal. */
 import { instanceText } from '../../core/text/instance-text.ts';
 import { copyOffline } from '../../storage/binding/offline/offline-copy.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
+import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
 import {
   areWhole,
   instanceUris,
@@ -13,7 +13,7 @@ import {
 import { print, type OutputFormat } from '../text/output.ts';
 import { withProgress } from '../text/progress.ts';
 
-interface CopyOptions extends SideOptions {
+interface CopyOptions extends SideOptions, FamilyOptions {
   readonly discard?: boolean;
   readonly force?: boolean;
   readonly stateDir: string;
@@ -26,12 +26,14 @@ export async function copyCommand(
   options: CopyOptions,
 ): Promise<void> {
   setUpForBulk();
+  const families = await familiesOf(options);
   const urisOf = (side: 'source' | 'target', short: string | undefined) =>
-    instanceUris(defaultFamilies(), short, { ...sideOptions(options, side), side });
+    instanceUris(families, short, { ...sideOptions(options, side), side });
   // A source that its separate URIs name whole takes no argument.
   const isTargetFirst = second === undefined && areWhole(sideOptions(options, 'source'));
   const source = urisOf('source', isTargetFirst ? undefined : first);
-  const target = await offlineTarget(urisOf('target', isTargetFirst ? first : second), options);
+  const uris = urisOf('target', isTargetFirst ? first : second);
+  const target = await offlineTarget(uris, options, families);
   if (options.discard === true) return discardUnfinished(target, { ...options, what: 'copy' });
   const force = options.force === true;
   const copied = await copyOffline({ source, target, force, during: withProgress });

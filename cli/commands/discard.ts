@@ -1,18 +1,18 @@
 /** `quorumshift discard`: removes fences that no record on this machine needs any more. */
 
 import { discardFences } from '../../storage/binding/fences/discard-fence.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
-interface DiscardOptions extends InstanceOptions {
+interface DiscardOptions extends InstanceOptions, FamilyOptions {
   readonly output: OutputFormat;
   readonly stateDir: string;
 }
 
 export async function discard(short: string | undefined, options: DiscardOptions): Promise<void> {
-  const families = defaultFamilies();
+  const families = await familiesOf(options);
   const uris = instanceUris(families, short, options);
   const { stateDir } = options;
   const removed = await discardFences({ families, files: nodeFileLayer, stateDir, uris });

@@ -7,16 +7,20 @@ import {
   type HealthCheck,
 } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
+import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import { fail } from '../../core/errors.ts';
 import { nativePartMissing } from '../../storage/bulk/native-addon.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
+import { clustersWithTargets } from '../options/rollout-input.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
 import { packageVersion } from '../package-version.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
 interface DoctorOptions extends TemporalOptions {
   readonly inventory?: string;
+  readonly policy?: string;
   readonly host?: string;
   readonly output: OutputFormat;
 }
@@ -32,7 +36,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   if (!ok) process.exitCode = exitCodes.needsOperator;
 }
 
-/** No problem either way: without the native part, the same takes longer. */
+/** Either is fine: without the native addon, bulk work only takes longer. */
 function bulkWork(): string {
   if (nativePartMissing === null) return 'The native addon does bulk work on this machine.';
   return `Bulk work on this machine runs in TypeScript, which is slower: ${nativePartMissing}.`;
@@ -41,14 +45,24 @@ function bulkWork(): string {
 /** Where none is named: that of the `dev` that runs beside this command. */
 async function machinesOf({
   inventory,
+  policy,
   address,
   host = inventory === undefined ? devBeside(address)?.host : undefined,
 }: DoctorOptions): Promise<ExpectedMachine[]> {
   const named = (host?.split(',') ?? []).map((name) => ({ host: name, agentId: null }));
-  if (inventory === undefined) return named;
-  const { clusters } = await readInventory(defaultFamilies(), inventory);
-  const declared = clusters.flatMap(({ members }) => members);
-  const all = declared.map((member) => ({ host: member.host, agentId: member.agentId }));
+  if (inventory === undefined) {
+    if (policy === undefined) return named;
+    throw fail('usage.invalid', { reason: '--policy requires --inventory' });
+  }
+  const declared = await readInventory(controlPlaneFamilies, inventory);
+  const needed = moduleSchemes(await clustersWithTargets(declared, policy));
+  const all = declared.clusters
+    .flatMap(({ members }) => members)
+    .map((member) => ({
+      host: member.host,
+      agentId: member.agentId,
+      schemes: [...(needed.get(member.host) ?? [])],
+    }));
   return [...new Map([...named, ...all].map((machine) => [machine.host, machine])).values()];
 }
 

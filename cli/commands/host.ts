@@ -33,7 +33,7 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
     config,
     log,
     files: layer.nodeFileLayer,
-    families: storage.defaultFamilies(),
+    families: await storage.loadFamilies(config.familyModules),
   });
   compileEarly();
   log(`storage host is ready at ${config.socket}`);

@@ -12,14 +12,14 @@ import {
   type EntryBatch,
 } from '../../storage/entry-batch.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
+import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { toJson, type OutputFormat } from '../text/output.ts';
 
-interface InspectOptions extends InstanceOptions {
+interface InspectOptions extends InstanceOptions, FamilyOptions {
   readonly entries?: boolean;
   readonly output: OutputFormat;
 }
@@ -32,7 +32,7 @@ const typeNames = new Map<number, string>(
 );
 
 export async function inspect(short: string | undefined, options: InspectOptions): Promise<void> {
-  const families = defaultFamilies();
+  const families = await familiesOf(options);
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files: nodeFileLayer });
   try {

@@ -7,7 +7,7 @@ import { withSources } from '../../control/inventory/inventory-edit.ts';
 import { parseInventory, readInventoryText } from '../../control/inventory/inventory-file.ts';
 import { replaceInventory } from '../../control/inventory/replace-inventory.ts';
 import { selectClusters } from '../../control/rollouts/rollout-input.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
 import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
@@ -20,7 +20,6 @@ interface UpdateOptions extends SelectionOptions, TemporalOptions {
 
 export async function update(file: string, options: UpdateOptions): Promise<void> {
   const { dryRun = false, output } = options;
-  const families = defaultFamilies();
   const before = await readInventoryText(file);
   const whole = parseInventory(families, before.text, file);
   const inventory = selectClusters(whole, selectionOf(options));

@@ -12,16 +12,17 @@ import {
   readChecked,
   readInventory,
   readInventoryText,
-  readPolicy,
   type DeclaredInventory,
 } from '../../control/inventory/inventory-file.ts';
-import { clusterRollouts, selectClusters } from '../../control/rollouts/rollout-input.ts';
+import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
+import { selectClusters } from '../../control/rollouts/rollout-input.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { problemText } from '../../schemas/parsing/yaml-file.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import { clustersWithTargets } from '../options/rollout-input.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 
@@ -39,7 +40,7 @@ export async function put(
     throw fail('usage.invalid', { reason });
   }
   const { dryRun = false } = options;
-  const { given } = await readChecked(defaultFamilies(), file);
+  const { given } = await readChecked(families, file);
   const answer = await plane.putInventory(given, { dryRun });
   print(options.output, { t: 'inventory-put', file, ...answer }, () => {
     const { revision, difference } = answer;
@@ -60,7 +61,6 @@ export async function validate(
   file: string,
   options: { readonly policy?: string; readonly output: OutputFormat },
 ): Promise<void> {
-  const families = defaultFamilies();
   const { text } = await readInventoryText(file);
   const checked = checkInventory(families, text);
   if (!checked.ok) {
@@ -72,17 +72,22 @@ export async function validate(
     return;
   }
   const { inventory } = checked;
-  if (options.policy !== undefined) {
-    const policy = await readPolicy(families, options.policy);
-    const name = { rolloutId: 'validate', requestedBy: 'validate' };
-    clusterRollouts(families, { inventory, policy, name });
-  }
+  const needed = moduleSchemes(await clustersWithTargets(inventory, options.policy));
+  const warnings = [...new Set([...needed.values()].flatMap((schemes) => [...schemes]))].map(
+    (scheme) =>
+      `"${scheme}" is not a built-in scheme, so the machines need its module in "familyModules"`,
+  );
   const counts = countsOf(inventory);
-  print(options.output, { t: 'validation', file, ok: true, problems: [], ...counts }, () => {
-    const { clusters, members, machines } = counts;
-    const found = `${clusters} clusters, ${members} members, ${machines} machines`;
-    return `${pc.green('ok')}  ${file}: ${found}`;
-  });
+  print(
+    options.output,
+    { t: 'validation', file, ok: true, problems: [], warnings, ...counts },
+    () => {
+      const { clusters, members, machines } = counts;
+      const found = `${clusters} clusters, ${members} members, ${machines} machines`;
+      const lines = warnings.map((warning) => `${pc.yellow('warning')}  ${warning}`);
+      return [...lines, `${pc.green('ok')}  ${file}: ${found}`].join('\n');
+    },
+  );
 }
 
 function countsOf({ clusters }: DeclaredInventory) {
@@ -95,7 +100,7 @@ function countsOf({ clusters }: DeclaredInventory) {
 }
 
 async function readSelected(file: string, options: SelectOptions): Promise<DeclaredInventory> {
-  const inventory = await readInventory(defaultFamilies(), file);
+  const inventory = await readInventory(families, file);
   return selectClusters(inventory, selectionOf(options));
 }
 
@@ -105,7 +110,7 @@ export async function show(file: string, options: SelectOptions): Promise<void> 
     const rows = inventory.clusters.flatMap(({ cluster, labels, members }) =>
       members.map(({ member, host, source }, i) => {
         const shown = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
-        const { name: family } = defaultFamilies().familyOf(source);
+        const { name: family } = families.familyOf(source);
         return [cluster, member, host, family, source.log, i === 0 ? shown.join(' ') : ''];
       }),
     );
@@ -131,7 +136,7 @@ export async function diff(
   const asked = await withTemporal(options, ({ client }) =>
     new MachineClient(client).replicas(hosts),
   );
-  const all = inventoryDifferences(defaultFamilies(), inventory, asked);
+  const all = inventoryDifferences(families, inventory, asked);
   // Of a part of the inventory, what else the machines have is no difference.
   const whole = options.label === undefined && options.clusters === undefined;
   const differences = whole ? all : all.filter(({ kind }) => kind !== 'undeclared');

@@ -2,7 +2,7 @@
 
 import type { Progress, ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { AdminClient, Asked } from '../../host/protocol/admin-client.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { identity } from '../connection/identity.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { instanceUris } from '../options/instance-options.ts';
@@ -32,7 +32,7 @@ export async function show(name: string, { socket, output }: ReplicaOptions): Pr
 
 export async function mirror(name: string, uri: string, options: ReplicaOptions): Promise<void> {
   const bytesPerSecond = options.limit ?? null;
-  const target = instanceUris(defaultFamilies(), uri);
+  const target = instanceUris(controlPlaneFamilies, uri);
   await withProgressLine('copy', (onProgress) =>
     asked(options.socket, (client) =>
       client.mirror({ ...byHand(name), target, bytesPerSecond }, onProgress),

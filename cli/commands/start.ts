@@ -8,7 +8,7 @@ import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
 import { storeOf } from '../connection/machine-record.ts';
@@ -107,7 +107,7 @@ async function sidesOf(replica: ReplicaName, options: StartOptions): Promise<Sid
 }
 
 function sideOf(options: StartOptions, side: 'source' | 'target'): InstanceUris {
-  return instanceUris(defaultFamilies(), options[side], {
+  return instanceUris(controlPlaneFamilies, options[side], {
     side,
     ...(options.group !== undefined && { group: options.group }),
     ...sideOptions(options, side),

@@ -6,7 +6,7 @@ import { instanceAccess, isPublic } from '../../storage/binding/locations/instan
 import { importOffline } from '../../storage/binding/offline/offline-import.ts';
 import type { Instance, InstanceUris, StagingInstance } from '../../storage/contracts.ts';
 import type { JudgedOptions } from '../../storage/equivalence/compare.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts';
 import { exportImage, importImage } from '../../storage/image/transfer-image.ts';
@@ -14,6 +14,7 @@ import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
+import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
 import { imageBytes, imageSink, isStandardOutput } from '../options/image-option.ts';
 import {
   areWhole,
@@ -27,7 +28,7 @@ import { withProgress } from '../text/progress.ts';
 
 const files = nodeFileLayer;
 
-interface ImageOptions extends InstanceOptions {
+interface ImageOptions extends InstanceOptions, FamilyOptions {
   readonly image: string;
   readonly output: OutputFormat;
   readonly stateDir: string;
@@ -39,7 +40,7 @@ export async function exportCommand(
   options: ImageOptions,
 ): Promise<void> {
   setUpForBulk();
-  const families = defaultFamilies();
+  const families = await familiesOf(options);
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files, readsAll: true });
   try {
@@ -82,9 +83,9 @@ export async function importCommand(
   options: Omit<ImageOptions, 'image'> & { readonly image?: string; readonly discard?: boolean },
 ): Promise<void> {
   setUpForBulk();
-  const families = defaultFamilies();
+  const families = await familiesOf(options);
   const uris = instanceUris(families, short, options);
-  const target = await offlineTarget(uris, options);
+  const target = await offlineTarget(uris, options, families);
   if (options.discard === true) return discardUnfinished(target, { ...options, what: 'import' });
   const { image } = options;
   if (image === undefined) throw fail('usage.invalid', { reason: 'use --image or --discard' });
@@ -98,7 +99,7 @@ export async function importCommand(
     };
     await importOffline(target, fill, {
       check: async (published, end) => {
-        if (end === 'completed') await requireSameState(published, begun);
+        if (end === 'completed') await requireSameState(families, published, begun);
       },
     });
   } finally {
@@ -122,8 +123,12 @@ export async function importCommand(
 }
 
 /** What an earlier, interrupted import had published must be of this very image. */
-async function requireSameState(uris: InstanceUris, image: ImageBytes): Promise<void> {
-  const instance = await defaultFamilies().open(uris, 'read-only', { files, readsAll: true });
+async function requireSameState(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  image: ImageBytes,
+): Promise<void> {
+  const instance = await families.open(uris, 'read-only', { files, readsAll: true });
   try {
     const { compareWithImage } = await comparing();
     const comparison = await compareWithImage(instance, image);
@@ -135,7 +140,7 @@ async function requireSameState(uris: InstanceUris, image: ImageBytes): Promise<
   }
 }
 
-interface VerifyOptions extends InstanceOptions, SideOptions {
+interface VerifyOptions extends InstanceOptions, FamilyOptions, SideOptions {
   readonly image?: string;
   readonly proof?: string;
   readonly force?: boolean;
@@ -148,26 +153,27 @@ export async function verifyCommand(
   options: VerifyOptions,
 ): Promise<void> {
   setUpForBulk();
+  const families = await familiesOf(options);
   if (options.proof !== undefined) {
     const isAlone = first === undefined && options.image === undefined && !areWhole(options);
     const { verifyProof } = await import('./verify-proof.ts');
-    if (isAlone) return verifyProof(options.proof, options.output);
+    if (isAlone) return verifyProof(options.proof, options.output, families);
     throw fail('usage.invalid', {
       reason: 'a proof names its own instances, so use --proof alone',
     });
   }
-  const { one, other } = sides([first, second], options);
+  const { one, other } = sides(families, [first, second], options);
   if ((other === null) === (options.image === undefined)) {
     throw fail('usage.invalid', { reason: 'name a second instance, or use --image' });
   }
   const { compareWithImage } = await comparing();
-  const a = await openToCompare(one);
+  const a = await openToCompare(families, one);
   const judge = StateJudge.of(a);
   try {
     const comparison = await withProgress('verify', (progress) =>
       other === null
         ? compareWithImage(a, imageBytes(options.image ?? '-'), { ...progress, judge })
-        : compareWithOther(a, other, { ...progress, judge }),
+        : compareWithOther(a, openToCompare(families, other), { ...progress, judge }),
     );
     if (comparison.equal) {
       const { root } = comparison.a;
@@ -193,10 +199,10 @@ export async function verifyCommand(
 
 /** The instances that are named; one that its separate URIs name whole takes no argument. */
 function sides(
+  families: FamilyRegistry,
   [first, second]: readonly [string | undefined, string | undefined],
   options: VerifyOptions,
 ): { readonly one: InstanceUris; readonly other: InstanceUris | null } {
-  const families = defaultFamilies();
   const others = sideOptions(options, 'other');
   const isMoved = areWhole(options) && second === undefined && !areWhole(others);
   const [short, otherShort] =
@@ -212,8 +218,8 @@ function comparing() {
   return import('../../storage/equivalence/compare.ts');
 }
 
-async function compareWithOther(a: Instance, other: InstanceUris, options: JudgedOptions) {
-  const b = await openToCompare(other);
+async function compareWithOther(a: Instance, opening: Promise<Instance>, options: JudgedOptions) {
+  const b = await opening;
   try {
     options.judge?.found(b.hazards);
     const { compareInstances } = await comparing();
@@ -223,6 +229,6 @@ async function compareWithOther(a: Instance, other: InstanceUris, options: Judge
   }
 }
 
-function openToCompare(uris: InstanceUris): Promise<Instance> {
-  return openNamed(defaultFamilies(), uris, { files, readsAll: true });
+function openToCompare(families: FamilyRegistry, uris: InstanceUris): Promise<Instance> {
+  return openNamed(families, uris, { files, readsAll: true });
 }

@@ -6,6 +6,7 @@ import type { InstanceUris } from '../../storage/contracts.ts';
 import { checkProof, type ProofVerdict } from '../../storage/equivalence/check-proof.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { withProgress } from '../text/progress.ts';
@@ -25,11 +26,15 @@ const said: Readonly<Record<SideVerdict, string>> = {
  * @throws `state.different` when a side differs from what was proven, `usage.invalid` when the file
  *   is none, `data.corrupt`, `instance.locked` while a process holds an instance
  */
-export async function verifyProof(file: string, output: OutputFormat): Promise<void> {
+export async function verifyProof(
+  file: string,
+  output: OutputFormat,
+  families = defaultFamilies(),
+): Promise<void> {
   const proof = await readProof(files, file);
   if (proof === null) throw fail('usage.invalid', { reason: `there is no file ${file}` });
-  const source = await verdictOn(proof, proof.source.uris);
-  const target = await verdictOn(proof, proof.target.uris);
+  const source = await verdictOn(families, proof, proof.source.uris);
+  const target = await verdictOn(families, proof, proof.target.uris);
   const { digest } = proof.source;
   const { firstIndex, lastIndex } = proof.cut;
   print(output, { t: 'proof', digest, cut: proof.cut, source, target }, () =>
@@ -44,8 +49,11 @@ export async function verifyProof(file: string, output: OutputFormat): Promise<v
   throw fail('state.different', { summary: `"${log}": ${said['log-differs']}` });
 }
 
-async function verdictOn(proof: Proof, uris: InstanceUris): Promise<SideVerdict> {
-  const families = defaultFamilies();
+async function verdictOn(
+  families: FamilyRegistry,
+  proof: Proof,
+  uris: InstanceUris,
+): Promise<SideVerdict> {
   const places = await urisBehindFences({ files, families }, uris);
   if (places === null) return 'deleted';
   const instance = await families.open(places, 'read-only', { files });

@@ -14,7 +14,7 @@ import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-
 import { fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
 import type { ControlStoreOptions } from './control-store-options.ts';
@@ -36,7 +36,6 @@ export async function withRollouts<T>(
   work: (plane: ControlPlane, rollouts: readonly ClusterRollout[]) => Promise<T>,
 ): Promise<T> {
   const { inventory: file } = options;
-  const families = defaultFamilies();
   if (file === undefined && byApi(options) === null) {
     throw fail('usage.invalid', { reason: '--inventory is required without --api' });
   }
@@ -78,4 +77,12 @@ function requireSame(
     subject: `inventory ${file}`,
     reason: `it differs from the API's current inventory in ${shown}${more}; omit --inventory, or have an administrator store it with "quorumshift inventory put"`,
   });
+}
+
+/** The inventory's clusters. If a policy file is named, their members have its targets. */
+export async function clustersWithTargets(inventory: DeclaredInventory, policyFile?: string) {
+  if (policyFile === undefined) return inventory.clusters;
+  const policy = await readPolicy(families, policyFile);
+  const name = { rolloutId: 'check', requestedBy: 'check' };
+  return clusterRollouts(families, { inventory, policy, name });
 }

@@ -12,6 +12,7 @@ export function addCommands(program: Command): void {
   addTemporalOptions(program.command('doctor'))
     .description('check server, namespace, search attributes, workers, and agents; changes nothing')
     .option('--inventory <file>', 'check the agents of its machines')
+    .option('--policy <file>', 'with --inventory, check that the machines have its target families')
     .option(
       '--host <names>',
       'check the agents of these machines, such as m1,m2; by default, the agent of a running "dev"',

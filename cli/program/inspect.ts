@@ -1,6 +1,7 @@
 /** `quorumshift inspect`: what an instance holds, read without changing it. */
 import type { Command } from 'commander';
 
+import { familyModuleOption } from '../options/family-options.ts';
 import { addInstanceOptions } from '../options/instance-options.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
@@ -13,6 +14,7 @@ export function addCommands(program: Command): void {
     .description('print what an instance holds; changes nothing')
     .argument('[instance]', 'short URI, such as local:///data/a')
     .option('--entries', 'print every entry, with the SHA-256 of its payload')
+    .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText(
       'after',

@@ -1,6 +1,7 @@
 /** `quorumshift copy`, `export`, `import` and `verify`: on this machine, without Temporal. */
 import type { Command } from 'commander';
 
+import { familyModuleOption } from '../options/family-options.ts';
 import { addInstanceOptions, addSideOptions } from '../options/instance-options.ts';
 import { outputOption, stateDirOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
@@ -25,6 +26,7 @@ export function addCommands(program: Command): void {
     .option('--discard', 'remove what an interrupted copy left')
     .option('--force', forceText)
     .addOption(stateDirOption())
+    .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift copy local:///data/a rocksdb:///data/b');
   addSideOptions(addSideOptions(copying, 'source'), 'target').action(
@@ -36,6 +38,7 @@ export function addCommands(program: Command): void {
     .argument('[instance]', 'short URI, such as local:///data/a')
     .requiredOption('--image <file>', 'image file to create, or - for standard output')
     .option('--force', forceText)
+    .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift export local:///data/a --image a.qsi');
   addInstanceOptions(exporting).action(run(({ exportCommand }) => exportCommand));
@@ -47,6 +50,7 @@ export function addCommands(program: Command): void {
     .option('--discard', 'remove what an interrupted import left')
     .option('--force', forceText)
     .addOption(stateDirOption())
+    .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift import --image a.qsi rocksdb:///data/b');
   addInstanceOptions(importing).action(run(({ importCommand }) => importCommand));
@@ -60,6 +64,7 @@ export function addCommands(program: Command): void {
     .option('--image <file>', 'compare with this image instead; - for standard input')
     .option('--proof <file>', 'check a proof against its two instances, at their current locations')
     .option('--force', forceText)
+    .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText('after', verifyExamples);
   addSideOptions(addInstanceOptions(verifying), 'other').action(

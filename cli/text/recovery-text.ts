@@ -2,7 +2,7 @@
 import pc from 'picocolors';
 
 import type { QuorumshiftError } from '../../core/errors.ts';
-import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { replicaText } from '../../core/ids.ts';
 import { rollbackStart, type Phase } from '../../core/phases.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';

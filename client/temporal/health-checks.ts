@@ -33,6 +33,8 @@ export interface ExpectedMachine {
   readonly host: string;
   /** Null: whichever agent answers. */
   readonly agentId: string | null;
+  /** URI schemes beyond the built-in ones that its agent must have loaded. */
+  readonly schemes?: readonly string[];
 }
 
 const askTimeoutMs = 5_000;
@@ -177,7 +179,7 @@ export class HealthChecks {
   }
 
   #machine(
-    { host, agentId }: ExpectedMachine,
+    { host, agentId, schemes = [] }: ExpectedMachine,
     answer: MachineAnswer,
     between: { readonly beganMs: number; readonly endedMs: number },
   ): HealthCheck[] {
@@ -200,6 +202,7 @@ export class HealthChecks {
           'Upgrade the older of the two. Releases with the same contract version work together.',
       }),
       clockCheck(host, answer.nowMs, between),
+      ...schemes.map((scheme) => schemeCheck(host, scheme, answer)),
     ];
     const found = answer.findings.map(({ check, ok, measured, remedy }) =>
       holds(ok, { check: `${check} of ${host}`, measured, remedy }),
@@ -233,6 +236,14 @@ function clockCheck(
     measured: behind + ahead === 0 ? within : `${away} of this one`,
     remedy: 'Synchronize both clocks with NTP.',
   });
+}
+
+function schemeCheck(host: string, scheme: string, { schemes = [] }: MachineAnswer): HealthCheck {
+  const check = `family "${scheme}" on ${host}`;
+  if (schemes.includes(scheme)) return good(check, 'loaded');
+  const remedy =
+    'Check the spelling of the scheme, or add the family’s module to "familyModules" in the configuration of that agent and its storage host, and restart them.';
+  return bad(check, 'its agent has not loaded it', remedy);
 }
 
 function holds(ok: boolean, given: Omit<HealthCheck, 'ok'>): HealthCheck {

@@ -25,7 +25,21 @@ export const storageErrors = {
     ...invalid,
     message:
       'Cannot use storage URI "{uri}": no backend family has the scheme "{scheme}" (known schemes: {known})',
-    remedy: 'Use one of the known schemes, or register the family that has this one.',
+    remedy:
+      'Use one of the known schemes, or load the module of that family: with "familyModules" in the configuration of the agent and the storage host, or with --family-module.',
+  },
+  'family.missing': {
+    ...refused,
+    message:
+      'Cannot use replica {replica}: its record names {uri}, and no loaded family has the scheme "{scheme}"',
+    remedy:
+      'Nothing was changed. Add the family’s module to "familyModules" in the configuration of the agent and the storage host, and restart them. Then resume the migration, if there is one.',
+  },
+  'family.module-invalid': {
+    ...invalid,
+    message: 'Cannot load the family module {module}: {reason}',
+    remedy:
+      'Name a JavaScript file that exports a Family, or a package that is installed beside Quorumshift. See docs/tutorials/own-family.md.',
   },
   'uri.mixed-families': {
     ...invalid,

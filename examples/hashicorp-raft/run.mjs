@@ -27,6 +27,8 @@ const { values: options } = parseArgs({
     clusters: { type: 'string' },
     /** The initial backend family of n1, n2, …. */
     families: { type: 'string', default: 'local,local,local' },
+    /** A module with another backend family, for the storage hosts and the agents. */
+    'family-module': { type: 'string', multiple: true, default: [] },
     /** Additional nodes, which wait to be added. */
     spares: { type: 'string', default: '0' },
     /** Entries that a node keeps after a snapshot; 0 is the default of hashicorp/raft. */
@@ -97,6 +99,7 @@ function writeAgent({ id, directory, socket, nodes }) {
     stateDir: join(directory, 'state'),
     hostAdminSocket: socket.replace(/\.sock$/, '-admin.sock'),
     roots: [directory],
+    familyModules: options['family-module'],
     reserveBytes: 0,
     hooks: hooksOf(first),
     clusters: Object.fromEntries(
@@ -113,7 +116,8 @@ function hostOf({ id, directory, socket, nodes }) {
   const config = join(directory, 'host.json');
   const replicas = nodes.map(({ cluster, uri }) => ({ cluster, member: id, uri, create: true }));
   const stateDir = join(directory, 'state');
-  writeFileSync(config, JSON.stringify({ stateDir, socket, replicas }, null, 2));
+  const familyModules = options['family-module'];
+  writeFileSync(config, JSON.stringify({ stateDir, socket, familyModules, replicas }, null, 2));
   const program = join(root, 'bin', 'quorumshift.mjs');
   return { command: process.execPath, args: [program, 'host', '--config', config] };
 }

@@ -5,6 +5,7 @@
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import { withFamilyModules } from '../../storage/families/family-modules.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
@@ -22,7 +23,8 @@ try {
 }
 
 async function digestOf(uris: InstanceUris): Promise<string> {
-  const instance = await defaultFamilies().open(uris, 'read-write', { files: nodeFileLayer });
+  const families = await withFamilyModules(defaultFamilies(), process.argv.slice(3));
+  const instance = await families.open(uris, 'read-write', { files: nodeFileLayer });
   try {
     return (await digestInstance(instance)).root;
   } finally {

@@ -32,8 +32,13 @@ export type ReopenElsewhere = (
 
 const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
-export const reopenElsewhere: ReopenElsewhere = async (instances, signal) => {
-  const args = [program, JSON.stringify(instances)];
+/** @param modules of the families that are not built in */
+export async function reopenElsewhere(
+  instances: readonly InstanceUris[],
+  signal: AbortSignal,
+  modules: readonly string[] = [],
+): Promise<readonly Reopened[]> {
+  const args = [program, JSON.stringify(instances), ...modules];
   const { error, stdout } = await new Promise<{ error: Error | null; stdout: string }>((resolve) =>
     execFile(process.execPath, args, { signal, killSignal: 'SIGKILL' }, (failure, printed) =>
       resolve({ error: failure, stdout: printed }),
@@ -43,7 +48,7 @@ export const reopenElsewhere: ReopenElsewhere = async (instances, signal) => {
   // It kills itself once it has printed a whole line.
   if (error !== null && !stdout.endsWith('\n')) throw error;
   return JSON.parse(stdout) as Reopened[];
-};
+}
 
 export function reachOf({ lastIndex, snapshot, meta }: DurableState): Reach {
   return {

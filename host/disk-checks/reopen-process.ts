@@ -9,6 +9,7 @@
  */
 import { hasCode, messageOf } from '../../core/errors.ts';
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import { withFamilyModules } from '../../storage/families/family-modules.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
@@ -25,6 +26,7 @@ const files: FileLayer = { ...nodeFileLayer, lock: async () => ({ release: async
 /** The host may replace a snapshot or a log file while this process opens it. */
 const attempts = 4;
 
+const families = await withFamilyModules(defaultFamilies(), process.argv.slice(3));
 const found: Reopened[] = [];
 for (const uris of JSON.parse(process.argv[2] ?? '') as InstanceUris[]) {
   let last = await reopen(uris).catch(failed);
@@ -40,7 +42,7 @@ function endNow(): void {
 }
 
 async function reopen(uris: InstanceUris): Promise<Reopened> {
-  const instance = await defaultFamilies().open(uris, 'read-only', { files, readsAll: true });
+  const instance = await families.open(uris, 'read-only', { files, readsAll: true });
   if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
   await openSnapshotFiles(instance);
   return { reach: reachOf(instance.state()) };

@@ -21,10 +21,15 @@ const niceness = 10;
 
 /**
  * Once it has resolved or rejected the process is gone.
+ * @param modules of the families that are not built in
  * @throws `mirror.restart-failed` when it cannot open or read the instance; the signal's reason
  */
-export const digestElsewhere: DigestElsewhere = async (uris, signal) => {
-  const run = promisify(execFile)(process.execPath, [program, JSON.stringify(uris)], {
+export async function digestElsewhere(
+  uris: InstanceUris,
+  signal?: AbortSignal,
+  modules: readonly string[] = [],
+): Promise<string> {
+  const run = promisify(execFile)(process.execPath, [program, JSON.stringify(uris), ...modules], {
     ...(signal && { signal }),
     killSignal: 'SIGKILL',
   });
@@ -42,4 +47,4 @@ export const digestElsewhere: DigestElsewhere = async (uris, signal) => {
     const reason = said.trim().slice(0, 500);
     throw fail('mirror.restart-failed', { instance: uris.log, reason }, { cause });
   }
-};
+}

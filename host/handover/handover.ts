@@ -1,8 +1,8 @@
 /**
- * A replica changes hands between its process and its storage host
- * (docs/internals/storage-host-protocol.md, "The host only while it moves"). The holder file
- * decides who has it. What comes before it changes nothing for the present holder, and the next
- * holder completes what comes after it.
+ * The handover of a replica between its process and its storage host
+ * (docs/internals/storage-host-protocol.md, "Handover"). The holder file decides who owns it. The
+ * steps before that write change nothing for the current holder, and the next holder completes the
+ * steps after it.
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';

@@ -43,7 +43,7 @@ export function storageHostAdminCalls({
   return {
     list: answered(async () => ({
       replicas: await replicaStatuses(hosted),
-      host: hostStatus(activity),
+      host: hostStatus(activity, families.schemes),
     })),
     mirror: streamed(async (call) => {
       const { replica, uri, uris, bytesPerSecond } = call.request;

@@ -9,6 +9,7 @@ import type {
   DeleteResponse,
   DropRequest,
   FinalizeRequest,
+  ListResponse,
   Progress,
   PromoteResponse,
   Proof,
@@ -70,6 +71,12 @@ export class AdminClient {
       this.#client.list({}, answer),
     );
     return replicas;
+  }
+
+  /** The URI schemes that it can open; none if it is of a release that does not report them. */
+  async schemes(): Promise<readonly string[]> {
+    const { host } = await this.#asked<ListResponse>((answer) => this.#client.list({}, answer));
+    return host?.schemes ?? [];
   }
 
   /** @throws `session.unknown-replica` */

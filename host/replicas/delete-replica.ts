@@ -18,6 +18,7 @@ import { discardDirectory } from '../../storage/binding/locations/former-mirror.
 import { hasFiles, missingStorage } from '../../storage/binding/locations/missing-storage.ts';
 import { firstRecord } from '../../storage/binding/record/first-record.ts';
 import { generationStampName } from '../../storage/binding/record/generation-stamp.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
@@ -116,6 +117,7 @@ async function removing(
     }
     // A replica that only its process ever had has no record.
     const record = (await store.read()) ?? firstRecord(replica, uris);
+    requireFamilies(families, record);
     const kept = await remove(record);
     for (const ref of instancesOf(record)) {
       for (const at of [ref.uris, urisNow(families, ref)]) {

@@ -11,6 +11,7 @@ import { missingStorage } from '../../storage/binding/locations/missing-storage.
 import { firstRecord } from '../../storage/binding/record/first-record.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import { NamedPlaces } from '../../storage/binding/record/named-instances.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { PathLock } from '../../storage/files/file-layer.ts';
@@ -67,6 +68,7 @@ export async function recordOf(
   const { files, families, stateDir, replica, by } = options;
   return store.locked(async ({ record, write, confirm }) => {
     if (record !== null) {
+      requireFamilies(families, record);
       requireFree(record);
       await requirePrimary(store, options, record.primary.uris);
       // A restored record from before a promotion would take its primary for a mirror.

@@ -96,7 +96,7 @@ function latenciesOf(served: ServedReplica) {
   };
 }
 
-export function hostStatus(activity: HostActivity): HostStatus {
+export function hostStatus(activity: HostActivity, schemes: readonly string[] = []): HostStatus {
   const { p50Ms, p99Ms, maxMs } = activity.eventLoopDelay;
   return {
     eventLoopP50Ms: p50Ms,
@@ -105,6 +105,7 @@ export function hostStatus(activity: HostActivity): HostStatus {
     fileSyncs: BigInt(activity.fileSyncs),
     writeStreams: activity.writeStreams,
     snapshotStreams: activity.snapshotStreams,
+    schemes: [...schemes],
   };
 }
 

@@ -14,6 +14,7 @@ const agentSchema = z
     contractVersions: z.object({ min: z.number().int(), max: z.number().int() }),
     version: z.string().describe('version of the agent’s release'),
     nowMs: z.number().describe('its clock, milliseconds since 1970'),
+    schemes: z.array(z.string()).exactOptional().describe('URI schemes of its backend families'),
     findings: z.array(findingSchema),
   })
   .meta({ id: 'Agent' });

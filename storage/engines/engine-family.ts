@@ -35,6 +35,7 @@ import {
 } from '../files/staging-marker.ts';
 import { manageInstance } from '../managed-instance.ts';
 import { initialMeta } from '../meta-rules.ts';
+import { snapshotPathFault } from '../snapshots/snapshot-path.ts';
 import { SnapshotTrees } from '../snapshots/snapshot-tree.ts';
 import { absolutePath, parseUri } from '../uris/instance-uris.ts';
 import { ChunkEngine, durableState, endOfIndexes } from './chunk-engine.ts';
@@ -49,11 +50,22 @@ export interface EngineDefinition {
   readonly formatVersion: string;
   /** Opened too, and made the present one by the first opening for writing. */
   readonly earlierVersions?: readonly string[];
-  /** Of a database that has had a large entry, in pieces (large-entries.ts). */
-  readonly piecesVersion: string;
+  /** Of a database that has had a large entry, in pieces (large-entries.ts). Absent: the same. */
+  readonly piecesVersion?: string;
   readonly limits: FamilyLimits;
   openStore(options: StoreOpenOptions): Promise<ChunkStore>;
 }
+
+/** The limits of a family whose database adds none of its own. */
+export const engineLimits: FamilyLimits = {
+  minIndex: 0n,
+  // The index after the last one is an i64 too.
+  maxIndex: 2n ** 63n - 2n,
+  maxPayloadBytes: 2 ** 30,
+  noOpPayload: true,
+  votedFor: () => null,
+  path: snapshotPathFault,
+};
 
 /** A snapshot of a million files has a record of some 200 MB. */
 const maxCheckpointBytes = 512 * 1024 * 1024;
@@ -289,7 +301,7 @@ class EnginePlace {
     const records = await store.records();
     const format = this.#formatOf(records);
     const { earlierVersions = [] } = this.#definition;
-    const { piecesVersion } = this.#definition;
+    const piecesVersion = this.#piecesVersion;
     refuseNewerFormat(this.#database, { format }, this.#formatNamed(piecesVersion));
     const known = [...earlierVersions, this.#definition.formatVersion, piecesVersion];
     if (!known.some((version) => format === this.#formatNamed(version))) {
@@ -312,7 +324,11 @@ class EnginePlace {
   }
 
   get #piecesFormat(): ReadonlyMap<string, Buffer> {
-    return new Map([['format', Buffer.from(this.#formatNamed(this.#definition.piecesVersion))]]);
+    return new Map([['format', Buffer.from(this.#formatNamed(this.#piecesVersion))]]);
+  }
+
+  get #piecesVersion(): string {
+    return this.#definition.piecesVersion ?? this.#definition.formatVersion;
   }
 
   /** What replaces the format of an earlier version; empty where that is of today. */

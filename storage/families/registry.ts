@@ -1,10 +1,26 @@
 /** The families that ship: the one place that names them all (FAM-6). */
 import { FamilyRegistry } from '../family-registry.ts';
+import { withFamilyModules } from './family-modules.ts';
 import { localFamily } from './local/family.ts';
 import { memoryFamily } from './memory/family.ts';
 import { rocksdbFamily } from './rocksdb/family.ts';
 import { sqliteFamily } from './sqlite/family.ts';
+import { withUnloadedFamilies } from './unloaded-family.ts';
 
 export function defaultFamilies(): FamilyRegistry {
   return new FamilyRegistry([localFamily, rocksdbFamily, sqliteFamily, memoryFamily]);
 }
+
+/**
+ * The built-in families and those of the given modules. A process that opens storage calls this
+ * once, and passes the registry on.
+ * @throws `family.module-invalid`
+ */
+export function loadFamilies(modules?: readonly string[]): Promise<FamilyRegistry> {
+  return withFamilyModules(defaultFamilies(), modules);
+}
+
+/**
+ * For the control plane, which opens no storage: it accepts any scheme, and a machine judges it.
+ */
+export const controlPlaneFamilies: FamilyRegistry = withUnloadedFamilies(defaultFamilies());

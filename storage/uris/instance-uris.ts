@@ -29,6 +29,11 @@ export function parseUri(uri: string): StorageUri {
   return { scheme, parameter };
 }
 
+/** Whether a family could have this scheme (RFC 3986, in lower case). */
+export function isScheme(scheme: string): boolean {
+  return /^[a-z][a-z0-9+.-]{0,63}$/.test(scheme);
+}
+
 /** The paths in a URI, as typed: one, or those of braft's `merged_path=DIR&&single_path=DIR`. */
 export function pathsIn(uri: string): readonly string[] {
   const { parameter } = parseUri(uri);

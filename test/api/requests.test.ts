@@ -48,8 +48,8 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     ]);
   });
 
-  test('a URI that no family has: by its field, with the code of URIs', async () => {
-    const body = { ...start, target: 'floppy:///a' };
+  test('a scheme that no family could have: by its field, with the code of URIs', async () => {
+    const body = { ...start, target: 'floppy disk:///a' };
     const answer = await api.problem('POST', '/v1/migrations', { body });
     expect(answer.status).toBe(400);
     expect(answer.body).toMatchObject({

@@ -54,7 +54,7 @@ describe('discard of the fences at a place', () => {
       const refused = await cli('import', ...how, target);
       expect(refused.code).toBe(3);
       expect(refused.stderr).toContain('error [instance.fenced]');
-      expect(refused.stderr).toContain('one of m1 for replica c1/m1 does');
+      expect(refused.stderr).toContain('fenced by m1 for replica c1/m1');
       expect(refused.stderr).toContain('quorumshift discard <uri>');
     }
     const removed = await cli('discard', target);

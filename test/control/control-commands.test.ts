@@ -127,13 +127,21 @@ describe('commands of the control plane', () => {
     await writeFile(bad, 'version: 1\nclusters:\n  kv:\n    members:\n      n1: { hosts: m1 }\n');
     const text = await run('inventory', 'validate', bad);
     expect(text.code).toBe(2);
-    expect(text.stdout).toContain('line 5, column 13: clusters.kv.members.n1.hosts: "hosts" is no');
+    expect(text.stdout).toContain(
+      'line 5, column 13: clusters.kv.members.n1.hosts: "hosts" is not',
+    );
     const json = await run('inventory', 'validate', bad, '-o', 'json');
     expect(JSON.parse(json.stdout)).toMatchObject({
       ok: false,
       problems: expect.arrayContaining([
         expect.objectContaining({ line: 5, path: ['clusters', 'kv', 'members', 'n1', 'hosts'] }),
       ]),
+    });
+    const ofModule = join(root, 'module-policy.yaml');
+    await writeFile(ofModule, 'target: "lmdb:///data/{host}/{cluster}/lmdb"');
+    expect(await run('inventory', 'validate', good, '--policy', ofModule)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('"lmdb" is not a built-in scheme'),
     });
     const collides = join(root, 'policy.yaml');
     await writeFile(collides, 'target: "local:///data/{host}/kv/storage"');

@@ -152,7 +152,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(of(`agent of ${host}`)).toMatchObject({ ok: true });
     expect(of(`clock of ${host}`)).toMatchObject({ ok: true });
     expect(of(`release of ${host}`)).toMatchObject({ ok: true });
-    expect(said.bulkWork).toMatch(/by the native part\.$|in TypeScript, which is slower: ./);
+    expect(said.bulkWork).toMatch(/^The native addon |in TypeScript, which is slower: ./);
     expect(of('agent of no-such-machine')).toMatchObject({
       ok: false,
       remedy: expect.stringContaining('quorumshift agent'),
@@ -162,6 +162,18 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     await chmod(stateDir, 0o700);
     const mended = await ask('doctor', '--host', host);
     expect(mended.said.checks.find(({ check }) => check === directory)).toMatchObject({ ok: true });
+  });
+
+  test('doctor: names the machine whose agent lacks a family of the policy', async () => {
+    const { host, data } = environment;
+    const [inventory, policy] = [join(data, 'one.yaml'), join(data, 'lmdb.yaml')];
+    const members = { n1: { host, raftId: 'n1', source: `local://${data}/one` } };
+    await writeFile(inventory, JSON.stringify({ version: 1, clusters: { one: { members } } }));
+    await writeFile(policy, JSON.stringify({ target: `lmdb://${data}/{cluster}-lmdb` }));
+    const { said } = await ask('doctor', '--inventory', inventory, '--policy', policy);
+    const of = (name: string) => said.checks.find(({ check }) => check === name);
+    expect(of(`families loaded of ${host}`)).toMatchObject({ ok: true });
+    expect(of(`family "lmdb" on ${host}`)).toMatchObject({ ok: false });
   });
 
   test('doctor: how many runs need the workflow code of earlier releases, and that none does', async () => {

@@ -4,7 +4,7 @@ import { configuredAdapters } from '../../activities/members/adapters/registry.t
 import type { Log } from '../../core/log.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { findHolders } from '../../storage/binding/fences/open-files.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { loadFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { agentIdentity, computerIdentity, processText } from './agent-identity.ts';
 
@@ -15,7 +15,7 @@ export async function agentContext(config: AgentConfig, log: Log): Promise<Agent
     agentId,
     runsOn: { computer: await computerIdentity(config.stateDir), process: processText() },
     files: nodeFileLayer,
-    families: defaultFamilies(),
+    families: await loadFamilies(config.familyModules),
     findHolders,
     now: () => new Date(),
     memberAdapter: configuredAdapters(config),

@@ -37,7 +37,7 @@ const stopTimeoutMs = 15_000;
  */
 const oneShardSettings = { 'history.transferProcessorMaxPollRPS': 1_000 };
 
-/** A fleet's orders then do not wait for its clusters' reports (docs/operate/rollouts.md). */
+/** A fleet's orders then do not wait for its clusters' reports (docs/operate/production.md). */
 const eagerSettings = { 'system.enableActivityEagerExecution': true };
 
 export interface TemporalServerOptions {

@@ -64,6 +64,8 @@ export interface HostStatus {
   writeStreams: number;
   /** Snapshots under way, both ways. */
   snapshotStreams: number;
+  /** URI schemes of the families that it has loaded. Empty from earlier releases. */
+  schemes: string[];
 }
 
 export interface ReplicaStatus {
@@ -536,6 +538,7 @@ function createBaseHostStatus(): HostStatus {
     fileSyncs: 0n,
     writeStreams: 0,
     snapshotStreams: 0,
+    schemes: [],
   };
 }
 
@@ -561,6 +564,9 @@ export const HostStatus: MessageFns<HostStatus> = {
     }
     if (message.snapshotStreams !== 0) {
       writer.uint32(48).uint32(message.snapshotStreams);
+    }
+    for (const v of message.schemes) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -624,6 +630,14 @@ export const HostStatus: MessageFns<HostStatus> = {
             }
 
             message.snapshotStreams = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.schemes.push(reader.string());
             continue;
           }
         }

@@ -8,6 +8,7 @@ import { fail } from '../../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { InstanceUris } from '../../contracts.ts';
+import { withUnloadedFamilies } from '../../families/unloaded-family.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { isErrno, makeDirectories } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
@@ -15,6 +16,7 @@ import { overlaps, resolveExisting } from '../fences/fence-obstacles.ts';
 import { ownPaths } from '../fences/parking.ts';
 import { parkedName } from '../fences/path-fence.ts';
 import { lockPatiently } from './lock-with-timeout.ts';
+import { namedInstances } from './record-families.ts';
 import { RecordStore } from './record-store.ts';
 
 /**
@@ -55,10 +57,12 @@ export class NamedPlaces {
 
   static async read(options: WhereRecordsAre): Promise<NamedPlaces> {
     const named = new NamedPlaces(options);
+    // Another replica's paths are protected even if its family is not loaded here.
+    const families = withUnloadedFamilies(options.families);
     for (const store of await knownReplicas(options.files, options.stateDir)) {
       const record = await store.read();
       if (record === null) continue;
-      const places = await named.#real(namedPaths(options.families, record));
+      const places = await named.#real(namedPaths(families, record));
       named.#places.set(replicaText(record.replica), places);
     }
     return named;
@@ -94,14 +98,7 @@ export class NamedPlaces {
 
 /** Where the record's instances belong, and where they lie meanwhile. */
 function namedPaths(families: FamilyRegistry, record: BindingRecord): string[] {
-  const { primary, mirror, former, migration } = record;
-  const named = [
-    primary,
-    ...(mirror ? [mirror.ref] : []),
-    ...(former ? [former.ref] : []),
-    ...(migration ? [migration.source, migration.target] : []),
-  ];
-  return named.flatMap(({ uris, parkedTag }) =>
+  return namedInstances(record).flatMap(({ uris, parkedTag }) =>
     ownPaths(families, uris).flatMap((path) =>
       parkedTag === null ? [path] : [path, parkedName(path, parkedTag)],
     ),

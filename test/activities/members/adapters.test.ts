@@ -166,8 +166,10 @@ describe('an adapter over HTTP', () => {
 
   test('says what else was answered', async () => {
     const adapter = await asking((_request, response) => response.writeHead(503).end('no leader'));
-    expect(await problemOf(adapter)).toBe('it answers 503: no leader');
-    await expect(adapter.transferLeadership?.('n2')).rejects.toThrow('it answers 503: no leader');
+    expect(await problemOf(adapter)).toBe('it responded with status 503: no leader');
+    await expect(adapter.transferLeadership?.('n2')).rejects.toThrow(
+      'it responded with status 503: no leader',
+    );
   });
 
   test('follows no redirect: another member would answer for this one', async () => {
@@ -196,7 +198,7 @@ describe('an adapter over HTTP', () => {
       response.on('drain', more).on('error', () => {});
       more();
     });
-    expect(await problemOf(adapter)).toMatch(/above 262144 bytes/);
+    expect(await problemOf(adapter)).toMatch(/larger than 262144 bytes/);
   });
 
   test('says that nobody listens', async () => {

@@ -150,7 +150,7 @@ describe('a place that belongs to another replica', () => {
       await writeFence(files, path, { ...owner, parked, holds: 'directory' });
       expect(await refused(context, input('second'))).toContainEqual(
         expect.stringMatching(
-          /^source readable: .*one of theirs for replica c1\/m2 does, the data is in .*-parked/,
+          /^source readable: .*fenced by theirs for replica c1\/m2, and the data is in .*-parked/,
         ),
       );
     });

@@ -14,7 +14,7 @@ import { copyState } from '../../../storage/image/copy-state.ts';
 import type { Pair } from '../../../storage/replication/open-pair.ts';
 import { withPinned, type PinnedPair } from '../../../storage/replication/pinned-pair.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { openPairAt } from '../../storage/replication/pair-family.ts';
+import { openPairAt } from '../../../storage/testing/pair-family.ts';
 
 /** So large that a read of the comparison holds one leaf: it can be cut off at each. */
 const entryBytes = 16 * 1024;

@@ -2,8 +2,8 @@
  * What the storage host has acknowledged, and what the product may therefore do. It knows the
  * disks, the node's writes and the faults. It reads no record and uses no rule of the product.
  */
-import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
+import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { Disks } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { tokensAt, tokensIn } from '../machine/raft-node.ts';

@@ -4,11 +4,11 @@
  */
 import { dirname } from 'node:path';
 
-import { makeDirectories, readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
-import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
+import { makeDirectories, readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import type { World } from '../world.ts';
 import { memoryContent, removeMemory, simulatedMemory } from './memory-instance.ts';

@@ -21,7 +21,7 @@ import { makeServerDirectory } from '../../setup/test-server.ts';
 import type { noopFleet } from './noop-workflows.ts';
 import type { LoggedActivity, SimulatedMachines } from './simulated-agents.ts';
 
-/** As docs/operate/rollouts.md has them for thousands of machines. */
+/** As docs/operate/production.md has them for thousands of machines. */
 const serverSettings = {
   'frontend.namespaceCount': 20_000,
   'frontend.namespaceRPS': 50_000,

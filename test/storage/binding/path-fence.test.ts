@@ -31,28 +31,14 @@ import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
+import { lies, putInstance } from './small-instance.ts';
 
 const owner = { replica: 'c1/m1', migration: 'mig-1' };
 const place = { path: '/data/log', parked: parkedName('/data/log', 'mig-1') };
 const { path, parked } = place;
 
-/** What lies at a name: an instance by its content, `fence`, or `absent`. */
-async function lies(files: FileLayer, name: string): Promise<string> {
-  const stat = await files.stat(name);
-  if (stat === null) return 'absent';
-  if (stat.kind !== 'directory') return (await readFence(files, name)) ? 'fence' : 'a foreign file';
-  const names = await files.list(name);
-  if (names.length === 0) return 'empty';
-  return `instance ${String(await readWhole(files, join(name, 'state'), 100))}`;
-}
-
 async function both(files: FileLayer): Promise<[string, string]> {
   return [await lies(files, path), await lies(files, parked)];
-}
-
-async function putInstance(files: FileLayer, name: string, content = 'A'): Promise<void> {
-  await makeDirectories(files, name);
-  await writeDurably(files, join(name, 'state'), Buffer.from(content));
 }
 
 async function withInstance(at = path): Promise<CrashFileLayer> {

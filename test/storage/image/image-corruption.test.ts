@@ -180,7 +180,7 @@ describe('an image forged with right checksums is refused [IMG-5]', () => {
     },
     'a chunk that claims a gigabyte when decompressed': {
       forge: () => changed(3, { stored: storedWith(3, (bytes) => bytes.writeUInt32LE(2 ** 30)) }),
-      reason: 'it states 1073741824 bytes where',
+      reason: 'it declares 1073741824 bytes, and',
     },
     'a compressed chunk that is no smaller': {
       forge: () => changed(3, { contentBytes: framesOf(image)[3]?.stored.length ?? 0 }),

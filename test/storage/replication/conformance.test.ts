@@ -6,9 +6,9 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { storeCases } from '../../../storage/testing/conformance.ts';
+import { pairFamily } from '../../../storage/testing/pair-family.ts';
 import { isLong } from '../../setup/long.ts';
 import { makeMemoryDirectory } from '../../setup/memory-directory.ts';
-import { pairFamily } from './pair-family.ts';
 
 const { families } = defaultFamilies();
 /**

@@ -10,13 +10,17 @@ import {
   mutations,
 } from '../../../storage/testing/crash-situations.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
+import {
+  openPairAt,
+  sidesOf,
+  type PairFamilyOptions,
+} from '../../../storage/testing/pair-family.ts';
 import { dumpState, type StateDump } from '../../../storage/testing/state-dump.ts';
 import {
   applyToInstance,
   dumpModel,
   type ModelMutation,
 } from '../../../storage/testing/state-model.ts';
-import { openPairAt, sidesOf, type PairFamilyOptions } from './pair-family.ts';
 
 /** About five entries in each segment. */
 const local = createLocalFamily({ maxSegmentBytes: 200 });

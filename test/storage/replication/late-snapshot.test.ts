@@ -8,7 +8,7 @@ import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import type { Pair } from '../../../storage/replication/open-pair.ts';
 import { entriesOf, snapshotOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { openPairAt } from './pair-family.ts';
+import { openPairAt } from '../../../storage/testing/pair-family.ts';
 import { StandingFiles } from './standing-files.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 400 });

@@ -10,6 +10,7 @@ import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { preparedOn, tagOf } from '../../../storage/replication/snapshots/pair-snapshots.ts';
 import { snapshotOf } from '../../../storage/testing/conformance-env.ts';
+import { openPairAt, type PairFamilyOptions } from '../../../storage/testing/pair-family.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
 import {
   applyToInstance,
@@ -17,7 +18,6 @@ import {
   type ModelSnapshot,
 } from '../../../storage/testing/state-model.ts';
 import { isLong } from '../../setup/long.ts';
-import { openPairAt, type PairFamilyOptions } from './pair-family.ts';
 
 const { families } = defaultFamilies();
 /**

@@ -8,6 +8,7 @@ import type { Pair } from '../../../storage/replication/open-pair.ts';
 import { moves } from '../../../storage/testing/conformance-pairs.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { allowedStates } from '../../../storage/testing/crash-situations.ts';
+import { openPairAt, type PairFamilyOptions } from '../../../storage/testing/pair-family.ts';
 import { seededRandom, type SeededRandom } from '../../../storage/testing/seeded-random.ts';
 import { dumpState, type StateDump } from '../../../storage/testing/state-dump.ts';
 import {
@@ -18,7 +19,6 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
-import { openPairAt, type PairFamilyOptions } from './pair-family.ts';
 import { slowFiles } from './slow-files.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 200 });

@@ -5,7 +5,7 @@ import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { rejectsWith, snapshotOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { openPairAt } from './pair-family.ts';
+import { openPairAt } from '../../../storage/testing/pair-family.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 400 });
 const files = new CrashFileLayer(1);

@@ -33,7 +33,7 @@ std::string path_of(const std::string& uri);
 
 /// The storage of one replica, which this process opens itself as long as nothing moves it. For a
 /// migration the process gives it to the host, and goes on with a Store
-/// (docs/internals/storage-host-protocol.md, "The host only while it moves").
+/// (docs/internals/storage-host-protocol.md, "Handover").
 ///
 ///     std::unique_ptr<OwnStorage> own;
 ///     Status status = OwnStorage::begin(options, {"/data/n1.host", {"local"}}, &own);
