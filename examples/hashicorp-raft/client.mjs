@@ -6,7 +6,7 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 
-const betweenRequestsMs = 50;
+const betweenRequestsMs = 200;
 const requestMs = 15_000;
 /** A node that has just started needs an election and a replay of its log. */
 const catchUpMs = 60_000;
