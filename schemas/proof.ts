@@ -12,7 +12,10 @@ const digestText = z.string().regex(/^[0-9a-f]{64}$/);
 const provenSideSchema = z.strictObject({ uris: instanceUrisSchema, digest: digestText });
 
 export const proofSchema = z.strictObject({
-  format: z.literal('quorumshift-proof/1'),
+  /** Format 2 has `digestVersion`. It is written only where needed, as older releases refuse it. */
+  format: z.enum(['quorumshift-proof/1', 'quorumshift-proof/2']),
+  /** 2: the digests cover unlisted or absent snapshot files. Absent: 1, which covers neither. */
+  digestVersion: z.literal(2).exactOptional(),
   migrationId: z.string().min(1),
   generation: z.number().int().min(0),
   cut: z.strictObject({ firstIndex: indexText, lastIndex: indexText, term: indexText }),

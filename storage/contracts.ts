@@ -46,6 +46,25 @@ export interface SnapshotFile {
   readonly path: string;
   readonly bytes: number;
   readonly userMeta: Uint8Array | null;
+  /**
+   * Set where the Raft library's list and the tree disagree (FAM-9). `unlisted`: a file or an empty
+   * directory that is neither listed nor inside a listed directory; its path has no empty or "."
+   * parts, and it has no `userMeta`. `absent`: a listed name with nothing on disk, and no bytes.
+   */
+  readonly listing?: 'unlisted' | 'absent';
+}
+
+/** What a writer needs to know of a file besides its bytes. */
+export type SnapshotFileName = Omit<SnapshotFile, 'bytes'>;
+
+/** A snapshot's tree, as far as it is known without reading its files. */
+export interface SnapshotSurvey {
+  /** Sorted by the bytes of `path`. */
+  readonly files: readonly SnapshotFile[];
+  /** What no family can store, such as a socket, in words and with its full path. */
+  readonly unsupported: readonly string[];
+  /** Paths of files that another process still writes, as through a hard link to its live data. */
+  readonly changing: readonly string[];
 }
 
 /** A snapshot that stays readable until closed, whatever is published meanwhile (LOG-7). */
@@ -53,6 +72,8 @@ export interface SnapshotReader {
   readonly meta: SnapshotMeta;
   /** Sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
+  /** As of {@link SnapshotSurvey}. It is not among `files`, so a copy or export must refuse. */
+  readonly unsupported?: readonly string[];
   /** Directory that holds the tree on disk, or null (memory). */
   readonly treePath: string | null;
   /**
@@ -81,12 +102,14 @@ export interface FoundSnapshot extends PreparedSnapshot {
  * instance (LOG-8); any other failure concerns this snapshot alone.
  */
 export interface SnapshotWriter {
+  /** Whether it stores `listing`. Otherwise it is never given a file that has one. */
+  readonly keepsListing?: boolean;
   /**
    * Adds one file; its bytes are durable after {@link prepare}.
    * @throws `snapshot.invalid-path` for a name outside the tree or given twice
    */
   file(
-    file: { readonly path: string; readonly userMeta: Uint8Array | null },
+    file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<void>;
   /**
@@ -266,6 +289,8 @@ export interface FamilyLimits {
   readonly maxPayloadBytes: number;
   /** Whether a NO_OP may carry a payload (braft drops it when reading). */
   readonly noOpPayload: boolean;
+  /** Whether its snapshot writers store {@link SnapshotFile.listing}. */
+  readonly keepsListing?: boolean;
   votedFor(bytes: Uint8Array): string | null;
   path(path: string): string | null;
 }
@@ -349,6 +374,12 @@ export interface Family {
    * @param index last included index of the known snapshot; 0 for none
    */
   newerSnapshot?(uris: InstanceUris, index: bigint, context: OpenContext): Promise<string | null>;
+  /**
+   * Looks at the latest snapshot without opening the instance, which another program may be
+   * writing. Null without a snapshot; absent if only we write the family.
+   * @throws as {@link SnapshotStorage.latest}
+   */
+  surveySnapshot?(uris: InstanceUris, context: OpenContext): Promise<SnapshotSurvey | null>;
   /**
    * Removes what the instance wrote at places that it shares with other replicas. (Its own places
    * are moved and removed by their names.) Durable when resolved; does nothing if it is done

@@ -18,6 +18,7 @@ import type {
 } from './contracts.ts';
 import { lastIndexOf, termAt, type EntryBatch } from './entry-batch.ts';
 import { planMutation, type MutationPlan } from './mutation-plan.ts';
+import { requireKept } from './snapshots/snapshot-listing.ts';
 
 /** The size is large enough for bulk work, and small beside the memory bound. */
 const defaultRead: Required<ReadOptions> = {
@@ -232,7 +233,11 @@ export class ManagedInstance implements Instance {
       }
     };
     return {
-      file: (file, bytes) => watch(writer.file(file, bytes)),
+      keepsListing: writer.keepsListing === true,
+      file: async (file, bytes) => {
+        requireKept(writer, file);
+        await watch(writer.file(file, bytes));
+      },
       prepare: (tag) => watch(writer.prepare(tag)),
       abort: () => writer.abort(),
     };

@@ -27,6 +27,7 @@ import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes } from './hook-checks.ts';
 import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkReplacement } from './replacement-checks.ts';
+import { checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState } from './state-checks.ts';
 import { fileBytes, stateBytes } from './state-size.ts';
 
@@ -83,6 +84,7 @@ export async function preflight(
   });
   await checkRecord(context, request, check);
   await checkAcls(context, input, check);
+  await checkSnapshotTree(context, input, check);
   if (mode === 'live') {
     let entries = 0n;
     const limit = 'it serves the replica, which has no mirror';

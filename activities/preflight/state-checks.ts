@@ -2,8 +2,9 @@
  * Checks in one pass over the log whether a node could start on a state, and whether it fits the
  * limits of the families.
  */
-import type { Family, Instance } from '../../storage/contracts.ts';
+import type { Family, Instance, SnapshotFile } from '../../storage/contracts.ts';
 import { checkLimits } from '../../storage/mutation-plan.ts';
+import { requireKept, requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 
 type Limited = Pick<Family, 'name' | 'limits'>;
@@ -34,17 +35,23 @@ function refuse({ problems }: StateJudge): void {
   if (problems.length > 0) throw new Error(problems.join('; '));
 }
 
+export function requireFilesFit({ name, limits }: Limited, files: readonly SnapshotFile[]): void {
+  for (const file of files) {
+    const problem = limits.path(file.path);
+    if (problem !== null) throw new Error(`${name} cannot hold file "${file.path}": ${problem}`);
+    requireKept(limits, file);
+  }
+}
+
 async function checkNames(instance: Instance, families: readonly Limited[]): Promise<void> {
   const { votedFor } = instance.state().meta;
   const snapshot = await instance.snapshots.latest();
   try {
+    requireSupported(snapshot);
     for (const { name, limits } of families) {
       const vote = votedFor && limits.votedFor(votedFor);
       if (vote !== null) throw new Error(`${name} cannot hold the vote: ${vote}`);
-      for (const { path } of snapshot?.files ?? []) {
-        const problem = limits.path(path);
-        if (problem !== null) throw new Error(`${name} cannot hold file "${path}": ${problem}`);
-      }
+      requireFilesFit({ name, limits }, snapshot?.files ?? []);
     }
   } finally {
     await snapshot?.close();

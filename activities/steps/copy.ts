@@ -10,6 +10,7 @@ import { instanceAccess, makePlaces } from '../../storage/binding/locations/inst
 import { outlineOf, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { Instance, StagingInstance } from '../../storage/contracts.ts';
 import { copyState } from '../../storage/image/copy-state.ts';
+import { digestVersion } from '../../storage/image/digest/digest-tree.ts';
 import { checkState } from '../preflight/state-checks.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
@@ -42,7 +43,7 @@ export const copy: StepBody = async (step) => {
     const read = direction === 'back' ? 'targetState' : 'sourceState';
     return {
       outcome: 'done',
-      info: { ...range, place: tag, [read]: outlineToJson(outline) },
+      info: { ...range, place: tag, digestVersion, [read]: outlineToJson(outline) },
     };
   } finally {
     await source.close();

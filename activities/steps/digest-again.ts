@@ -1,7 +1,9 @@
 /** Reads the whole parked source once more, right before the cutover (CUT-7). */
-import type { InstanceRef } from '../../schemas/binding-record.ts';
+import type { InstanceRef, MigrationState } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import type { StateDigest } from '../../storage/image/state-section.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
@@ -13,7 +15,9 @@ export const digestAgain: StepBody = async (step) => {
   const { migration } = step.guard;
   const read = await readAll(step, { uris: migration.source.uris, tag: migration.sourceTag });
   const digest = 'digest' in read ? read.digest.root : null;
-  if (digest === migration.proof?.digest) return { outcome: 'done', info: { digest } };
+  if ('digest' in read && migration.proof && isProven(read.digest, migration)) {
+    return { outcome: 'done', info: { digest: migration.proof.digest } };
+  }
   const damage = 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
   const reason = `the source changed after it was validated${damage}`;
   if ((await completeCopy(step)) !== null) {
@@ -32,6 +36,13 @@ export const digestAgain: StepBody = async (step) => {
     }),
   };
 };
+
+function isProven(
+  { root, rootOfVersion1 = root }: StateDigest,
+  migration: MigrationState,
+): boolean {
+  return (digestVersionOf(migration) === 1 ? rootOfVersion1 : root) === migration.proof?.digest;
+}
 
 /** The digest of what is read back from the instance now, wherever it lies. */
 export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {

@@ -4,7 +4,7 @@
  * at its places stay, so that nothing starts empty there.
  */
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
-import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import {
   moveToTrash,
   parkedName,
@@ -16,10 +16,11 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
+import { whySourceIsKept } from './checks/uncopied-files.ts';
 import { discardStaging } from './discard.ts';
 
 export const finalize: StepBody = async (step) => {
-  const { source, sourceTag: tag, input } = step.guard.migration;
+  const { source, sourceTag: tag, input, id } = step.guard.migration;
   const missing = await locationDoubt(inspect(step), 'source');
   if (missing !== null) {
     await requireOrAsk(inspect(step), 'source');
@@ -27,23 +28,35 @@ export const finalize: StepBody = async (step) => {
     const left = { kind: 'instance', uris: source.uris, tag, why } as const;
     return discardStaging(step, { source: 'not found', reason: why }, [left]);
   }
+  const { families } = step.context;
+  const kept = await whySourceIsKept(step, [
+    parkedUris(families, source.uris, tag),
+    families.familyOf(source.uris).relocate(source.uris, (path) => retiredName(path, id)),
+  ]);
+  const deleteSource = input.policy.deleteSource && kept === null;
   const retired: string[] = [];
-  for (const path of ownPaths(step.context.families, source.uris)) {
-    const aside = await retire(step, path);
+  for (const path of ownPaths(families, source.uris)) {
+    const aside = await retire(step, { path, deleteSource });
     if (aside !== null) retired.push(aside);
   }
   if (retired.length === 0) return discardStaging(step, { source: 'not found' });
-  const { deleteSource } = input.policy;
-  return discardStaging(step, { source: deleteSource ? 'deleted' : retired.join(', ') });
+  const info = { source: deleteSource ? 'deleted' : retired.join(', ') };
+  return discardStaging(step, kept === null ? info : { ...info, reason: kept });
 };
 
+function retiredName(path: string, migrationId: string): string {
+  return `${path}.quorumshift-retired-${migrationId}`;
+}
+
 /** @returns where this or an earlier attempt has moved the directory; null if there was none */
-async function retire(step: Step, path: string): Promise<string | null> {
+async function retire(
+  step: Step,
+  { path, deleteSource }: { readonly path: string; readonly deleteSource: boolean },
+): Promise<string | null> {
   const { files } = step.context;
-  const { sourceTag, id, input } = step.guard.migration;
-  const { deleteSource } = input.policy;
+  const { sourceTag, id } = step.guard.migration;
   const parked = parkedName(path, sourceTag);
-  const aside = deleteSource ? trashName(parked, id) : `${path}.quorumshift-retired-${id}`;
+  const aside = deleteSource ? trashName(parked, id) : retiredName(path, id);
   const wasThere = await step.guard.effect(async () => {
     await moveToTrash(files, { parked, trash: aside });
     const isMoved = (await lookAt(files, aside)).kind === 'directory';

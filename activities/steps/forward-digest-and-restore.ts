@@ -7,6 +7,7 @@
  */
 import { assert } from '../../core/errors.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
+import { isRecordedDigest } from '../../storage/equivalence/state-digest.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
@@ -28,7 +29,8 @@ export const forwardDigest: StepBody = async (step) => {
   const fenced = fencedDigest(migration);
   const read = await readAll(step, copyOf(migration, 'target'));
   const digest = 'digest' in read ? read.digest.root : null;
-  if (digest !== null && digest === fenced) return { outcome: 'done', info: { digest } };
+  if ('digest' in read && isRecordedDigest(read.digest, fenced))
+    return { outcome: 'done', info: { digest } };
   const reason = 'the target changed after it was fenced, so the rollback continues';
   return {
     outcome: 'different',

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { exitCodes } from '../../core/error-registry.ts';
 import { QuorumshiftError } from '../../core/errors.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
@@ -45,7 +46,10 @@ async function compareBoth(step: Step): Promise<Comparison> {
     });
     try {
       const bytesTotal = 2 * (await stateBytes(a));
-      return await underControl(step, { bytesTotal }, (options) => compareInstances(a, b, options));
+      const digestVersion = digestVersionOf(step.guard.migration);
+      return await underControl(step, { bytesTotal }, (options) =>
+        compareInstances(a, b, { ...options, digestVersion }),
+      );
     } finally {
       await b.close();
     }

@@ -145,7 +145,8 @@ async function* snapshotLines(snapshot: SnapshotReader): AsyncGenerator<Line> {
     yield {
       t: 'snapshot_file',
       name: file.path,
-      exists: true,
+      exists: file.listing !== 'absent',
+      ...(file.listing === 'unlisted' && { listed: false }),
       len: file.bytes,
       sha256: hash.digest('hex'),
       ...(described?.source !== undefined && { source: described.source }),

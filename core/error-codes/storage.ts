@@ -189,12 +189,32 @@ export const storageErrors = {
   'snapshot.file-missing': {
     ...corrupt,
     message: 'Cannot read the snapshot of "{instance}": the listed file "{path}" is missing',
-    remedy: 'Take a new snapshot with the replica running, then start again.',
+    remedy:
+      'Restore the file, or take a new snapshot with the replica running, then start again. If it is a symbolic link that points at nothing, remove the link.',
+  },
+  'snapshot.unsupported-file': {
+    ...refused,
+    message: 'Cannot carry the snapshot, because no family can store {found}',
+    remedy:
+      'Remove it, or replace it by a regular file or directory with a UTF-8 name. If the service puts it into every snapshot, change the service first.',
+  },
+  'snapshot.listing-unsupported': {
+    ...refused,
+    message:
+      'Cannot store the {listing} snapshot file "{path}", because the target keeps only listed files that are on disk',
+    remedy: 'Choose a built-in family, or a version of this family that sets "keepsListing".',
+  },
+  'snapshot.client-too-old': {
+    ...refused,
+    message:
+      'Cannot {action} {replica}, because its Raft process would not preserve these snapshot files: {paths}',
+    remedy: 'Rebuild the Raft process with the client library of this release, and restart it.',
   },
   'snapshot.invalid-path': {
     ...invalid,
     message: 'Cannot use snapshot file name "{path}": {reason}',
-    remedy: 'Use relative names of UTF-8 components without ".." or empty parts.',
+    remedy:
+      'Change the service to use UTF-8 names inside the snapshot’s directory, without "..", and take a new snapshot.',
   },
   'limit.exceeded': {
     ...refused,

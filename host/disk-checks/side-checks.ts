@@ -21,6 +21,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { GiveWay } from '../../storage/image/rate-limit.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import { withPrimaryPinned } from '../../storage/replication/pinned-pair.ts';
+import { lostSnapshotFile } from '../../storage/snapshots/snapshot-listing.ts';
 import { isUnreadable } from './lost-state.ts';
 import { lossOf, reachOf, type ReopenElsewhere } from './reopen-check.ts';
 import { replacedFiles, unlinkedFile } from './replaced-files.ts';
@@ -111,7 +112,11 @@ export class SideChecks {
   async #losses(sides: readonly Instance[], depth: Depth): Promise<Losses> {
     const { store, families, reopenElsewhere, pair, whileStill } = this.#options;
     const where = { files: store.files, families };
-    const replaced = await Promise.all(sides.map((side) => replacedFiles(where, side)));
+    const { primary, mirror } = pair().engine;
+    const lossAtFirstSight = async (side: Instance) =>
+      (await replacedFiles(where, side)) ??
+      (depth === 'names' ? null : lostSnapshotFile(side, side === primary ? mirror : primary));
+    const replaced = await Promise.all(sides.map(lossAtFirstSight));
     if (reopenElsewhere === undefined) return replaced;
     const doubtful = sides.filter((side, i) => !replaced[i] && ownPaths(families, side.uris)[0]);
     let found = await this.#look(doubtful, depth);

@@ -22,6 +22,7 @@ import {
   type OpenedSession,
   type SessionOpener,
 } from '../replicas/served-replica.ts';
+import { requireCarriedSnapshot } from './carried-snapshot.ts';
 import { AskedProcesses } from './handover-requests.ts';
 import {
   completeWrites,
@@ -67,6 +68,9 @@ export class ProcessReplicas {
    * (CUT-14). After a restart the host cannot know that any more, and refuses them.
    */
   readonly #uncreated = new Set<string>();
+
+  /** Replicas whose last process knew only the listed files of a snapshot. */
+  readonly #oldClients = new Set<string>();
 
   constructor(hosted: HostedReplicas, { families, log }: { families: FamilyRegistry; log: Log }) {
     this.#hosted = hosted;
@@ -164,7 +168,9 @@ export class ProcessReplicas {
   }
 
   /** Notes the process that has called {@link keep}. @returns to be called when it has gone */
-  connected(name: string, ask: () => void): () => void {
+  connected(name: string, ask: () => void, { wholeTree = false } = {}): () => void {
+    if (wholeTree) this.#oldClients.delete(name);
+    else this.#oldClients.add(name);
     const left = this.#processes.connected(name, ask);
     void this.#awaitCreation(name);
     return () => {
@@ -214,6 +220,8 @@ export class ProcessReplicas {
    */
   async take(name: string, opener: SessionOpener): Promise<OpenedSession> {
     try {
+      // It may have saved another snapshot since it was asked.
+      await this.#requireCarriedSnapshot(name);
       const checked = this.#checked.get(name);
       const how = { ...(checked && { checked }), opener: opener.opener };
       const served = await this.#hosted.inTurn(name, () => this.#take(name, how));
@@ -234,6 +242,7 @@ export class ProcessReplicas {
   async obtain(name: string, signal: AbortSignal): Promise<void> {
     const isThere = await this.#isConnected(name, signal);
     if (!this.#isWithProcess(name)) return;
+    await this.#requireCarriedSnapshot(name);
     if (!isThere) {
       await this.#hosted.inTurn(name, () => this.#take(name));
       return;
@@ -276,6 +285,11 @@ export class ProcessReplicas {
         throw error;
       }
     });
+  }
+
+  async #requireCarriedSnapshot(name: string): Promise<void> {
+    if (!this.#isWithProcess(name)) return;
+    await requireCarriedSnapshot(this.#handsOf(name), { wholeTree: !this.#oldClients.has(name) });
   }
 
   #isWithProcess(name: string): boolean {

@@ -18,6 +18,7 @@ import type { Proof } from '../../schemas/proof.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { requireRecognised } from '../../storage/binding/locations/former-location.ts';
 import { parkFormer, settleFormer } from '../../storage/binding/locations/former-mirror.ts';
+import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
@@ -27,6 +28,7 @@ import type { GiveWay } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import { withPinned } from '../../storage/replication/pinned-pair.ts';
+import { hasMoreUnlisted } from '../../storage/snapshots/snapshot-listing.ts';
 import { isUnreadable } from '../disk-checks/lost-state.ts';
 import type { ReopenElsewhere } from '../disk-checks/reopen-check.ts';
 import type { DigestElsewhere } from '../disk-checks/restart-check.ts';
@@ -37,6 +39,7 @@ import {
   requireOwnSnapshots,
 } from '../replicas/external-snapshots.ts';
 import { within } from '../replicas/parallel-with-timeout.ts';
+import { freezeSnapshot } from './freeze-snapshot.ts';
 import { HeldProof } from './incremental-proof.ts';
 import { barrierBytes, MirrorBootstrap } from './mirror-bootstrap.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
@@ -216,6 +219,7 @@ export class LiveMirror {
       throw fail('state.different', { summary: `the mirror has lost data: ${loss}` });
     }
     try {
+      await this.#freezeSnapshot(options);
       return await this.#compare(record, options, caller);
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'state.different')) throw error;
@@ -237,7 +241,8 @@ export class LiveMirror {
       const mark = by ? `${by.lease}_${by.step}` : String(lastIndex);
       const name = `${migrationId}-${record.generation}-${mark}`;
       const keepReport = (report: EquivalenceReport) => this.#keepReport(name, report);
-      const asked = { ...options, ...this.#stoppable(options), keepReport };
+      const digestVersion = digestVersionOf(record.migration);
+      const asked = { ...options, ...this.#stoppable(options), keepReport, digestVersion };
       const found = await this.#validation.compare(pair.engine, pinned, asked);
       const proof = makeProof({
         migrationId,
@@ -252,6 +257,11 @@ export class LiveMirror {
       this.#held = new HeldProof({ proof, lastIndex, since: keep(), pair });
       return { proof, file, bytesRead: found.bytesRead };
     });
+  }
+
+  #freezeSnapshot(options: TransferOptions = {}): Promise<boolean> {
+    const { families, store, pair } = this.#options;
+    return freezeSnapshot({ families, files: store.files, pair: pair() }, this.#stoppable(options));
   }
 
   /** @throws `snapshot.kept-elsewhere` */
@@ -355,12 +365,15 @@ export class LiveMirror {
     const { families, store } = this.#options;
     const { deletes, parks = false, lost = false } = options;
     await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
+    // A mirror that an earlier release made has none of the snapshot's unlisted files.
+    const { primary, mirror } = this.sides;
+    const isKept = !deletes || (mirror !== null && (await hasMoreUnlisted(mirror, primary)));
     await this.#leave(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
       if (!wasPrimary) {
         throw conflict(store, 'finalize', 'it has not been cut over; "drop" removes a mirror');
       }
       if (parks) return { next: 'keep', why: 'rolled back' };
-      return { next: deletes ? 'delete' : 'retire', why: 'finalized' };
+      return { next: isKept ? 'retire' : 'delete', why: 'finalized' };
     });
     if (parks) return parkFormer(store, families, { by: caller.by, lost });
     return settleFormer(store, families, caller.by, false, lost);
@@ -394,6 +407,8 @@ export class LiveMirror {
     requireCaller(record, caller.claim);
     const second = record.mirror ?? record.former;
     if (second === null) return;
+    // A file that changes would look damaged. If this fails, the check below has the last word.
+    if (depth === 'read' && !isUnfinished(record)) await this.#freezeSnapshot().catch(() => {});
     // The primary has no stamp before dual write, and an unfinished copy could not replace it.
     if (isUnfinished(record)) await this.#checks.mirrorLoss('names');
     else await this.#checks.requirePrimary(depth);

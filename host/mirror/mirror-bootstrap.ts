@@ -22,6 +22,7 @@ import { pairLimits } from '../../storage/replication/pair-limits.ts';
 import { withPinned } from '../../storage/replication/pinned-pair.ts';
 import { noteDirectory } from '../disk-checks/replaced-files.ts';
 import type { DigestElsewhere } from '../disk-checks/restart-check.ts';
+import { freezeSnapshot } from './freeze-snapshot.ts';
 
 /** How much is copied or compared at most while writers wait. The rest is done before. */
 export const barrierBytes = 1024 * 1024;
@@ -67,6 +68,33 @@ export class MirrorBootstrap {
    * An interrupted copy continues.
    */
   async run(options: TransferOptions): Promise<void> {
+    await this.#freeze(options);
+    try {
+      await this.#run(options);
+    } catch (error) {
+      // An idle service may have begun to write to a file of its snapshot only now.
+      const isChange = hasCode(error, 'state.different') || hasCode(error, 'data.corrupt');
+      if (!isChange || !(await this.#freeze(options))) throw error;
+      await this.#run(options);
+    }
+  }
+
+  /** @returns whether the snapshot was still being written; an earlier copy of it is of no use */
+  async #freeze(options: TransferOptions): Promise<boolean> {
+    if (!(await freezeSnapshot(this.#options, options))) return false;
+    await this.#discard();
+    return true;
+  }
+
+  async #discard(): Promise<void> {
+    const { families, files, uris } = this.#options;
+    const family = families.familyOf(uris);
+    // Afterwards nothing would say whose it is.
+    if (await family.hasWrittenShared?.(uris, { files })) await family.withdraw?.(uris, { files });
+    await discardInstance(this.#options, uris);
+  }
+
+  async #run(options: TransferOptions): Promise<void> {
     const { uris } = this.#options;
     const base = await this.#openBase(options);
     try {
@@ -117,14 +145,10 @@ export class MirrorBootstrap {
           hasCode(error, 'instance.not-empty');
         if (!isOfNoUse) throw error;
         if (hasCode(error, 'image.source-changed')) overtaken += 1;
-        const family = families.familyOf(uris);
-        // Afterwards nothing would say whose it is.
-        if (await family.hasWrittenShared?.(uris, { files }))
-          await family.withdraw?.(uris, { files });
-        await discardInstance(this.#options, uris);
+        await this.#discard();
         if (!hasCode(error, 'instance.not-empty')) continue;
         // A key in a shared store is still there: nothing says whose it is.
-        if ((await family.occupied(uris, { files })) !== null) throw error;
+        if ((await families.familyOf(uris).occupied(uris, { files })) !== null) throw error;
       }
     }
   }

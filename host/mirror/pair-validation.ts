@@ -23,6 +23,7 @@ import type { EquivalenceReport } from '../../schemas/equivalence-report.ts';
 import type { Instance } from '../../storage/contracts.ts';
 import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { ReadBack } from '../../storage/equivalence/read-back.ts';
+import type { DigestVersion } from '../../storage/image/digest/digest-tree.ts';
 import type { StateDigest } from '../../storage/image/state-section.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import type { ChangeTracker } from '../../storage/replication/change-tracker.ts';
@@ -44,6 +45,8 @@ export interface ValidateOptions extends TransferOptions {
    * the host is configured. A full read that was cut off goes on all the same.
    */
   readonly readWithinSeconds?: number | null;
+  /** The rule to compare by, if it is not the newest. */
+  readonly digestVersion?: DigestVersion;
   /** Keeps the report of a difference; where, in words. */
   readonly keepReport?: (report: EquivalenceReport) => Promise<string>;
 }

@@ -116,7 +116,7 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       }
     }),
     keep: streamed(async (call) => {
-      const { registration: given, schemes } = call.request;
+      const { registration: given, schemes, wholeTree = false } = call.request;
       if (given === undefined) throw invalidRequest('it must contain a registration');
       const registration = await registrationOf(given);
       const kept = await processes.keep(registration, schemes);
@@ -126,9 +126,10 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       }
       const { open, directory } = kept;
       await send(call, { event: { $case: 'open', value: urisMessage(open) }, directory });
-      const left = processes.connected(replicaText(registration.replica), () => {
+      const ask = () => {
         void send(call, { event: { $case: 'give', value: {} }, directory: '' }).catch(() => {});
-      });
+      };
+      const left = processes.connected(replicaText(registration.replica), ask, { wholeTree });
       if (!call.cancelled) await once(call, 'cancelled');
       left();
     }),

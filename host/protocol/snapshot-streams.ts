@@ -5,10 +5,12 @@ import type { Writable } from 'node:stream';
 import type { ServerReadableStream, ServerWritableStream } from '@grpc/grpc-js';
 
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
 import { SnapshotPipe } from '../../storage/image/snapshot-pipe.ts';
 import type {
   ReadSnapshotRequest,
   ReadSnapshotResponse,
+  SnapshotBegin,
   SnapshotEnd,
   WriteResponse,
   WriteSnapshotRequest,
@@ -23,6 +25,7 @@ import {
   snapshotMessage,
   snapshotMetaOf,
 } from './messages.ts';
+import { IncomingTree, outgoingTree, refuseOldClient } from './whole-tree.ts';
 import type { FindReplica } from './write-session.ts';
 
 /** Where a snapshot that is being written goes. */
@@ -30,6 +33,8 @@ interface Writing {
   readonly served: ServedReplica;
   readonly epoch: bigint;
   readonly pipe: SnapshotPipe;
+  readonly tree: IncomingTree;
+  readonly isWholeTree: boolean;
   hasFile: boolean;
 }
 
@@ -54,23 +59,22 @@ export async function writeSnapshot(
       if (part === undefined) throw invalidRequest('a part of a snapshot must be of a known kind');
       if (part.$case === 'begin') {
         if (writing !== null) throw invalidRequest('the snapshot’s metadata was sent twice');
-        const { replica, epoch, metadata } = part.value;
-        const served = find(replicaOf(replica));
-        const writer = await served.beginSnapshot(epoch, snapshotMetaOf(metadata));
-        writing = { served, epoch, pipe: new SnapshotPipe(writer), hasFile: false };
+        writing = await begin(find(replicaOf(part.value.replica)), part.value);
         continue;
       }
       if (writing === null) throw invalidRequest('a snapshot must begin with its metadata');
       if (part.$case === 'end') return await publish(writing, part.value);
       if (part.$case === 'bytes') {
-        if (!writing.hasFile) throw invalidRequest('bytes must follow the header of their file');
+        if (!writing.hasFile && (part.value.length > 0 || !writing.isWholeTree)) {
+          throw invalidRequest('bytes must follow the header of their file');
+        }
         // An empty part says that the client is there: its state machine computes.
         if (part.value.length > 0) await writing.pipe.push(part.value);
         continue;
       }
-      const { userMetadata: userMeta = null, ...file } = part.value;
-      await writing.pipe.begin({ ...file, bytes: 0, userMeta });
-      writing.hasFile = true;
+      const file = writing.tree.add(part.value);
+      if (file !== null) await writing.pipe.begin({ ...file, bytes: 0 });
+      writing.hasFile = file !== null;
     }
     throw invalidRequest('the stream ended before the end of the snapshot');
   } catch (error) {
@@ -79,16 +83,32 @@ export async function writeSnapshot(
   }
 }
 
+async function begin(served: ServedReplica, message: SnapshotBegin): Promise<Writing> {
+  const { epoch, metadata, wholeTree: isWholeTree = false } = message;
+  served.requireAdmitted(epoch);
+  if (!isWholeTree) {
+    // A damaged snapshot must remain replaceable.
+    const present = await served.latestSnapshot().catch(() => null);
+    await present?.close();
+    const unlisted = present?.files.filter(({ listing }) => listing === 'unlisted') ?? [];
+    const replica = replicaText(served.replica);
+    refuseOldClient(unlisted, { action: 'replace the snapshot of', replica });
+  }
+  const pipe = new SnapshotPipe(await served.beginSnapshot(epoch, snapshotMetaOf(metadata)));
+  return { served, epoch, pipe, tree: new IncomingTree(), isWholeTree, hasFile: false };
+}
+
 /** Of the one part that may be large. */
 function partBytes({ part }: WriteSnapshotRequest): number {
   return part?.$case === 'bytes' ? part.value.length : 0;
 }
 
 async function publish(
-  { served, epoch, pipe }: Writing,
+  { served, epoch, pipe, tree, isWholeTree }: Writing,
   { sequence, mutation }: SnapshotEnd,
 ): Promise<WriteResponse> {
   const rest = mutation === undefined ? {} : mutationOf(mutation);
+  for (const file of isWholeTree ? tree.directories() : []) await pipe.begin({ ...file, bytes: 0 });
   const snapshot = await pipe.prepare();
   try {
     await served.apply(epoch, { ...rest, snapshot });
@@ -111,14 +131,21 @@ export async function readSnapshot(
   call: ServerWritableStream<ReadSnapshotRequest, ReadSnapshotResponse>,
   { find, idleMs }: SnapshotCalls,
 ): Promise<void> {
-  const reader = await find(replicaOf(call.request.replica)).latestSnapshot();
+  const replica = replicaOf(call.request.replica);
+  const reader = await find(replica).latestSnapshot();
   if (reader === null) return;
   try {
+    const { wholeTree = false } = call.request;
+    const misread = wholeTree ? [] : reader.files.filter(({ listing }) => listing !== undefined);
+    refuseOldClient(misread, { action: 'read the snapshot of', replica: replicaText(replica) });
+    const files = wholeTree
+      ? outgoingTree(reader.files)
+      : reader.files.map((file) => ({ path: file.path, message: fileMessage(file) }));
     const metadata = snapshotMessage(reader.meta);
     await send(call, { part: { $case: 'metadata', value: metadata } }, idleMs);
-    for (const file of reader.files) {
-      await send(call, { part: { $case: 'file', value: fileMessage(file) } }, idleMs);
-      for await (const value of reader.read(file.path)) {
+    for (const { path, message } of files) {
+      await send(call, { part: { $case: 'file', value: message } }, idleMs);
+      for await (const value of reader.read(path)) {
         if (call.cancelled) return;
         await send(call, { part: { $case: 'bytes', value } }, idleMs);
       }

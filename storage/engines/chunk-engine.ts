@@ -4,6 +4,7 @@ import type { DurableState, ReadOptions, SnapshotStorage } from '../contracts.ts
 import { clipBatch, lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
 import type { StoreEngine } from '../managed-instance.ts';
 import type { MutationPlan } from '../mutation-plan.ts';
+import { hasListing } from '../snapshots/snapshot-listing.ts';
 import { preparedRecord, type SnapshotTrees } from '../snapshots/snapshot-tree.ts';
 import { BatchJoiner, joinSmall } from './batch-joiner.ts';
 import { chunkOf, cutChunks, parseChunk } from './chunk-cutting.ts';
@@ -24,6 +25,8 @@ export interface ChunkEngineOptions {
   readonly votes: VoteFile | null;
   /** What every write with pieces of large entries writes besides. */
   readonly piecesFormat: ReadonlyMap<string, Buffer>;
+  /** What is written instead, and with the snapshot, while that has unlisted or absent files. */
+  readonly listingFormat?: ReadonlyMap<string, Buffer>;
   readonly state: EngineState;
   /** For messages. */
   readonly instance: string;
@@ -72,7 +75,7 @@ export class ChunkEngine implements StoreEngine {
       const changed = plan.meta !== undefined && votes?.differsFrom(next.meta) ? votes : null;
       const isAlone = isMetaAlone(write);
       if (isAlone) await changed?.save(next, this.#state.write);
-      await store.write(await this.#withoutPieces(write));
+      await store.write(await this.#withoutPieces(write, next));
       if (!isAlone) await changed?.save(next);
       this.#state = next;
     } finally {
@@ -159,10 +162,12 @@ export class ChunkEngine implements StoreEngine {
    * what is left to write makes them count. Where something is removed, it may lie at their place:
    * then everything is one write.
    */
-  async #withoutPieces(write: StoreWrite): Promise<StoreWrite> {
-    const { store, piecesFormat } = this.#options;
+  async #withoutPieces(write: StoreWrite, next: EngineState): Promise<StoreWrite> {
+    const { store } = this.#options;
     const pieces = write.chunks.filter(({ piece }) => piece > 0);
     if (pieces.length === 0) return write;
+    const piecesFormat =
+      this.#listingFormat(this.#state) ?? this.#listingFormat(next) ?? this.#options.piecesFormat;
     const records = new Map([...write.records, ...piecesFormat]);
     if (write.remove !== undefined) return { ...write, records };
     for (const piece of pieces) {
@@ -171,12 +176,19 @@ export class ChunkEngine implements StoreEngine {
     return { ...write, records, chunks: write.chunks.filter(({ piece }) => piece === 0) };
   }
 
+  #listingFormat({ snapshot }: EngineState): ReadonlyMap<string, Buffer> | undefined {
+    return hasListing(snapshot?.files ?? []) ? this.#options.listingFormat : undefined;
+  }
+
   /** Null where the plan changes nothing. */
   async #writeOf(plan: MutationPlan, next: EngineState): Promise<StoreWrite | null> {
     const cut = await this.#cutOf(plan);
     const records = new Map<string, Uint8Array>();
     if (plan.meta) records.set('meta', encodeMeta(next.meta));
-    if (plan.snapshot && next.snapshot) records.set('snapshot', encodeSnapshot(next.snapshot));
+    if (plan.snapshot && next.snapshot) {
+      records.set('snapshot', encodeSnapshot(next.snapshot));
+      for (const [name, value] of this.#listingFormat(next) ?? []) records.set(name, value);
+    }
     const chunks = [...cut.chunks, ...joinSmall(plan.append).flatMap(cutChunks)];
     const { first, last } = this.#state.range;
     const moved = next.range.first !== first || next.range.last !== last;

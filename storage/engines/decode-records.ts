@@ -23,20 +23,30 @@ const rangeSchema = z.object({
   snapshot: z.int().nullable().optional(),
 });
 const metaSchema = z.object({ term: int64, votedFor: bytes.nullable(), auxiliary });
-const snapshotSchema = z.object({
-  id: z.int(),
-  meta: z.object({
-    lastIncludedIndex: int64,
-    lastIncludedTerm: int64,
-    peers: z.array(z.string()),
-    oldPeers: z.array(z.string()),
-    auxiliary,
+const filesSchema = z.array(
+  z.object({
+    path: z.string(),
+    bytes: z.int(),
+    crc32: z.int(),
+    userMeta: bytes.nullable(),
+    listing: z.enum(['unlisted', 'absent']).exactOptional(),
   }),
-  files: z.array(
-    z.object({ path: z.string(), bytes: z.int(), crc32: z.int(), userMeta: bytes.nullable() }),
-  ),
-});
-const preparedSchema = z.object({ tag: z.string(), record: snapshotSchema });
+);
+const snapshotSchema = z
+  .object({
+    id: z.int(),
+    meta: z.object({
+      lastIncludedIndex: int64,
+      lastIncludedTerm: int64,
+      peers: z.array(z.string()),
+      oldPeers: z.array(z.string()),
+      auxiliary,
+    }),
+    files: filesSchema.optional(),
+    tree: filesSchema.optional(),
+  })
+  .refine(({ files, tree }) => (files === undefined) !== (tree === undefined));
+const preparedSchema = z.object({ tag: z.string(), record: snapshotSchema.transform(recordOf) });
 const progressSchema = z.object({
   firstIndex: int64,
   lastIndex: int64,
@@ -45,9 +55,13 @@ const progressSchema = z.object({
 const checkpointSchema = z.object({
   range: rangeSchema,
   meta: metaSchema,
-  snapshot: snapshotSchema.nullable(),
+  snapshot: snapshotSchema.transform(recordOf).nullable(),
   progress: progressSchema,
 });
+
+function recordOf({ id, meta, files, tree }: z.infer<typeof snapshotSchema>): SnapshotRecord {
+  return { id, meta, files: files ?? tree ?? [] };
+}
 
 /** `write` is null where a version without numbers and checksums wrote last. */
 export interface StoredState extends Omit<EngineState, 'write'> {
@@ -60,7 +74,7 @@ export function decodeState(file: string, records: ReadonlyMap<string, Buffer>):
   const range = decode(file, { name: 'range', stored: records.get('range'), schema: rangeSchema });
   const meta = decode(file, { name: 'meta', stored: records.get('meta'), schema: metaSchema });
   const snapshot = stored
-    ? decode(file, { name: 'snapshot', stored, schema: snapshotSchema })
+    ? recordOf(decode(file, { name: 'snapshot', stored, schema: snapshotSchema }))
     : null;
   // A version without numbers may have published another since: never none.
   if (range.snapshot != null && snapshot === null) {

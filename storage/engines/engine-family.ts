@@ -52,6 +52,11 @@ export interface EngineDefinition {
   readonly earlierVersions?: readonly string[];
   /** Of a database that has had a large entry, in pieces (large-entries.ts). Absent: the same. */
   readonly piecesVersion?: string;
+  /**
+   * Of a database whose snapshot has had unlisted or absent files; the highest version. Absent: that
+   * of pieces, which suits a family whose readers have always known such snapshots.
+   */
+  readonly listingVersion?: string;
   readonly limits: FamilyLimits;
   openStore(options: StoreOpenOptions): Promise<ChunkStore>;
 }
@@ -83,7 +88,7 @@ export function engineFamily(definition: EngineDefinition): Family {
     name,
     schemes: [name],
     formatVersion,
-    limits,
+    limits: { ...limits, keepsListing: true },
     expand: (uri) => ({ log: uri, meta: uri, snapshot: uri }),
     places: (uris) => [{ role: 'all', path: directoryOf(uris), shared: false }],
     relocate: (uris, move) => {
@@ -165,6 +170,7 @@ class EnginePlace {
         progress: checkpoint?.state.progress ?? null,
         state: { ...emptyState, ...checkpoint?.state },
         piecesFormat: this.#piecesFormat,
+        listingFormat: this.#listingFormat,
         release: () => this.#letGo(),
       });
     });
@@ -230,6 +236,7 @@ class EnginePlace {
       votes,
       state,
       piecesFormat: this.#piecesFormat,
+      listingFormat: this.#listingFormat,
       instance: this.#uris.log,
       file: this.#database,
       close: () => this.#letGo(),
@@ -302,8 +309,14 @@ class EnginePlace {
     const format = this.#formatOf(records);
     const { earlierVersions = [] } = this.#definition;
     const piecesVersion = this.#piecesVersion;
-    refuseNewerFormat(this.#database, { format }, this.#formatNamed(piecesVersion));
-    const known = [...earlierVersions, this.#definition.formatVersion, piecesVersion];
+    const { listingVersion = piecesVersion } = this.#definition;
+    refuseNewerFormat(this.#database, { format }, this.#formatNamed(listingVersion));
+    const known = [
+      ...earlierVersions,
+      this.#definition.formatVersion,
+      piecesVersion,
+      listingVersion,
+    ];
     if (!known.some((version) => format === this.#formatNamed(version))) {
       const reason = `its format is ${format} instead of ${this.#format}`;
       throw fail('data.corrupt', { file: this.#database, offset: 0, reason });
@@ -329,6 +342,12 @@ class EnginePlace {
 
   get #piecesVersion(): string {
     return this.#definition.piecesVersion ?? this.#definition.formatVersion;
+  }
+
+  get #listingFormat(): ReadonlyMap<string, Buffer> {
+    const { listingVersion } = this.#definition;
+    if (listingVersion === undefined) return this.#piecesFormat;
+    return new Map([['format', Buffer.from(this.#formatNamed(listingVersion))]]);
   }
 
   /** What replaces the format of an earlier version; empty where that is of today. */

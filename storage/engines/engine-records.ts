@@ -7,6 +7,9 @@
  *     meta      { term, votedFor, auxiliary }       with each save
  *     snapshot  { id, meta, files }                 the published tree is `snapshots/<id>/tree`
  *
+ * A snapshot with unlisted or absent files has `tree` in place of `files`, so that a release that
+ * does not know `listing` cannot read it.
+ *
  * Each but the first ends in a checksum of what precedes it (sealed-record.ts). Versions before the
  * checksums read such records, and write theirs without `write`, `snapshot` and checksum.
  *
@@ -19,6 +22,7 @@
  * decode-records.ts reads them.
  */
 import type { RaftMeta, SnapshotMeta, StagingProgress } from '../contracts.ts';
+import { hasListing } from '../snapshots/snapshot-listing.ts';
 import type { SnapshotRecord } from '../snapshots/snapshot-record.ts';
 import { sealRecord } from './sealed-record.ts';
 
@@ -57,7 +61,10 @@ function jsonSnapshot({ id, meta, files }: SnapshotRecord) {
   return {
     id,
     meta: jsonSnapshotMeta(meta),
-    files: files.map((file) => ({ ...file, userMeta: file.userMeta && base64(file.userMeta) })),
+    [hasListing(files) ? 'tree' : 'files']: files.map((file) => ({
+      ...file,
+      userMeta: file.userMeta && base64(file.userMeta),
+    })),
   };
 }
 

@@ -22,6 +22,7 @@ import { isErrno, writeDurably } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { removeStagingMarker, writeStagingMarker } from '../files/staging-marker.ts';
 import { checkLimits } from '../mutation-plan.ts';
+import { hasListing } from '../snapshots/snapshot-listing.ts';
 import { preparedRecord, type SnapshotTrees } from '../snapshots/snapshot-tree.ts';
 import { chunkOf, cutChunks } from './chunk-cutting.ts';
 import type { ChunkStore, NewChunk } from './chunk-store.ts';
@@ -51,6 +52,8 @@ export interface EngineStagingOptions {
   readonly state: EngineState;
   /** What the database must hold before pieces of large entries. */
   readonly piecesFormat: ReadonlyMap<string, Buffer>;
+  /** What it must hold with a snapshot that has unlisted or absent files. */
+  readonly listingFormat?: ReadonlyMap<string, Buffer>;
   /** Closes the store, then releases the lock. */
   readonly release: () => Promise<void>;
 }
@@ -119,6 +122,7 @@ export class EngineStaging implements StagingInstance {
     this.#requireOpen('import into');
     const writer = await this.#options.trees.begin(meta);
     return {
+      keepsListing: true,
       file: (file, bytes) => this.#orPoison(() => writer.file(file, bytes)),
       prepare: async () => {
         const prepared = await this.#orPoison(() => writer.prepare());
@@ -155,8 +159,9 @@ export class EngineStaging implements StagingInstance {
   }
 
   async #publish(): Promise<void> {
-    const { files, directory, database, store, release, trees } = this.#options;
-    await this.#writeDurably(encodeState(this.#draft));
+    const { files, directory, database, store, release, trees, listingFormat } = this.#options;
+    const format = hasListing(this.#draft.snapshot?.files ?? []) ? listingFormat : undefined;
+    await this.#writeDurably(new Map([...encodeState(this.#draft), ...(format ?? [])]));
     await new VoteFile(files, database).save(this.#draft);
     await store.close();
     await removeStagingMarker(files, directory);

@@ -17,11 +17,12 @@ export type ProofVerdict =
 
 /** @throws what reading the instance throws; the signal's reason */
 export async function checkProof(
-  { source, cut, parts }: Proof,
+  { source, cut, parts, digestVersion }: Proof,
   instance: Instance,
   options: Pick<DigestOptions, 'signal' | 'onProgress'> = {},
 ): Promise<ProofVerdict> {
-  if ((await digestInstance(instance, options)).root === source.digest) return 'as-proven';
+  const { root: newest, rootOfVersion1 = newest } = await digestInstance(instance, options);
+  if ((digestVersion === 2 ? newest : rootOfVersion1) === source.digest) return 'as-proven';
   const first = BigInt(cut.firstIndex);
   const last = BigInt(cut.lastIndex);
   const { firstIndex, lastIndex } = instance.state();

@@ -7,6 +7,7 @@ import type { Difference, EquivalenceReport } from '../../schemas/equivalence-re
 import { prefetch } from '../bulk/prefetch.ts';
 import type { Instance } from '../contracts.ts';
 import { canonicalBytes, lastIndexOf, sliceBatch, type EntryBatch } from '../entry-batch.ts';
+import type { DigestVersion } from '../image/digest/digest-tree.ts';
 import { readImage, verifiedState } from '../image/image-reader.ts';
 import type { ImageBytes } from '../image/image-source.ts';
 import { Pacer } from '../image/rate-limit.ts';
@@ -42,6 +43,8 @@ export interface JudgedOptions extends TransferOptions {
 export interface CompareOptions extends JudgedOptions {
   /** Of these two as they are: what is in it is not read, what is found equal is added. */
   readonly readBack?: ReadBack;
+  /** The rule to compare by, if it is not the newest. */
+  readonly digestVersion?: DigestVersion;
 }
 
 /**
@@ -51,7 +54,7 @@ export interface CompareOptions extends JudgedOptions {
 export async function compareInstances(
   a: Instance,
   b: Instance,
-  { readBack, judge, ...options }: CompareOptions = {},
+  { readBack, judge, digestVersion, ...options }: CompareOptions = {},
 ): Promise<Comparison> {
   const before = { a: a.state(), b: b.state() };
   const isSameRange =
@@ -64,6 +67,7 @@ export async function compareInstances(
   const ahead = isFresh ? await readEqualLeaves([a, b], how) : { entries: 0, bytes: 0 };
   const kept = given ?? (equal.isEmpty ? undefined : equal);
   const known = kept && { known: kept.leaves.asNow(), knownFile: kept.knownFile };
+  const read = { passing: true, ...known, ...(digestVersion && { digestVersion }) };
   const made: MadeLeaf[] = [];
   const leafMade = (firstIndex: bigint, hash: Buffer) => void made.push({ firstIndex, hash });
   // Families keep checksums of different kinds: only one's own can be those of the other side.
@@ -73,13 +77,13 @@ export async function compareInstances(
   const sides = {
     a: new Side({
       name: a.uris.log,
-      open: () => readState(a, { passing: true, hashesLeaves, ...known, ...(judge && { judge }) }),
+      open: () => readState(a, { ...read, hashesLeaves, ...(judge && { judge }) }),
       digest: { ...known, ...(kept && { leafMade }) },
       ahead,
     }),
     b: new Side({
       name: b.uris.log,
-      open: () => readState(b, { passing: true, statesPayloads, hashesLeaves: true, ...known }),
+      open: () => readState(b, { ...read, statesPayloads, hashesLeaves: true }),
       check: (entries) => checkStated(b, entries),
       digest: { ...known },
       ahead,

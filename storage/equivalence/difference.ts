@@ -161,7 +161,9 @@ function findFile(a: readonly DigestedFile[], b: readonly DigestedFile[]): Findi
 
 function fileText(file: DigestedFile | undefined): string {
   if (file === undefined) return 'absent';
+  if (file.listing === 'absent') return 'listed but not on disk';
+  const listing = file.listing === undefined ? '' : 'unlisted, ';
   const meta =
     file.userMeta === null ? 'no user metadata' : `user metadata ${bytesText(file.userMeta)}`;
-  return `${file.bytes} bytes, ${meta}, hash ${file.hash.toString('hex').slice(0, 16)}`;
+  return `${listing}${file.bytes} bytes, ${meta}, hash ${file.hash.toString('hex').slice(0, 16)}`;
 }

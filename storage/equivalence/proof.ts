@@ -9,6 +9,9 @@ import { readWhole, writeDurably } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { refuseNewerFormat } from '../files/format-name.ts';
 import type { StateDigest } from '../image/state-section.ts';
+import { hasListing } from '../snapshots/snapshot-listing.ts';
+
+const newestFormat = 'quorumshift-proof/2';
 
 /** Bound on a proof file: a handful of digests and URIs. */
 export const maxProofBytes = 64 * 1024;
@@ -36,7 +39,9 @@ export function makeProof(input: ProofInput): Proof {
   assert(source.digest.root === target.digest.root, 'a proof is of equal digests');
   const { range, parts, detail } = source.digest;
   return {
-    format: 'quorumshift-proof/1',
+    ...(hasListing(detail.files)
+      ? { format: newestFormat, digestVersion: 2 }
+      : { format: 'quorumshift-proof/1' }),
     migrationId,
     generation,
     cut: {
@@ -75,7 +80,7 @@ export async function readProof(files: FileLayer, path: string): Promise<Proof |
   const bytes = await readWhole(files, path, maxProofBytes);
   if (bytes === null) return null;
   const json = parseJson(bytes);
-  refuseNewerFormat(path, json, proofSchema.shape.format.value);
+  refuseNewerFormat(path, json, newestFormat);
   const parsed = proofSchema.safeParse(json);
   if (!parsed.success) throw noProof(path, 'it is not a proof');
   const proof = parsed.data;

@@ -37,9 +37,9 @@ export class ReadBack {
   }
 
   /** The file as both sides were found to hold it; null where it must be read. */
-  readonly knownFile = ({ path, bytes, userMeta }: SnapshotFile): DigestedFile | null => {
+  readonly knownFile = ({ path, bytes, userMeta, listing }: SnapshotFile): DigestedFile | null => {
     const found = this.#files.get(path);
-    if (found === undefined || found.bytes !== bytes) return null;
+    if (found === undefined || found.bytes !== bytes || found.listing !== listing) return null;
     return Buffer.compare(found.userMeta ?? empty, userMeta ?? empty) === 0 ? found : null;
   };
 

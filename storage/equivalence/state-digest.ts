@@ -48,6 +48,17 @@ export async function digestInstance(
   throw new InvariantError('a stream of sections ends with its end, or throws');
 }
 
+/**
+ * Whether `recorded` is the digest of this state. An earlier release recorded it by version 1. The
+ * versions cannot be confused, because they agree on every state that has no unlisted files.
+ */
+export function isRecordedDigest(
+  digest: StateDigest,
+  recorded: string | null | undefined,
+): boolean {
+  return digest.root === recorded || (digest.rootOfVersion1 ?? digest.root) === recorded;
+}
+
 function requireSameLog(instance: Instance, resume: LogDigestState): void {
   const { firstIndex, lastIndex } = instance.state();
   const next = BigInt(resume.nextIndex);

@@ -62,6 +62,8 @@ export interface FileStat {
   readonly inode: bigint;
   /** Last change of its content, in nanoseconds since 1970; absent where nobody keeps it. */
   readonly modifiedNs?: bigint;
+  /** How many names it has; absent where there are no hard links. */
+  readonly links?: number;
 }
 
 /** Of a directory: owner, group and permission bits. Files in it have no search bits. */

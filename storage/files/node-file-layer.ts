@@ -215,7 +215,14 @@ async function stat(path: string): Promise<FileStat | null> {
     const found = await lstatAsync(path, { bigint: true });
     const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : 'other';
     const { dev: device, ino: inode, mtimeNs: modifiedNs } = found;
-    return { kind, bytes: Number(found.size), device, inode, modifiedNs };
+    return {
+      kind,
+      bytes: Number(found.size),
+      device,
+      inode,
+      modifiedNs,
+      links: Number(found.nlink),
+    };
   } catch (error) {
     if (isErrno(error, 'ENOENT') || isErrno(error, 'ENOTDIR')) return null;
     throw error;

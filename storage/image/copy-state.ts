@@ -4,6 +4,7 @@
  */
 import { fail } from '../../core/errors.ts';
 import type { DurableState, Instance, StagingInstance } from '../contracts.ts';
+import { latestTree, requireSupported } from '../snapshots/snapshot-listing.ts';
 import { entryHash, importNote, importState } from './import-state.ts';
 import {
   readState,
@@ -21,8 +22,8 @@ export interface CopyOptions extends TransferOptions {
  * Copies the whole durable state of `source` into `staging` and makes it durable there; does not
  * publish. Checkpoints every 256 MiB or 5 s, and continues from the last one.
  * @throws `image.resume-mismatch` when the staging place holds the beginning of another source;
- *   `image.source-changed`, `data.corrupt`, `snapshot.file-missing`, `limit.exceeded`; the signal's
- *   reason
+ *   `image.source-changed`, `data.corrupt`, `snapshot.file-missing`, `snapshot.unsupported-file`,
+ *   `limit.exceeded`; the signal's reason
  */
 export async function copyState(
   source: Instance,
@@ -30,6 +31,7 @@ export async function copyState(
   options: CopyOptions = {},
 ): Promise<void> {
   const state = source.state();
+  requireSupported(await latestTree(source));
   let latest: TransferProgress | null = null;
   const onProgress = (progress: TransferProgress): void => {
     latest = progress;

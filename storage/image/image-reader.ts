@@ -28,6 +28,7 @@ import {
   decodeImageHeader,
   decodeLeftOut,
   decodeTrailer,
+  listingSections,
   lz4Flag,
   Section,
   type ImageHeader,
@@ -76,7 +77,7 @@ export async function* readImage(
   }
 }
 
-/** Which sections may follow which. */
+/** Which sections may follow which. FILE stands for the unlisted and absent ones too. */
 const followers: Readonly<Record<number, readonly number[]>> = {
   0: [Section.HEADER],
   [Section.HEADER]: [Section.LEFT_OUT, Section.RANGE],
@@ -93,11 +94,16 @@ class SectionOrder {
   #last = 0;
 
   accept(frame: Frame): void {
-    if (followers[this.#last]?.includes(frame.section) !== true) {
+    const section = listingOf(frame) === undefined ? frame.section : Section.FILE;
+    if (followers[this.#last]?.includes(section) !== true) {
       throw corrupt(frame.offset, `section ${frame.section} may not follow section ${this.#last}`);
     }
-    this.#last = frame.section;
+    this.#last = section;
   }
+}
+
+function listingOf({ section }: Frame): SnapshotFile['listing'] {
+  return (['unlisted', 'absent'] as const).find((listing) => listingSections[listing] === section);
 }
 
 /** Decodes frames and checks that they fit together: contiguous entries, whole files. */
@@ -129,6 +135,8 @@ class SectionDecoder {
       case Section.SNAPSHOT:
         return this.#decodeSnapshot(frame);
       case Section.FILE:
+      case Section.UNLISTED_FILE:
+      case Section.ABSENT_FILE:
         return this.#decodeFile(frame);
       case Section.FILE_BYTES:
         return this.#decodeFileBytes(frame, content);
@@ -211,7 +219,8 @@ class SectionDecoder {
 
   #decodeFile(frame: Frame): ImageSection {
     this.#requireFileEnd(frame.offset);
-    const file = decodeSnapshotFile(frame.stored, frame.offset);
+    const listing = listingOf(frame);
+    const file = { ...decodeSnapshotFile(frame.stored, frame.offset), ...(listing && { listing }) };
     if (!this.#hasSnapshot) throw corrupt(frame.offset, 'it has a file but no snapshot');
     if (this.#file !== null && compareTextBytes(this.#file.path, file.path) >= 0) {
       throw corrupt(frame.offset, `file "${file.path}" is out of order`);

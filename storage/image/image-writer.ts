@@ -7,6 +7,7 @@ import { assert, fail } from '../../core/errors.ts';
 import { bulkCrc32c } from '../bulk/crc32c.ts';
 import { doneWith, pack } from '../bulk/lz4.ts';
 import { Blake3Hasher } from '../bulk/native-packages.ts';
+import { requireKept } from '../snapshots/snapshot-listing.ts';
 import {
   ByteWriter,
   encodeMeta,
@@ -21,8 +22,10 @@ import {
   ignorableFlag,
   integrityContext,
   isBulk,
+  listingSections,
   lz4Flag,
   maxPlainBytes,
+  minorOf,
   Section,
   sectionVersion,
   writeFrameHeader,
@@ -53,21 +56,31 @@ export interface WrittenImage {
   readonly imageBytes: number;
 }
 
+export interface WriteImageOptions {
+  readonly header: ImageHeader;
+  readonly sink: ImageSink;
+  readonly leftOut?: readonly string[];
+  /** Whether the snapshot has unlisted or absent files: the version comes first in the image. */
+  readonly keepsListing?: boolean;
+}
+
 /**
  * Writes the whole image; does not finish the sink.
  * @throws `limit.exceeded` for metadata that no frame holds; what stream and sink throw
  */
 export async function writeImage(
   stream: StateStream,
-  options: { header: ImageHeader; sink: ImageSink; leftOut?: readonly string[] },
+  options: WriteImageOptions,
 ): Promise<WrittenImage> {
   const frames = new FrameWriter(options.sink);
-  const { header, leftOut = [] } = options;
-  await frames.begin(leftOut.length > 0 ? 1 : 0);
+  const { header, leftOut = [], keepsListing = false } = options;
+  const newest = leftOut.length > 0 ? Section.LEFT_OUT : Section.HEADER;
+  await frames.begin(minorOf(keepsListing ? Section.UNLISTED_FILE : newest));
   await frames.plain(Section.HEADER, encodeImageHeader(header));
   if (leftOut.length > 0) await frames.plain(Section.LEFT_OUT, encodeLeftOut(leftOut));
   const sections = new SectionWriter(frames);
   for await (const section of stream) {
+    if (section.kind === 'file') requireKept(options, section.file);
     if (section.kind !== 'end') {
       await sections.write(section);
       continue;
@@ -104,9 +117,12 @@ class SectionWriter {
         const content = new ByteWriter().optional(section.meta && encodeSnapshotMeta(section.meta));
         return this.#frames.plain(Section.SNAPSHOT, content.finish());
       }
-      case 'file':
+      case 'file': {
         await this.finish();
-        return this.#frames.plain(Section.FILE, encodeSnapshotFile(section.file));
+        const { listing } = section.file;
+        const kind = listing === undefined ? Section.FILE : listingSections[listing];
+        return this.#frames.plain(kind, encodeSnapshotFile(section.file));
+      }
       case 'fileBytes':
         return this.#chunks(Section.FILE_BYTES, addBytes(this.#memory, section.bytes));
     }

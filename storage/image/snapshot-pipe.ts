@@ -2,6 +2,7 @@
 import { assert } from '../../core/errors.ts';
 import { BytePipe } from '../bulk/byte-pipe.ts';
 import type { PreparedSnapshot, SnapshotFile, SnapshotWriter } from '../contracts.ts';
+import { nameOf, requireKept } from '../snapshots/snapshot-listing.ts';
 
 /**
  * Hands the files of a stream, one after the other, to a snapshot writer that pulls their bytes.
@@ -17,8 +18,9 @@ export class SnapshotPipe {
 
   async begin(file: SnapshotFile): Promise<void> {
     await this.#endFile();
+    requireKept(this.#writer, file);
     const pipe = new BytePipe();
-    const written = this.#writer.file({ path: file.path, userMeta: file.userMeta }, pipe.read());
+    const written = this.#writer.file(nameOf(file), pipe.read());
     written.catch((error: unknown) => pipe.fail(error));
     this.#open = { pipe, written };
   }

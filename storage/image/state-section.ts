@@ -15,6 +15,8 @@ export interface StateCounts {
 /** The digest of one state, hexadecimal, with what a comparison needs to find a difference. */
 export interface StateDigest {
   readonly root: string;
+  /** The root by digest version 1, if the snapshot has unlisted files and so it differs. */
+  readonly rootOfVersion1?: string;
   readonly parts: { readonly log: string; readonly meta: string; readonly snapshot: string };
   readonly range: { readonly firstIndex: bigint; readonly lastIndex: bigint };
   readonly detail: StateDetail;

@@ -10,7 +10,13 @@ import { prefetch } from '../bulk/prefetch.ts';
 import type { DurableState, Instance, SnapshotFile, SnapshotReader } from '../contracts.ts';
 import { batchBytes, type EntryBatch } from '../entry-batch.ts';
 import type { StateJudge } from '../state-judge.ts';
-import { stateOutline, type KnownFile } from './digest/digest-tree.ts';
+import {
+  digestVersion,
+  isDigested,
+  stateOutline,
+  type DigestVersion,
+  type KnownFile,
+} from './digest/digest-tree.ts';
 import type { LeafRun } from './digest/leaf-run.ts';
 import { StateDigester } from './digest/state-digester.ts';
 import { Pacer, type GiveWay, type RateLimit } from './rate-limit.ts';
@@ -74,6 +80,8 @@ export interface ReadStateOptions extends TransferOptions {
   /** `passing` of ReadOptions: sections of entries are done with when the next is asked for. */
   readonly passing?: boolean;
   readonly skipSnapshotFiles?: boolean;
+  /** Leaves out the files that this version of the digest does not cover. */
+  readonly digestVersion?: DigestVersion;
   /** Sees what passes. */
   readonly judge?: StateJudge;
   /** Leaves whose entries are not read. */
@@ -152,6 +160,7 @@ async function* readSnapshot(
     yield { kind: 'snapshot', meta: reader?.meta ?? null };
     if (reader === null || options.skipSnapshotFiles === true) return;
     for (const file of reader.files) {
+      if (!isDigested(file, options.digestVersion ?? digestVersion)) continue;
       yield { kind: 'file', file };
       if (options.knownFile?.(file)) continue;
       yield* readFile(instance, { reader, file, meter });

@@ -4,6 +4,7 @@
 import { assert } from '../../core/errors.ts';
 import { prefetch } from '../bulk/prefetch.ts';
 import type { Instance, StagingInstance } from '../contracts.ts';
+import { hasListing, latestTree, requireSupported } from '../snapshots/snapshot-listing.ts';
 import { StateJudge } from '../state-judge.ts';
 import { StateDigester } from './digest/state-digester.ts';
 import type { ImageHeader } from './format/image-format.ts';
@@ -47,8 +48,16 @@ export async function exportImage(
     requireSound();
     const before = instance.state();
     const header = imageHeaderOf(instance, options.sourceFormatVersion);
+    const tree = await latestTree(instance);
+    requireSupported(tree);
+    const keepsListing = hasListing(tree?.files ?? []);
     const state = exportState(instance, { ...options, judge, passing: true });
-    const written = await writeImage(state, { header, sink, leftOut: instance.hazards });
+    const written = await writeImage(state, {
+      header,
+      sink,
+      leftOut: instance.hazards,
+      keepsListing,
+    });
     requireUnchanged(instance, before);
     requireSound();
     await sink.finish();

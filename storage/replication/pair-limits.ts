@@ -7,6 +7,7 @@ export function pairLimits(a: FamilyLimits, b: FamilyLimits): FamilyLimits {
     maxIndex: a.maxIndex < b.maxIndex ? a.maxIndex : b.maxIndex,
     maxPayloadBytes: Math.min(a.maxPayloadBytes, b.maxPayloadBytes),
     noOpPayload: a.noOpPayload && b.noOpPayload,
+    keepsListing: a.keepsListing === true && b.keepsListing === true,
     votedFor: (bytes) => a.votedFor(bytes) ?? b.votedFor(bytes),
     path: (path) => a.path(path) ?? b.path(path),
   };

@@ -7,6 +7,7 @@
  * names that begin with its own, without user metadata unless it was given by itself too.
  */
 import { fail } from '../../core/errors.ts';
+import type { SnapshotFileName } from '../contracts.ts';
 
 /** NAME_MAX of Linux file systems, in bytes of UTF-8. */
 const maxNameBytes = 255;
@@ -37,6 +38,11 @@ export function isDirectoryPath(path: string): boolean {
   return path.endsWith('/');
 }
 
+/** Whether the entry is a regular file on disk: a directory and an absent name have no bytes. */
+export function hasContent({ path, listing }: SnapshotFileName): boolean {
+  return listing !== 'absent' && !isDirectoryPath(path);
+}
+
 /** The names given so far in one snapshot: each once, and no place both a file and a directory. */
 export class SnapshotPaths {
   readonly #names = new Set<string>();
@@ -48,6 +54,20 @@ export class SnapshotPaths {
    * Answers whether another name has given the same file already, as `./data` after `data`.
    * @throws `snapshot.invalid-path`
    */
+  addFile({ path, userMeta, listing }: SnapshotFileName): boolean {
+    const isPlain = userMeta === null && path.replace(/\/$/, '') === placeInTree(path);
+    if (listing === 'unlisted' && !isPlain) {
+      const reason = 'an unlisted file must have no user metadata and no empty or "." parts';
+      throw fail('snapshot.invalid-path', { path, reason });
+    }
+    if (listing !== 'absent') return this.add(path);
+    const reason = this.#names.has(path) ? 'it is given twice' : snapshotPathFault(path);
+    if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
+    this.#names.add(path);
+    return false;
+  }
+
+  /** As {@link addFile}, for a listed name that is on disk. */
   add(path: string): boolean {
     const reason = snapshotPathFault(path) ?? this.#collision(path);
     if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
@@ -70,14 +90,14 @@ export class SnapshotPaths {
   }
 }
 
-/** A directory has a name and no bytes. @throws `snapshot.invalid-path` */
+/** For a directory or an absent name. @throws `snapshot.invalid-path` */
 export async function requireNoBytes(
   path: string,
   bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<void> {
   for await (const piece of bytes) {
     if (piece.length === 0) continue;
-    throw fail('snapshot.invalid-path', { path, reason: 'it ends in "/" and has bytes' });
+    throw fail('snapshot.invalid-path', { path, reason: 'it is not a file, but has bytes' });
   }
 }
 

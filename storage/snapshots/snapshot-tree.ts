@@ -20,6 +20,7 @@ import type {
   FoundSnapshot,
   PreparedSnapshot,
   SnapshotFile,
+  SnapshotFileName,
   SnapshotMeta,
   SnapshotReader,
   SnapshotWriter,
@@ -34,7 +35,8 @@ import {
 } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { SnapshotDirectories } from './snapshot-directories.ts';
-import { byPathBytes, isDirectoryPath, requireNoBytes, SnapshotPaths } from './snapshot-path.ts';
+import { nameOf } from './snapshot-listing.ts';
+import { byPathBytes, hasContent, requireNoBytes, SnapshotPaths } from './snapshot-path.ts';
 import type { SnapshotRecord, StoredSnapshotFile } from './snapshot-record.ts';
 
 /** Readers give pieces of at most this many bytes, as the contract says. */
@@ -190,7 +192,7 @@ export class SnapshotTrees {
   ): AsyncGenerator<Buffer> {
     const { files, instance } = this.#options;
     if (listed === undefined) throw fail('snapshot.file-missing', { instance, path });
-    if (isDirectoryPath(path)) return;
+    if (!hasContent(listed)) return;
     const full = join(this.#tree(id), path);
     const file = await files.open(full, 'read').catch((error: unknown) => {
       if (isErrno(error, 'ENOENT')) throw fail('snapshot.file-missing', { instance, path });
@@ -230,6 +232,7 @@ interface TreeWriterOptions {
 }
 
 class TreeWriter implements SnapshotWriter {
+  readonly keepsListing = true;
   readonly #options: TreeWriterOptions;
   readonly #paths = new SnapshotPaths();
   readonly #directories: SnapshotDirectories;
@@ -241,15 +244,15 @@ class TreeWriter implements SnapshotWriter {
   }
 
   async file(
-    file: { readonly path: string; readonly userMeta: Uint8Array | null },
+    file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<void> {
-    const isAgain = this.#paths.add(file.path);
+    const isAgain = this.#paths.addFile(file);
     const { files, tree } = this.#options;
-    await this.#directories.makeFor(file.path);
-    if (isDirectoryPath(file.path)) {
+    if (file.listing !== 'absent') await this.#directories.makeFor(file.path);
+    if (!hasContent(file)) {
       await requireNoBytes(file.path, bytes);
-      this.#written.push({ ...file, bytes: 0, crc32: 0 });
+      this.#written.push({ ...nameOf(file), bytes: 0, crc32: 0 });
       return;
     }
     const handle = await files.open(join(tree, file.path), isAgain ? 'create' : 'create-exclusive');
@@ -262,8 +265,8 @@ class TreeWriter implements SnapshotWriter {
         checksum = crc32(piece, checksum);
       }
       await handle.sync();
-      const { path, userMeta } = file;
-      this.#written.push({ path, bytes: size, crc32: checksum, userMeta });
+      const { path, ...rest } = nameOf(file);
+      this.#written.push({ path, bytes: size, crc32: checksum, ...rest });
     } finally {
       await handle.close();
     }

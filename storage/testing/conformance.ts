@@ -11,6 +11,7 @@ import { foundCases, openingCases, snapshotCases, stagingCases } from './conform
 import { logCases } from './conformance-log.ts';
 import { pairCases } from './conformance-pairs.ts';
 import { refusalCases } from './conformance-refusals.ts';
+import { storedTreeCases, treeCases } from './conformance-trees.ts';
 
 export type { ConformanceCase, ConformanceEnv } from './conformance-env.ts';
 
@@ -20,6 +21,7 @@ export const storeCases: readonly ConformanceCase[] = [
   ...logCases,
   ...refusalCases,
   ...snapshotCases,
+  ...treeCases,
   ...pairCases,
 ];
 
@@ -27,4 +29,5 @@ export const conformanceCases: readonly ConformanceCase[] = [
   ...storeCases,
   ...foundCases,
   ...stagingCases,
+  ...storedTreeCases,
 ];

@@ -4,7 +4,13 @@
  */
 import { createHash } from 'node:crypto';
 
-import type { Instance, RaftMeta, SnapshotMeta, SnapshotReader } from '../contracts.ts';
+import type {
+  Instance,
+  RaftMeta,
+  SnapshotFileName,
+  SnapshotMeta,
+  SnapshotReader,
+} from '../contracts.ts';
 import { entryAt } from '../entry-batch.ts';
 
 export interface StateDump {
@@ -49,11 +55,9 @@ export function dumpSnapshotMeta(meta: SnapshotMeta): string {
   return JSON.stringify([...place, peers, oldPeers, dumpAuxiliary(auxiliary)]);
 }
 
-export function dumpFile(
-  file: { readonly path: string; readonly userMeta: Uint8Array | null },
-  content: Uint8Array,
-): string {
-  return `${file.path}/${content.length}/${digest(content)}/${hex(file.userMeta)}`;
+export function dumpFile(file: SnapshotFileName, content: Uint8Array): string {
+  const listing = file.listing === undefined ? '' : `/${file.listing}`;
+  return `${file.path}/${content.length}/${digest(content)}/${hex(file.userMeta)}${listing}`;
 }
 
 /** Reads and closes it. */

@@ -7,6 +7,7 @@ import type {
   MetaUpdate,
   Mutation,
   RaftMeta,
+  SnapshotFileName,
   SnapshotMeta,
   SnapshotStorage,
 } from '../contracts.ts';
@@ -14,10 +15,8 @@ import { batchOf, type LogEntry } from '../entry-batch.ts';
 import { byPathBytes } from '../snapshots/snapshot-path.ts';
 import { dumpEntry, dumpFile, dumpMeta, dumpSnapshotMeta, type StateDump } from './state-dump.ts';
 
-export interface ModelFile {
-  readonly path: string;
+export interface ModelFile extends SnapshotFileName {
   readonly content: Uint8Array;
-  readonly userMeta: Uint8Array | null;
 }
 
 export interface ModelSnapshot {

@@ -26,6 +26,7 @@ export const gateAndAll: readonly string[] = [
   'control/control-store.test.ts',
   'host/handover/handover.test.ts',
   'host/mirror/promotion.test.ts',
+  'host/protocol/whole-tree.test.ts',
   'host/replicas/refused-state.test.ts',
   'storage/binding/offline-import.test.ts',
   'storage/binding/open-files.test.ts',

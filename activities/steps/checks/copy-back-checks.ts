@@ -15,6 +15,7 @@ import {
 import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
 import { inspect, markSide } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { bothStates, copyOf, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
@@ -96,7 +97,7 @@ export async function completeCopy(step: Step): Promise<Digested | null> {
   const { migration } = step.guard;
   if (migration.direction === 'forward') return null;
   const fresh = await readAll(step, copyOf(migration, 'source'));
-  if ('damage' in fresh || fresh.digest.root !== fencedDigest(migration)) return null;
+  if ('damage' in fresh || !isRecordedDigest(fresh.digest, fencedDigest(migration))) return null;
   const ranOn = await readOutline(step.context, copyOf(migration, 'target'));
   return 'outline' in ranOn && isAhead(ranOn.outline, fresh.outline) ? null : fresh;
 }

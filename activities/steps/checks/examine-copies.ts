@@ -12,6 +12,7 @@ import {
   regression,
   type StateOutline,
 } from '../../../storage/binding/migration/state-outline.ts';
+import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
 import {
@@ -64,7 +65,7 @@ interface Expectation {
 
 function judgeSource({ digest, outline }: Digested, wanted: Expectation): Judgement {
   const { expected } = wanted;
-  if (digest.root === wanted.digest) return 'proven';
+  if (isRecordedDigest(digest, wanted.digest)) return 'proven';
   if (expected === null) return wanted.digest === null ? 'proven' : differs;
   const lost = regression(outline, expected);
   if (lost !== null) return `The source has gone backwards: ${lost}`;

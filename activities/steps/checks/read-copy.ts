@@ -43,7 +43,6 @@ export async function readOutline(
   return withCopy(context, copy, async (instance) => {
     const { problems } = StateJudge.of(instance);
     if (problems.length > 0) return { damage: problems.join('; ') };
-    await (await instance.snapshots.latest())?.close();
     return { outline: await outlineOf(instance) };
   }).catch(asDamage);
 }

@@ -3,11 +3,13 @@
  * each (CUT-11). These steps check the other side's disk, and report only what was done (CUT-13).
  */
 import type { Side } from '../../../core/migration/losses.ts';
+import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { lastMissing } from '../../../storage/binding/locations/former-mirror.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { inspect, markSide, requireOrAsk } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { locationDoubt } from '../checks/copy-findings.ts';
+import { whySourceIsKept } from '../checks/uncopied-files.ts';
 import { askHost } from './storage-host-calls.ts';
 
 /**
@@ -51,12 +53,16 @@ export function thenDeleteMirror(probe: StepBody): StepBody {
 /** The host ends dual write, durably, and then moves the source aside (CUT-8). */
 export const finalizeLive: StepBody = async (step) => {
   const lost = await isGivenUp(step, 'source');
-  const deletes = step.guard.migration.input.policy.deleteSource && !lost;
+  const { input, source: ref } = step.guard.migration;
+  const now = lost ? null : await urisBehindFences(step.context, ref.uris);
+  const kept = await whySourceIsKept(step, now === null ? [] : [now]);
+  const deletes = input.policy.deleteSource && !lost && kept === null;
   const retired = await askHost(step, (client, asked) =>
     client.finalize({ ...asked, deletes, lost }),
   );
-  const source = deletes ? 'deleted' : retired.join(', ');
-  return { outcome: 'done', info: await unlessMissing(step, { source }) };
+  const source = deletes && retired.length === 0 ? 'deleted' : retired.join(', ');
+  const info = kept === null ? { source } : { source, reason: kept };
+  return { outcome: 'done', info: await unlessMissing(step, info) };
 };
 
 /**

@@ -14,6 +14,7 @@ import type { BindingRecord, MigrationState } from '../../../schemas/binding-rec
 import { isSame } from '../../../storage/binding/fences/parking.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
+import { digestVersion } from '../../../storage/image/digest/digest-tree.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { checkProof } from '../swap.ts';
 import { requireSourceDisk } from './live-removal.ts';
@@ -35,7 +36,7 @@ export const beginMirror: StepBody = async (step) => {
   await askForBulk(step, (client, asked, onProgress) =>
     client.mirror({ ...asked, target: uris, bytesPerSecond: null }, onProgress),
   );
-  return { outcome: 'done', info: { mirror: uris.log } };
+  return { outcome: 'done', info: { mirror: uris.log, digestVersion } };
 };
 
 /** Both sides of the pair are read back and compared while it is written. */

@@ -46,7 +46,7 @@ func (r *snapshotReader) begin() error {
 	session := r.store.session
 	return session.retry(r.life, func(ctx context.Context) (disposition, error) {
 		stream, err := session.client.ReadSnapshot(ctx, &hostpb.ReadSnapshotRequest{
-			Replica: session.replica,
+			Replica: session.replica, WholeTree: &wholeTree,
 		})
 		if err != nil {
 			return fromHost(err, nil)
@@ -73,7 +73,7 @@ func readHead(stream hostpb.StorageHost_ReadSnapshotClient) (*raft.SnapshotMeta,
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	if file.GetFile().GetPath() != snapshotFile {
+	if file.GetFile().GetPath() != snapshotFile || file.GetFile().GetAbsent() {
 		return nil, foreignSnapshot("it holds no " + snapshotFile)
 	}
 	return metaOf(head.GetMetadata(), file.GetFile().GetBytes())

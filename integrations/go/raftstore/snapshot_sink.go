@@ -43,7 +43,9 @@ func newSink(store *Store, id string, metadata *hostpb.SnapshotMetadata) (*sink,
 	}
 	s := &sink{store: store, id: id, metadata: metadata, stream: stream, cancel: cancel}
 	s.send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_Begin{
-		Begin: &hostpb.SnapshotBegin{Replica: store.session.replica, Epoch: epoch, Metadata: metadata},
+		Begin: &hostpb.SnapshotBegin{
+			Replica: store.session.replica, Epoch: epoch, Metadata: metadata, WholeTree: &wholeTree,
+		},
 	}})
 	s.send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_File{
 		File: &hostpb.SnapshotFile{Path: snapshotFile},

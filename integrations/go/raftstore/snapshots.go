@@ -15,6 +15,10 @@ import (
 // raft.FileSnapshotStore.
 const snapshotFile = "state.bin"
 
+// wholeTree tells the host that this client loses no file: hashicorp/raft writes only snapshotFile,
+// and needs nothing else that somebody may have put beside it.
+var wholeTree = true
+
 // snapshotVersion is what every release since 2016 writes; 0 is of servers without IDs.
 const snapshotVersion = 1
 

@@ -2,6 +2,7 @@
 import type { Loss, Side } from '../../../core/migration/losses.ts';
 import type { Phase } from '../../../core/phases.ts';
 import type { MigrationState, StepResult } from '../../../schemas/binding-record.ts';
+import { digestVersion, type DigestVersion } from '../../image/digest/digest-tree.ts';
 import { outlineFromJson, type StateOutline } from './state-outline.ts';
 
 /** The results of the steps of this phase, oldest first, without decisions made during it. */
@@ -29,6 +30,21 @@ export function recordedOutline({ results }: MigrationState, side: Side): StateO
 
 function isFirstCopy({ did, info }: StepResult): boolean {
   return did === 'copy' && info['sourceState'] !== undefined;
+}
+
+/**
+ * The rule by which the migration's two copies are compared. Earlier releases left unlisted
+ * snapshot files out of a copy, and recorded no version with it.
+ */
+export function digestVersionOf(migration: MigrationState | null): DigestVersion {
+  return (migration && versionsOfCopies(migration).at(-1)) ?? digestVersion;
+}
+
+/** For each copy or mirror that the migration has made, oldest first. */
+export function versionsOfCopies(migration: MigrationState): DigestVersion[] {
+  return [...resultsOf(migration, 'copy'), ...resultsOf(migration, 'mirror')]
+    .filter(({ outcome }) => outcome === 'done')
+    .map(({ info }) => (info['digestVersion'] === undefined ? 1 : digestVersion));
 }
 
 /** Whether a node could have started on the target: also if a rollback came during `admit`. */

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 
 import type { Instance } from '../../contracts.ts';
 import { termAt } from '../../entry-batch.ts';
+import { latestTree, pathsThatAre } from '../../snapshots/snapshot-listing.ts';
 
 export interface StateOutline {
   readonly firstIndex: bigint;
@@ -14,12 +15,14 @@ export interface StateOutline {
   readonly lastTerm: bigint;
   /** 0 without a snapshot. */
   readonly snapshotIndex: bigint;
+  /** How many files the snapshot lists that are not on disk; absent for none. */
+  readonly absentFiles?: bigint;
   readonly term: bigint;
   /** As text if it is short and printable, else its hash. */
   readonly vote: string | null;
 }
 
-/** Reads the last entry only. */
+/** Reads the last entry only, and the names in the snapshot. */
 export async function outlineOf(instance: Instance): Promise<StateOutline> {
   const { firstIndex, lastIndex, meta, snapshot } = instance.state();
   const snapshotIndex = snapshot?.lastIncludedIndex ?? 0n;
@@ -28,7 +31,9 @@ export async function outlineOf(instance: Instance): Promise<StateOutline> {
     for await (const batch of instance.read(lastIndex, lastIndex)) lastTerm = termAt(batch, 0);
   }
   const vote = meta.votedFor && voteText(meta.votedFor);
-  return { firstIndex, lastIndex, lastTerm, snapshotIndex, term: meta.term, vote };
+  const outline = { firstIndex, lastIndex, lastTerm, snapshotIndex, term: meta.term, vote };
+  const absent = pathsThatAre('absent', (await latestTree(instance))?.files ?? []);
+  return absent.length === 0 ? outline : { ...outline, absentFiles: BigInt(absent.length) };
 }
 
 function voteText(vote: Uint8Array): string {
@@ -46,6 +51,11 @@ export function regression(now: StateOutline, before: StateOutline): string | nu
   // A new leader may replace the end of a log by fewer entries of its own term.
   if (endOf(now) < endOf(before) && now.lastTerm <= before.lastTerm) {
     return `it ends at index ${endOf(now)}, but ended at ${endOf(before)}`;
+  }
+  // A service that has listed absent files before may list more of them in its next snapshot.
+  const [absent, wereAbsent] = [now.absentFiles ?? 0n, before.absentFiles ?? 0n];
+  if (absent > wereAbsent && (wereAbsent === 0n || now.snapshotIndex === before.snapshotIndex)) {
+    return `${absent - wereAbsent} of the files that its snapshot lists are missing`;
   }
   return null;
 }

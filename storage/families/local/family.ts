@@ -42,6 +42,7 @@ import {
   type LocalPlaces,
 } from './paths.ts';
 import { localPathProblem, snapshotIndex } from './snapshots/snapshot-directory.ts';
+import { surveySnapshot } from './snapshots/snapshot-survey.ts';
 import { hasPublishedMeta, LocalStaging } from './staging.ts';
 
 const familyName = 'local';
@@ -53,6 +54,7 @@ export const localLimits: FamilyLimits = {
   // A length is 32-bit; one Buffer holds an entry, and batches have 32-bit offsets.
   maxPayloadBytes: 2 ** 30,
   noOpPayload: false,
+  keepsListing: true,
   votedFor: votedForProblem,
   path: localPathProblem,
 };
@@ -73,6 +75,7 @@ export function createLocalFamily(options: { readonly maxSegmentBytes: number })
     clear: (uris, context) => clearUnused(uris, context),
     targetProblem: (uris) => mixedProblem(localPlaces(uris)),
     newerSnapshot,
+    surveySnapshot: (uris, { files }) => surveySnapshot(files, localPlaces(uris).snapshot),
     stateOnDisk: (uris, { files }) => stateOnDisk({ files, uris, places: localPlaces(uris) }),
     checkAhead: (uris, { files, checked }) =>
       checkSegmentsAhead(files, localPlaces(uris).log, checked),

@@ -137,6 +137,7 @@ export class LocalStaging implements StagingInstance {
     const store = new SnapshotStore({ files, directory: places.snapshot, current: null });
     const writer = await store.begin(meta);
     return {
+      keepsListing: true,
       file: (file, bytes) => writer.file(file, bytes),
       prepare: () => publishAlone(store, writer),
       abort: () => writer.abort(),

@@ -38,6 +38,7 @@ export const memoryLimits: FamilyLimits = {
   // One Buffer holds a batch, and its offsets are 32-bit.
   maxPayloadBytes: 2 ** 30,
   noOpPayload: true,
+  keepsListing: true,
   votedFor: () => null,
   path: snapshotPathFault,
 };

@@ -6,11 +6,18 @@ import type {
   FoundSnapshot,
   PreparedSnapshot,
   SnapshotFile,
+  SnapshotFileName,
   SnapshotMeta,
   SnapshotReader,
   SnapshotWriter,
 } from '../../contracts.ts';
-import { byPathBytes, SnapshotPaths } from '../../snapshots/snapshot-path.ts';
+import { nameOf } from '../../snapshots/snapshot-listing.ts';
+import {
+  byPathBytes,
+  hasContent,
+  requireNoBytes,
+  SnapshotPaths,
+} from '../../snapshots/snapshot-path.ts';
 
 /** Readers give pieces of at most this many bytes, as the contract says. */
 const pieceBytes = 1024 * 1024;
@@ -62,6 +69,7 @@ export function foundInMemory(tagged: TaggedSnapshots): FoundSnapshot[] {
 }
 
 export class MemorySnapshotWriter implements SnapshotWriter {
+  readonly keepsListing = true;
   readonly #meta: SnapshotMeta;
   readonly #paths = new SnapshotPaths();
   readonly #files: SnapshotFile[] = [];
@@ -74,15 +82,16 @@ export class MemorySnapshotWriter implements SnapshotWriter {
   }
 
   async file(
-    file: { readonly path: string; readonly userMeta: Uint8Array | null },
+    file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<void> {
-    this.#paths.add(file.path);
+    this.#paths.addFile(file);
     const pieces: Uint8Array[] = [];
     for await (const piece of bytes) pieces.push(Uint8Array.from(piece));
+    if (!hasContent(file)) await requireNoBytes(file.path, pieces);
     const content = Buffer.concat(pieces);
     this.#content.set(file.path, content);
-    this.#files.push({ path: file.path, userMeta: file.userMeta, bytes: content.length });
+    this.#files.push({ ...nameOf(file), bytes: content.length });
   }
 
   async prepare(tag = ''): Promise<PreparedSnapshot> {

@@ -65,6 +65,7 @@ export class MemoryStaging implements StagingInstance {
     const commit = (prepared: PreparedSnapshot) =>
       this.#change({ snapshot: preparedContent(prepared) });
     return {
+      keepsListing: true,
       file: (file, bytes) => writer.file(file, bytes),
       prepare: async () => {
         const prepared = await writer.prepare();

@@ -8,6 +8,7 @@ export const rocksdbFamily: Family = engineFamily({
   // Its chunks have no checksums of their own.
   earlierVersions: ['2'],
   piecesVersion: '4',
+  listingVersion: '5',
   // A value goes through one Buffer and one WriteBatch, whose lengths are 32-bit.
   limits: { ...engineLimits, maxPayloadBytes: 2 ** 30 },
   // Loaded when one is opened, so commands on other families begin sooner.

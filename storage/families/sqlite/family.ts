@@ -6,6 +6,7 @@ export const sqliteFamily: Family = engineFamily({
   name: 'sqlite',
   formatVersion: '1',
   piecesVersion: '2',
+  listingVersion: '3',
   // SQLITE_MAX_LENGTH is 1e9 for a whole row, with the entry's header, the key and the checksum.
   limits: { ...engineLimits, maxPayloadBytes: 1_000_000_000 - 1024 },
   // Loaded when one is opened, so commands on other families begin sooner.

@@ -26,6 +26,13 @@ import type { LeafRun } from './leaf-run.ts';
 /** Indexes of a node: 64 leaves. */
 export const nodeIndexes = 4096n;
 
+/**
+ * Version 1 leaves out a snapshot's unlisted files, and knew no absent ones. Version 2 covers both.
+ * A state that has neither has the same digest in both versions.
+ */
+export type DigestVersion = 1 | 2;
+export const digestVersion = 2;
+
 /** BLAKE3 derive-key contexts; part of the format. */
 export const digestContexts = {
   leaf: 'quorumshift state digest v1 log leaf',
@@ -34,6 +41,8 @@ export const digestContexts = {
   meta: 'quorumshift state digest v1 metadata',
   fileBytes: 'quorumshift state digest v1 snapshot file bytes',
   file: 'quorumshift state digest v1 snapshot file',
+  unlisted: 'quorumshift state digest v2 unlisted snapshot file',
+  absent: 'quorumshift state digest v2 absent snapshot file',
   snapshot: 'quorumshift state digest v1 snapshot',
   root: 'quorumshift state digest v1 root',
 } as const;
@@ -190,7 +199,7 @@ export function metaDigest(meta: RaftMeta): Buffer {
   return hash(digestContexts.meta, encodeMeta(meta));
 }
 
-/** One file as the digest sees it. `hash` covers path, size, user metadata and bytes. */
+/** One file as the digest sees it. `hash` covers path, size, user metadata, listing and bytes. */
 export interface DigestedFile extends SnapshotFile {
   readonly hash: Buffer;
 }
@@ -231,11 +240,12 @@ export class SnapshotDigest {
     this.#open.bytes.update(bytes);
   }
 
-  root(): Buffer {
+  root(version: DigestVersion = digestVersion): Buffer {
     this.#endFile();
     if (this.#meta === null) return hash(digestContexts.snapshot, Uint8Array.of(0));
     const writer = new ByteWriter().u8(1).bytes(encodeSnapshotMeta(this.#meta));
-    writer.count(this.files.length).raw(Buffer.concat(this.files.map((file) => file.hash)));
+    const files = this.files.filter((file) => isDigested(file, version));
+    writer.count(files.length).raw(Buffer.concat(files.map((file) => file.hash)));
     return hash(digestContexts.snapshot, writer.finish());
   }
 
@@ -243,9 +253,13 @@ export class SnapshotDigest {
     if (this.#open === null) return;
     const { file, bytes } = this.#open;
     const content = Buffer.concat([encodeSnapshotFile(file), bytes.digestBuffer()]);
-    this.files.push({ ...file, hash: hash(digestContexts.file, content) });
+    this.files.push({ ...file, hash: hash(digestContexts[file.listing ?? 'file'], content) });
     this.#open = null;
   }
+}
+
+export function isDigested({ listing }: SnapshotFile, version: DigestVersion): boolean {
+  return version > 1 || listing !== 'unlisted';
 }
 
 export function rootDigest(parts: { log: Buffer; meta: Buffer; snapshot: Buffer }): Buffer {

@@ -5,6 +5,7 @@ import type { RaftMeta } from '../../contracts.ts';
 import { batchBytes, type EntryBatch } from '../../entry-batch.ts';
 import type { StateCounts, StateDigest, StateSection } from '../state-section.ts';
 import {
+  isDigested,
   LogDigest,
   metaDigest,
   rootDigest,
@@ -90,8 +91,12 @@ export class StateDigester {
       snapshot: this.#snapshot.root(),
     };
     const { files, meta: snapshot } = this.#snapshot;
+    const earlier = files.some((file) => !isDigested(file, 1)) && this.#snapshot.root(1);
     const digest = {
       root: rootDigest(parts).toString('hex'),
+      ...(earlier && {
+        rootOfVersion1: rootDigest({ ...parts, snapshot: earlier }).toString('hex'),
+      }),
       parts: {
         log: parts.log.toString('hex'),
         meta: parts.meta.toString('hex'),

@@ -30,7 +30,7 @@ import { ByteReader, ByteWriter } from './canonical-encoding.ts';
 export const imageMagic = Buffer.from('QSIMAGE\n', 'latin1');
 export const imageMajor = 1;
 /** The newest that is known. An image says 0 where it has no section of a later one. */
-export const imageMinor = 1;
+export const imageMinor = 2;
 export const preambleBytes = 16;
 export const frameHeaderBytes = 32;
 
@@ -44,8 +44,23 @@ export const Section = {
   FILE_BYTES: 7,
   /** Since minor version 1. */
   LEFT_OUT: 8,
+  /** Since minor version 2: in place of FILE, with the same content. */
+  UNLISTED_FILE: 9,
+  ABSENT_FILE: 10,
   END: 15,
 } as const;
+
+/** The section of a snapshot's file, by its `listing`. */
+export const listingSections = {
+  unlisted: Section.UNLISTED_FILE,
+  absent: Section.ABSENT_FILE,
+} as const;
+
+/** The lowest minor version that has the section. */
+export function minorOf(section: number): number {
+  if (section === Section.UNLISTED_FILE || section === Section.ABSENT_FILE) return 2;
+  return section === Section.LEFT_OUT ? 1 : 0;
+}
 
 /** The version of every section of this minor version. */
 export const sectionVersion = 1;

@@ -16,6 +16,7 @@ import {
   frameHeaderBytes,
   ignorableFlag,
   imageMinor,
+  minorOf,
   integrityContext,
   isBulk,
   lz4Flag,
@@ -234,7 +235,7 @@ function isKnown(frame: Frame, minor: number): boolean {
   const known = sections.includes(frame.section) && frame.version === sectionVersion;
   const isLeftOut = frame.section === Section.LEFT_OUT;
   const wanted = isLeftOut ? ignorableFlag : 0;
-  const isPlain = frame.flags === wanted && (!isLeftOut || minor > 0);
+  const isPlain = frame.flags === wanted && minor >= minorOf(frame.section);
   if (known && (isPlain || (frame.flags === lz4Flag && isBulk(frame.section)))) return true;
   if (minor > imageMinor && !known && (frame.flags & ignorableFlag) !== 0) return false;
   const what = `section ${frame.section} of version ${frame.version} with flags ${frame.flags}`;

@@ -9,6 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 
+import { fail } from '../../../core/errors.ts';
 import type {
   FoundSnapshot,
   Instance,
@@ -16,6 +17,11 @@ import type {
   SnapshotMeta,
   SnapshotReader,
 } from '../../contracts.ts';
+import {
+  lostSnapshotFile,
+  requireKept,
+  requireSupported,
+} from '../../snapshots/snapshot-listing.ts';
 import type { RecoverySides, Side } from './plan-recovery.ts';
 import type { NamedSnapshot } from './watermark.ts';
 
@@ -78,6 +84,9 @@ async function follow(
       await to.apply({ snapshot: prepared });
       return prepared;
     }
+    const reason = await lostSnapshotFile(from, to);
+    if (reason !== null)
+      throw fail('data.corrupt', { file: from.uris.snapshot, offset: 0, reason });
     await copy(published, to);
     return null;
   } finally {
@@ -105,8 +114,12 @@ export async function copySnapshot(from: Instance, to: Instance): Promise<void> 
 }
 
 async function copy(reader: SnapshotReader, to: Instance): Promise<void> {
+  requireSupported(reader);
   const writer = await to.snapshots.begin(reader.meta);
-  for (const file of reader.files) await writer.file(file, reader.read(file.path));
+  for (const file of reader.files) {
+    requireKept(writer, file);
+    await writer.file(file, reader.read(file.path));
+  }
   await to.apply({ snapshot: await writer.prepare() });
 }
 
@@ -136,8 +149,8 @@ function plain({ meta: { auxiliary, ...rest }, files }: Listed) {
   return { ...rest, values, files: files.map(outline) };
 }
 
-function outline({ path, bytes, userMeta }: SnapshotFile) {
-  return [path, bytes, userMeta && hex(userMeta)];
+function outline({ path, bytes, userMeta, listing }: SnapshotFile) {
+  return [path, bytes, userMeta && hex(userMeta), listing];
 }
 
 function hex(bytes: Uint8Array): string {

@@ -198,6 +198,7 @@ export class PairSnapshots implements SnapshotStorage {
     writers.mirror = await this.#onMirror((mirror) => this.#beginOn(mirror, meta));
     const { turn } = opening;
     return {
+      keepsListing: [primary, writers.mirror?.writer ?? primary].every((one) => one.keepsListing),
       file: (file, bytes) => turn.run(() => this.#write(writers, file, turn.until(bytes))),
       prepare: () => turn.prepare(() => this.#prepare(writers)),
       abort: async () => {

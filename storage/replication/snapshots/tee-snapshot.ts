@@ -1,10 +1,9 @@
 /** One snapshot written to both sides at once; each piece of bytes is held once. */
 import { BytePipe } from '../../bulk/byte-pipe.ts';
-import type { SnapshotWriter } from '../../contracts.ts';
+import type { SnapshotFileName, SnapshotWriter } from '../../contracts.ts';
 import { inTime } from '../mirror-limit.ts';
 
 type SnapshotBytes = Parameters<SnapshotWriter['file']>[1];
-type SnapshotFileName = Parameters<SnapshotWriter['file']>[0];
 
 export interface FileToBoth {
   readonly primary: SnapshotWriter;

@@ -19,6 +19,7 @@ import { defaultFamilies } from '../../../storage/families/registry.ts';
 import type { PathLock } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
+import { applyToInstance, type ModelSnapshot } from '../../../storage/testing/state-model.ts';
 import type { HostPlace } from './host-process.ts';
 import { called, replica } from './host-session.ts';
 
@@ -52,11 +53,11 @@ export class OwnStorageProcess {
   }
 
   /** Begins, and opens the storage if it has it. @returns why the host keeps it; else null */
-  async start(): Promise<string | null> {
+  async start({ wholeTree = false } = {}): Promise<string | null> {
     const { client, replica: name, uri } = this.#storage;
     const registration = { replica: name, uri, uris: undefined, create: true, client: 'test' };
     this.#request = new Promise((resolve) => (this.#asked = resolve));
-    const events = client.keep({ registration, schemes: ['local'] });
+    const events = client.keep({ registration, schemes: ['local'], wholeTree });
     this.#events = events;
     const { event, directory } = await new Promise<KeepResponse>((resolve, reject) => {
       events.on('error', reject);
@@ -103,6 +104,10 @@ export class OwnStorageProcess {
     const after = this.lastIndex ?? 0n;
     const entries = { after, batches: [batchOf(entriesOf(after + 1n, last))] };
     await this.#instance?.apply({ meta: { term: 1n }, entries });
+  }
+
+  async saveSnapshot(snapshot: ModelSnapshot): Promise<void> {
+    if (this.#instance !== null) await applyToInstance(this.#instance, { snapshot });
   }
 
   async close(): Promise<void> {

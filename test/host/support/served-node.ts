@@ -118,14 +118,14 @@ export class ServedNode {
     onTestFinished(() => node.#stopHost());
     await node.restartHost();
     await node.append();
-    const { give, call, end } = beginSnapshot(node.#client, 'n1', node.#epoch);
+    const { give, call, end } = beginSnapshot(node.client, 'n1', node.#epoch);
     give({ $case: 'end', value: { sequence: 1n, mutation: undefined } });
     call.end();
     expect(await end).toMatch(/^published/);
     return node;
   }
 
-  get #client(): StorageHostClient {
+  get client(): StorageHostClient {
     if (this.#running === null) throw new Error('the host is not running');
     return this.#running.client;
   }
@@ -158,10 +158,10 @@ export class ServedNode {
 
   /** Five more entries. */
   async append(): Promise<void> {
-    this.#epoch ||= (await openReplica(this.#client, 'n1')).epoch;
+    this.#epoch ||= (await openReplica(this.client, 'n1')).epoch;
     const mutation = appendMessage(this.#last, entriesOf(this.#last + 1n, this.#last + 5n));
     const request = { replica: replica('n1'), epoch: this.#epoch, sequence: 1n, mutation };
-    await called<object>((answer) => this.#client.writeOne(request, answer));
+    await called<object>((answer) => this.client.writeOne(request, answer));
     this.#last += 5n;
   }
 
@@ -172,7 +172,7 @@ export class ServedNode {
     expect(status).toMatchObject({ refusal: '', lastIndex: this.#last, snapshotIndex: 3n });
     expect(status.primary?.logUri).toContain(disk.uri);
     const range = { first: 1n, last: this.#last };
-    expect(await readEntries(this.#client, 'n1', range)).toEqual(entriesOf(1n, this.#last));
+    expect(await readEntries(this.client, 'n1', range)).toEqual(entriesOf(1n, this.#last));
   }
 
   get journal(): string {

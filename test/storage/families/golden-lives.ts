@@ -5,11 +5,12 @@ import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { copyState } from '../../../storage/image/copy-state.ts';
 import { snapshotOf, voteA } from '../../../storage/testing/conformance-env.ts';
+import { wholeTreeOf } from '../../../storage/testing/conformance-trees.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
 import { firstSteps } from './killed-writer.ts';
 
-export type GoldenLife = 'closed' | 'killed' | 'tables' | 'import' | 'large';
-export const goldenLives: readonly GoldenLife[] = ['closed', 'killed', 'tables', 'import', 'large'];
+export const goldenLives = ['closed', 'killed', 'tables', 'import', 'large', 'tree'] as const;
+export type GoldenLife = (typeof goldenLives)[number];
 
 const context = { files: nodeFileLayer };
 const payloadBytes = 32 * 1024;
@@ -105,6 +106,10 @@ export async function liveGolden(
       await instance.close();
       instance = await family.open(uris, 'read-write', context);
     }
+  }
+  if (life === 'tree') {
+    const index = (instance.state().snapshot?.lastIncludedIndex ?? 0n) + 1n;
+    await applyToInstance(instance, { snapshot: wholeTreeOf(index, 'golden') });
   }
   // Nearly all that is logged before a table is written (8 MiB).
   if (life === 'killed') for (let i = 0; i < 14; i += 1) await append(instance, 16);

@@ -1,5 +1,4 @@
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 
 import { crc32c } from '@node-rs/crc32';
 import { describe, expect, test } from 'vitest';
@@ -11,11 +10,9 @@ import { readImage } from '../../../storage/image/image-reader.ts';
 import { fileBytes } from '../../../storage/image/image-source.ts';
 import { importImage, verifyImage } from '../../../storage/image/transfer-image.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
-import { goldenStates } from './golden-states.ts';
+import { goldenPath as golden, goldenStates } from './golden-states.ts';
 import { framesOf, imageOfFrames } from './reframe.ts';
 import { imageOf, piecesOf, publishAndOpen, stageMemory } from './sample-state.ts';
-
-const golden = (name: string) => join('test/golden', `${name}-1.0`);
 
 describe.each(Object.entries(goldenStates))('the golden image "%s"', (name, make) => {
   test('is read as the state that it was made of, with the digest kept beside it [IMG-7]', async () => {
@@ -73,11 +70,11 @@ describe('an image of another version [IMG-4]', () => {
   });
 });
 
-/** Adds a frame of section 9 after RANGE. */
+/** Adds a frame of section 14 after RANGE. */
 function withUnknownSection(image: Buffer, flags: number): Buffer {
   const frames = framesOf(image);
   const stored = Buffer.from('from the future');
   const size = { contentBytes: stored.length, stored };
-  frames.splice(2, 0, { section: 9, version: 1, flags, sequence: null, ...size });
+  frames.splice(2, 0, { section: 14, version: 1, flags, sequence: null, ...size });
   return imageOfFrames(image, frames);
 }

@@ -6,7 +6,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { isErrno } from '../../../storage/files/durable-files.ts';
-import { goldenStates } from './golden-states.ts';
+import { goldenPath, goldenStates } from './golden-states.ts';
 import { imageOf } from './sample-state.ts';
 
 const directory = 'test/golden';
@@ -27,7 +27,7 @@ await mkdir(directory, { recursive: true });
 for (const [name, make] of Object.entries(goldenStates)) {
   const instance = await make();
   const { root, parts } = await digestInstance(instance);
-  await writeOnce(`${directory}/${name}-1.0.image`, await imageOf(instance));
+  await writeOnce(`${goldenPath(name)}.image`, await imageOf(instance));
   const text = `${JSON.stringify({ root, ...parts }, null, 2)}\n`;
-  await writeOnce(`${directory}/${name}-1.0.digest.json`, Buffer.from(text));
+  await writeOnce(`${goldenPath(name)}.digest.json`, Buffer.from(text));
 }

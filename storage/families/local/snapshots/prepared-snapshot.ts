@@ -6,6 +6,7 @@ import type { SnapshotFile } from '../../../contracts.ts';
 import { readSealed, writeSealed } from '../../../files/checksummed-json.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
 import {
+  absentNames,
   readAuxiliary,
   readTable,
   snapshotTagName,
@@ -40,7 +41,8 @@ export async function findPrepared(
     const table = tag === null ? null : await readTable(files, path);
     if (typeof tag !== 'string' || table === null || table instanceof QuorumshiftError) return null;
     const meta = { ...table.meta, auxiliary: await readAuxiliary(files, path) };
-    const stored = { path, meta, files: tableFiles(table) };
+    const listed = tableFiles(table);
+    const stored = { path, meta, files: listed, absent: await absentNames(files, path, listed) };
     return { ...stored, tag, measured: await measureFiles(files, stored) };
   } catch (error) {
     // It was being removed.

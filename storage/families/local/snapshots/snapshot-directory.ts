@@ -29,6 +29,10 @@ export const snapshotAuxiliaryFormat = 'quorumshift-snapshot-aux/1';
 /** Tag under which a snapshot was prepared, written last; not listed in its table either. */
 export const snapshotTagName = '__quorumshift_prepared';
 
+/** The listed names that were written as absent, if there are any; not listed in its table. */
+export const snapshotAbsentName = '__quorumshift_absent';
+export const snapshotAbsentFormat = 'quorumshift-snapshot-absent/1';
+
 /** A table lists each file with its metadata; a million files have some hundred MB. */
 const maxTableBytes = 1024 * 1024 * 1024;
 
@@ -44,10 +48,12 @@ export function snapshotIndex(name: string): bigint | null {
 }
 
 /** Names of the family's own at the top of a snapshot's tree. */
-const ownNames = [snapshotTableName, snapshotAuxiliaryName, snapshotTagName].flatMap((n) => [
-  n,
-  `${n}.tmp`,
-]);
+const ownNames = [
+  snapshotTableName,
+  snapshotAuxiliaryName,
+  snapshotTagName,
+  snapshotAbsentName,
+].flatMap((n) => [n, `${n}.tmp`]);
 
 export function isOwnName(name: string): boolean {
   return ownNames.includes(name);
@@ -71,6 +77,8 @@ export interface StoredSnapshot {
   readonly meta: SnapshotMeta;
   /** As its table lists them. */
   readonly files: readonly ListedFile[];
+  /** The listed names that need not be on disk. Any other that is missing was lost. */
+  readonly absent?: ReadonlySet<string>;
 }
 
 export interface FoundSnapshots {
@@ -103,7 +111,9 @@ export async function findSnapshots(files: FileLayer, directory: string): Promis
     return { current: null, names, warnings: [warning], fault: table };
   }
   const auxiliary = await readAuxiliary(files, path);
-  const current = { path, meta: { ...table.meta, auxiliary }, files: tableFiles(table) };
+  const listed = tableFiles(table);
+  const absent = await absentNames(files, path, listed);
+  const current = { path, meta: { ...table.meta, auxiliary }, files: listed, absent };
   return { current, names, warnings: indexWarning(path, newest, current.meta), fault: null };
 }
 
@@ -148,6 +158,27 @@ export async function readAuxiliary(files: FileLayer, directory: string): Promis
   // Of the shape that the writer gave it: its checksum is right.
   const json = (await readSealed(files, path, snapshotAuxiliaryFormat)) as AuxiliaryJson | null;
   return auxiliaryFromJson(json ?? {});
+}
+
+/**
+ * braft does not check that a listed name is on disk. In a snapshot that it may have written, the
+ * names that are missing now therefore count as absent. A tag or a list shows that we wrote it.
+ */
+export async function absentNames(
+  files: FileLayer,
+  directory: string,
+  listed: readonly ListedFile[],
+): Promise<Set<string>> {
+  const path = join(directory, snapshotAbsentName);
+  // Of the shape that the writer gave it: its checksum is right.
+  const written = (await readSealed(files, path, snapshotAbsentFormat)) as string[] | null;
+  const absent = new Set(written);
+  if (written !== null || (await files.stat(join(directory, snapshotTagName)))) return absent;
+  for (const { path: name } of listed) {
+    if (localPathProblem(name) !== null) continue;
+    if ((await files.stat(join(directory, name))) === null) absent.add(name);
+  }
+  return absent;
 }
 
 /** Bytes that are no UTF-8 become lone surrogates: names stay apart, and are refused as paths. */

@@ -17,7 +17,7 @@ import type {
 } from '../../../contracts.ts';
 import { removeTree } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
-import { isDirectoryPath } from '../../../snapshots/snapshot-path.ts';
+import { hasContent } from '../../../snapshots/snapshot-path.ts';
 import { syncTree } from '../sync-tree.ts';
 import { findPrepared, type TaggedSnapshot } from './prepared-snapshot.ts';
 import {
@@ -28,7 +28,7 @@ import {
   temporaryName,
   type StoredSnapshot,
 } from './snapshot-directory.ts';
-import { measureFiles } from './snapshot-files.ts';
+import { measureTree, type MeasuredTree } from './snapshot-files.ts';
 import { LocalSnapshotWriter } from './snapshot-writer.ts';
 
 /** Readers give pieces of at most this many bytes, as the contract says. */
@@ -123,19 +123,20 @@ export class SnapshotStore implements SnapshotStorage {
     if (tree === null) return null;
     tree.readers += 1;
     try {
-      return this.#reader(tree, await this.#steady(() => measureFiles(this.#files, tree.stored)));
+      return this.#reader(tree, await this.#steady(() => measureTree(this.#files, tree.stored)));
     } catch (error) {
       await this.#leave(tree);
       throw error;
     }
   }
 
-  #reader(tree: Tree, measured: readonly SnapshotFile[]): SnapshotReader {
+  #reader(tree: Tree, { files: measured, unsupported }: MeasuredTree): SnapshotReader {
     const listed = new Map(measured.map((file) => [file.path, file]));
     let open = true;
     return {
       meta: tree.stored.meta,
       files: measured,
+      unsupported,
       get treePath() {
         return tree.stored.path;
       },
@@ -155,14 +156,14 @@ export class SnapshotStore implements SnapshotStorage {
   ): AsyncGenerator<Buffer> {
     const instance = tree.stored.path;
     if (listed === undefined) throw fail('snapshot.file-missing', { instance, path });
-    if (isDirectoryPath(path)) return;
+    if (!hasContent(listed)) return;
     const file = await this.#steady(
       () => this.#files.open(join(tree.stored.path, path), 'read'),
       (opened) => opened.close(),
     );
     try {
-      for (let at = 0; ;) {
-        // One byte for what would come after the end.
+      for (let at = 0; at <= listed.bytes;) {
+        // One byte after the end shows that the file has grown. It may never stop growing.
         const expected = Math.max(listed.bytes - at, 1);
         const piece = Buffer.allocUnsafeSlow(Math.min(expected, pieceBytes));
         const got = await file.read(piece, 0, piece.length, at);
@@ -227,6 +228,7 @@ export class SnapshotStore implements SnapshotStorage {
       isCurrent: () => this.#draft === draft,
     });
     return {
+      keepsListing: true,
       file: (file, bytes) => writer.file(file, bytes),
       prepare: async (tag) => {
         const stored = await writer.prepare(tag ?? null);

@@ -3,20 +3,19 @@ import { dirname, join } from 'node:path';
 
 import { fail } from '../../../../core/errors.ts';
 import { decodeFileMeta } from '../../../braft-payloads/configuration.ts';
-import type { SnapshotMeta } from '../../../contracts.ts';
+import type { SnapshotFileName, SnapshotMeta } from '../../../contracts.ts';
 import { auxiliaryToJson, writeSealed } from '../../../files/checksummed-json.ts';
 import type { FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
 import { SnapshotDirectories } from '../../../snapshots/snapshot-directories.ts';
-import {
-  isDirectoryPath,
-  requireNoBytes,
-  SnapshotPaths,
-} from '../../../snapshots/snapshot-path.ts';
+import { nameOf, pathsThatAre } from '../../../snapshots/snapshot-listing.ts';
+import { hasContent, requireNoBytes, SnapshotPaths } from '../../../snapshots/snapshot-path.ts';
 import { encodeSnapshotTable } from '../format/messages.ts';
 import { writeProtobufFile } from '../format/protobuf-file.ts';
 import { writeSnapshotTag } from './prepared-snapshot.ts';
 import {
   localPathProblem,
+  snapshotAbsentFormat,
+  snapshotAbsentName,
   snapshotAuxiliaryFormat,
   snapshotAuxiliaryName,
   snapshotTableName,
@@ -37,7 +36,7 @@ export class LocalSnapshotWriter {
   readonly #options: SnapshotWriterOptions;
   readonly #paths = new SnapshotPaths();
   readonly #directories: SnapshotDirectories;
-  readonly #written: { path: string; userMeta: Uint8Array | null }[] = [];
+  readonly #written: SnapshotFileName[] = [];
 
   constructor(options: SnapshotWriterOptions) {
     this.#options = options;
@@ -46,7 +45,7 @@ export class LocalSnapshotWriter {
 
   /** @throws `snapshot.invalid-path`, `limit.exceeded` */
   async file(
-    file: { readonly path: string; readonly userMeta: Uint8Array | null },
+    file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<void> {
     const { path, userMeta } = file;
@@ -54,11 +53,11 @@ export class LocalSnapshotWriter {
     const reason = localPathProblem(path);
     if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
     requireFileMeta(path, userMeta);
-    const mode = this.#paths.add(path) ? 'create' : 'create-exclusive';
-    await this.#directories.makeFor(path);
-    if (isDirectoryPath(path)) await requireNoBytes(path, bytes);
+    const mode = this.#paths.addFile(file) ? 'create' : 'create-exclusive';
+    if (file.listing !== 'absent') await this.#directories.makeFor(path);
+    if (!hasContent(file)) await requireNoBytes(path, bytes);
     else await this.#write(join(this.#options.path, path), mode, bytes);
-    this.#written.push({ path, userMeta });
+    this.#written.push(nameOf(file));
   }
 
   #requireCurrent(): void {
@@ -96,6 +95,11 @@ export class LocalSnapshotWriter {
         value,
       });
     }
+    const absent = pathsThatAre('absent', this.#written);
+    if (absent.length > 0) {
+      const sealed = { format: snapshotAbsentFormat, value: absent };
+      await writeSealed(files, join(path, snapshotAbsentName), sealed);
+    }
     const listed = listedFiles(this.#written);
     const table = listed.map((file) => ({
       name: Buffer.from(file.path),
@@ -105,7 +109,7 @@ export class LocalSnapshotWriter {
     await writeProtobufFile(files, join(path, snapshotTableName), message);
     if (tag !== null) await writeSnapshotTag(files, path, tag);
     await files.syncDirectory(dirname(path));
-    return { path, meta, files: listed };
+    return { path, meta, files: listed, absent: new Set(absent) };
   }
 }
 

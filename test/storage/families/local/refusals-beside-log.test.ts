@@ -91,7 +91,7 @@ describe('snapshots [FAM-9]', () => {
   const snapshotOf = async (content: Content) =>
     (await opensAs({ ...logMeta1, ...content }, [1, 0])).snapshots.latest();
 
-  test('the largest number counts; listed files are read, others are not its', async () => {
+  test('the largest number counts; unlisted files are read too', async () => {
     const reader = await snapshotOf({
       [at(9, tableName)]: zeros(2),
       [at(10, tableName)]: table,
@@ -100,7 +100,10 @@ describe('snapshots [FAM-9]', () => {
       'snapshot/temp/half': Buffer.from('z'),
     });
     expect(reader?.meta.lastIncludedIndex).toBe(10n);
-    expect(reader?.files).toEqual([{ path: 'data', bytes: 1, userMeta: Buffer.alloc(0) }]);
+    expect(reader?.files).toEqual([
+      { path: 'data', bytes: 1, userMeta: Buffer.alloc(0) },
+      { path: 'unlisted', bytes: 1, userMeta: null, listing: 'unlisted' },
+    ]);
   });
 
   test.each<[string, Content]>([
@@ -160,9 +163,7 @@ describe('snapshots [FAM-9]', () => {
     },
   );
 
-  test('a listed file that is absent, or outside the tree: refused when the snapshot is opened', async () => {
-    const missing = await snapshotOf({ [at(10, tableName)]: table }).catch((e: unknown) => e);
-    expect(hasCode(missing, 'snapshot.file-missing')).toBe(true);
+  test('a listed file outside the tree: refused when the snapshot is opened', async () => {
     const outside = framed('0a04080a100312090a072e2e2f64617461');
     const escaping = await snapshotOf({
       [at(10, tableName)]: outside,

@@ -1,5 +1,6 @@
 /** braft lists whatever names a service gives, and services ask for them by the same text. */
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
@@ -108,16 +109,73 @@ test('names, directories and metadata come back as they were, through every fami
   }
 });
 
-test('what a snapshot does not list is named, and stays behind [FAM-9]', async () => {
-  const more = { forgotten: 'f', 'deep/forgotten': 'f', 'other/forgotten': 'f' };
-  const source = await replicaWith(listed, more);
-  const instance = await families.open(source, 'read-only', { files });
-  expect(instance.warnings).toContainEqual(
-    expect.stringContaining('does not list deep/forgotten, forgotten, other, so that is not part'),
-  );
-  expect(instance.hazards.join()).not.toContain('list');
-  const reader = await instance.snapshots.latest();
-  expect(reader?.files.some(({ path }) => path.includes('forgotten'))).toBe(false);
-  await reader?.close();
-  await instance.close();
+const inSnapshot = (replica: string, path = '') => join(root, replica, snapshotName, path);
+
+test('unlisted files, empty directories and absent names come back as they were [FAM-9] [EQ-1]', async () => {
+  const more = { forgotten: 'f', 'deep/forgotten': 'g', 'other/forgotten': 'h' };
+  const source = await replicaWith([...listed, 'remote/file'], more);
+  await mkdir(inSnapshot('a', 'hollow/inner'), { recursive: true });
+  const places = [
+    source,
+    await copied(source, 'rocksdb', 'b'),
+    await throughImage(families.expand(`rocksdb://${join(root, 'b')}`), 'c'),
+    await copied(families.expand(`sqlite://${join(root, 'c')}`), 'local', 'd'),
+  ];
+  expect(new Set(await Promise.all(places.map(rootOf))).size).toBe(1);
+  const namesIn = async (replica: string) =>
+    (await readdir(inSnapshot(replica), { recursive: true })).toSorted();
+  expect(await namesIn('d')).toEqual(['__quorumshift_absent', ...(await namesIn('a'))].toSorted());
+  for (const path of ['__raft_snapshot_meta', ...Object.keys(more)]) {
+    expect(await readFile(inSnapshot('d', path))).toEqual(await readFile(inSnapshot('a', path)));
+  }
+});
+
+test('each unlisted file and empty directory changes the digest [EQ-1]', async () => {
+  const source = await replicaWith(listed);
+  const digests = [await rootOf(source)];
+  for (const text of ['one', 'two']) {
+    await writeFile(inSnapshot('a', 'forgotten'), text);
+    digests.push(await rootOf(source));
+  }
+  await mkdir(inSnapshot('a', 'hollow'));
+  expect(new Set([...digests, await rootOf(source)]).size).toBe(4);
+});
+
+test('a file that a copy has lost is not taken for one of its absent names [FAM-9]', async () => {
+  const copy = await copied(await replicaWith([...listed, 'remote']), 'local', 'b');
+  await rm(inSnapshot('b', 'deep/x'));
+  await expect(rootOf(copy)).rejects.toMatchObject({ code: 'snapshot.file-missing' });
+});
+
+test.each([
+  ['a symbolic link', (path: string) => symlink('data', path)],
+  ['a pipe', async (path: string) => void execFileSync('mkfifo', [path])],
+  [
+    'a name that is not UTF-8',
+    (path: string) => writeFile(Buffer.from(`${path}\xff`, 'latin1'), ''),
+  ],
+])('%s is refused by a copy and an export, until it is removed [FAM-10]', async (_, make) => {
+  const source = await replicaWith(listed);
+  await mkdir(inSnapshot('a', 'odd'));
+  await make(inSnapshot('a', 'odd/entry'));
+  const message = expect.stringContaining(inSnapshot('a', 'odd/entry'));
+  const refusal = { code: 'snapshot.unsupported-file', message };
+  await expect(copied(source, 'local', 'b')).rejects.toMatchObject(refusal);
+  await expect(throughImage(source, 'c')).rejects.toMatchObject(refusal);
+  await rm(inSnapshot('a', 'odd'), { recursive: true });
+  await copied(source, 'local', 'd');
+});
+
+test('a family that does not know listings is refused them [FAM-9]', async () => {
+  const uris = await replicaWith(listed, { forgotten: 'f' });
+  const source = await families.open(uris, 'read-only', { files });
+  const staging = await families.stage(families.expand(`local://${root}/b`), { files });
+  const begin = staging.snapshot.bind(staging);
+  staging.snapshot = async (meta) => {
+    const { keepsListing: _, ...ofReleasedContract } = await begin(meta);
+    return ofReleasedContract;
+  };
+  const code = 'snapshot.listing-unsupported';
+  await expect(copyState(source, staging)).rejects.toMatchObject({ code });
+  await Promise.all([source.close(), staging.close()]);
 });
