@@ -1,4 +1,4 @@
-/** A faulty family: its store ignores removals, so truncated entries come back. */
+/** A faulty family: its store acknowledges writes, and keeps only its format. */
 import { engineFamily, engineLimits, type Family } from '../../../../library/storage.ts';
 import { openSqliteStore } from '../../../../storage/families/sqlite/engine.ts';
 
@@ -9,7 +9,10 @@ export const forgetfulFamily: Family = engineFamily({
   openStore: async (options) => {
     const store = await openSqliteStore(options);
     const write = store.write.bind(store);
-    store.write = ({ chunks, records, durable }) => write({ chunks, records, durable });
+    store.write = ({ records, durable }) => {
+      const format = [...records].filter(([name]) => name === 'format');
+      return write({ chunks: [], records: new Map(format), durable });
+    };
     return store;
   },
 });
