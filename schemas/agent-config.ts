@@ -77,6 +77,19 @@ export const adapterSchema = z.discriminatedUnion('kind', [
     timeoutSeconds: adapterTimeout,
   }),
   z.strictObject({
+    kind: z.literal('braft'),
+    peer: z
+      .string()
+      .regex(/^[\w.-]+:\d{1,5}(:\d+(:[01])?)?$/, 'must be a braft peer, such as "10.0.0.1:8100:0"')
+      .describe("This member's peer id. The agent connects to its address."),
+    group: z
+      .string()
+      .min(1)
+      .exactOptional()
+      .describe("braft's group id. Default: the cluster's name."),
+    timeoutSeconds: adapterTimeout,
+  }),
+  z.strictObject({
     kind: z.literal('exec'),
     status: adapterCommandSchema.describe(
       'Prints one JSON object: what the member reports of itself and its group.',

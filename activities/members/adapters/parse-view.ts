@@ -9,7 +9,12 @@ export const mostAnswerBytes = 256 * 1024;
 
 /** @param pick where in the answer the view is @throws Error saying what is wrong with it */
 export function parseView(text: string, pick: (answer: unknown) => unknown): RaftView {
-  const parsed = raftViewSchema.safeParse(pick(parseJson(text)));
+  return checkView(pick(parseJson(text)));
+}
+
+/** @throws Error saying what is wrong with it */
+export function checkView(view: unknown): RaftView {
+  const parsed = raftViewSchema.safeParse(view);
   if (parsed.success) return parsed.data;
   const reason = z.prettifyError(parsed.error).replaceAll('\n', ' ');
   throw new Error(`its response is not a valid member status: ${reason}`);

@@ -1,6 +1,7 @@
 /** Which adapter a member has, by the agent's configuration; the only list of their kinds. */
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { AdapterConfig, AgentConfig } from '../../../schemas/agent-config.ts';
+import { braftAdapter } from './braft-adapter.ts';
 import { execAdapter } from './exec-adapter.ts';
 import { httpAdapter } from './http-adapter.ts';
 import type { MemberAdapter, MemberAdapters } from './member-adapter.ts';
@@ -15,5 +16,6 @@ export function configuredAdapters({ clusters, replicas }: AgentConfig): MemberA
 }
 
 function adapterOf(config: AdapterConfig, replica: ReplicaName): MemberAdapter {
+  if (config.kind === 'braft') return braftAdapter(config, replica.cluster);
   return config.kind === 'http' ? httpAdapter(config) : execAdapter(config, replica);
 }

@@ -40,7 +40,9 @@ function page(port: number, node: { state: string; lines?: string[]; confIndex?:
   return `[kv]\r\n${other}${own}\r\n`;
 }
 
-describe('the commands for braft', () => {
+describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) => {
+  const isBuiltIn = kind === 'built-in adapter';
+  let transfer: { body: string; status: number };
   let directory: string;
   let server: Server;
   let port: number;
@@ -50,9 +52,13 @@ describe('the commands for braft', () => {
 
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'braft-member-'));
-    server = createServer(({ url }, response) => {
-      if (url === '/raft_stat/kv?console=1') response.end(shown);
-      else response.writeHead(404).end();
+    transfer = { body: '', status: 200 };
+    server = createServer((request, response) => {
+      if (request.url === '/raft_stat/kv?console=1') response.end(shown);
+      else if (request.url === '/CliService/transfer_leader') {
+        request.on('data', (bytes: Buffer) => (transfer.body += bytes.toString()));
+        request.on('end', () => response.writeHead(transfer.status).end('EBUSY'));
+      } else response.writeHead(404).end();
     }).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const address = server.address();
@@ -74,11 +80,13 @@ describe('the commands for braft', () => {
       roots: ['/data'],
       clusters: {
         kv: {
-          adapter: {
-            kind: 'exec',
-            status: command('status'),
-            transferLeadership: command('transfer', '--braft-cli', cli),
-          },
+          adapter: isBuiltIn
+            ? { kind: 'braft', peer: `127.0.0.1:${port}:0` }
+            : {
+                kind: 'exec',
+                status: command('status'),
+                transferLeadership: command('transfer', '--braft-cli', cli),
+              },
         },
       },
     });
@@ -143,18 +151,34 @@ describe('the commands for braft', () => {
     await expect(adapter.view()).rejects.toThrow(/names no node .* of group kv/);
   });
 
-  test('have braft_cli hand over, to whom the agent says, among the peers of the page', async () => {
+  test.runIf(isBuiltIn)('ask the node itself to transfer its leadership', async () => {
     shown = page(port, { state: 'LEADER' });
-    await writeFile(cli, `#!/bin/sh\necho "$@" > ${directory}/asked; exit 0\n`);
-    await chmod(cli, 0o755);
-    await adapter.transferLeadership?.('127.0.0.1:8102:0:0');
-    const asked = (await readFile(join(directory, 'asked'), 'utf8')).trim();
-    const flags = ['--group=kv', '--peer=127.0.0.1:8102:0:0', `--conf=${peers.join(',')}`];
-    expect(asked).toBe(`transfer_leader ${flags.join(' ')} --timeout_ms=3000 --max_retry=0`);
-
-    await writeFile(cli, '#!/bin/sh\necho EBUSY >&2; exit 255\n');
-    await expect(adapter.transferLeadership?.('127.0.0.1:8102:0:0')).rejects.toThrow(
-      /EBUSY\s+braft_cli transfer_leader failed: 255/,
-    );
+    await adapter.transferLeadership?.('127.0.0.1:8102:0');
+    const leader = `127.0.0.1:${port}:0:0`;
+    expect(JSON.parse(transfer.body)).toEqual({
+      group_id: 'kv',
+      leader_id: leader,
+      peer_id: peers[1],
+    });
+    transfer.status = 500;
+    await expect(adapter.transferLeadership?.('127.0.0.1:8102:0')).rejects.toThrow('500: EBUSY');
   });
+
+  test.runIf(!isBuiltIn)(
+    'have braft_cli hand over, to whom the agent says, among the peers of the page',
+    async () => {
+      shown = page(port, { state: 'LEADER' });
+      await writeFile(cli, `#!/bin/sh\necho "$@" > ${directory}/asked; exit 0\n`);
+      await chmod(cli, 0o755);
+      await adapter.transferLeadership?.('127.0.0.1:8102:0:0');
+      const asked = (await readFile(join(directory, 'asked'), 'utf8')).trim();
+      const flags = ['--group=kv', '--peer=127.0.0.1:8102:0:0', `--conf=${peers.join(',')}`];
+      expect(asked).toBe(`transfer_leader ${flags.join(' ')} --timeout_ms=3000 --max_retry=0`);
+
+      await writeFile(cli, '#!/bin/sh\necho EBUSY >&2; exit 255\n');
+      await expect(adapter.transferLeadership?.('127.0.0.1:8102:0:0')).rejects.toThrow(
+        /EBUSY\s+braft_cli transfer_leader failed: 255/,
+      );
+    },
+  );
 });
