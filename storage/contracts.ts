@@ -369,6 +369,14 @@ export interface Family {
    */
   stateOnDisk?(uris: InstanceUris, context: OpenContext): Promise<StateOnDisk | null>;
   /**
+   * The range of a log that another process is writing, for estimates. Takes no lock, and may fail
+   * if the files change meanwhile. Absent if only we write the family.
+   */
+  logRange?(
+    uris: InstanceUris,
+    context: OpenContext,
+  ): Promise<Pick<DurableState, 'firstIndex' | 'lastIndex'>>;
+  /**
    * The path of a snapshot that is newer than the one that the instance's opener knows: another
    * program has put it there. Null where none is; absent if only we write the family.
    * @param index last included index of the known snapshot; 0 for none

@@ -29,7 +29,7 @@ import { checkPrimary, checkRecord, type PreflightRequest } from './record-check
 import { checkReplacement } from './replacement-checks.ts';
 import { checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState } from './state-checks.ts';
-import { fileBytes, stateBytes } from './state-size.ts';
+import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -90,8 +90,10 @@ export async function preflight(
     const limit = 'it serves the replica, which has no mirror';
     const serves = await check('storage host', limit, async () => {
       const { primary, firstIndex, lastIndex, withProcess } = await requireServed(context, input);
+      entries = withProcess
+        ? await runningEntries(context, input.source)
+        : lastIndex - firstIndex + 1n;
       if (withProcess) return 'its process owns it, and hands it over when the migration starts';
-      entries = lastIndex - firstIndex + 1n;
       return `${primary?.family}, entries ${firstIndex}..${lastIndex}`;
     });
     if (serves) {
@@ -199,7 +201,7 @@ async function checkRunning(
   const { files, families } = context;
   const bytes = await fileBytes(files, ownPaths(families, input.source));
   await checkSpace(context, { input, bytes, check });
-  return { entries: '0', bytes };
+  return { entries: String(await runningEntries(context, input.source)), bytes };
 }
 
 /** Live migrations too: the storage host gives the mirror the access of the primary. */

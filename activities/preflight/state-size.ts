@@ -1,7 +1,8 @@
 /** How large a state is, for estimates and progress. */
 import { join } from 'node:path';
 
-import type { Instance } from '../../storage/contracts.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import type { FileLayer, FileStat } from '../../storage/files/file-layer.ts';
 
@@ -34,6 +35,20 @@ export async function fileBytes(files: FileLayer, paths: readonly string[]): Pro
   let bytes = 0;
   for await (const stat of statsBelow(files, paths)) if (stat.kind === 'file') bytes += stat.bytes;
   return bytes;
+}
+
+/** The entries of an instance that its Raft process has open; 0 if the family cannot tell. */
+export async function runningEntries(
+  { files, families }: { readonly files: FileLayer; readonly families: FamilyRegistry },
+  uris: InstanceUris,
+): Promise<bigint> {
+  const family = families.familyOf(uris);
+  // The process may rename or delete a segment while it is read.
+  for (let attempt = 0; attempt < 3; attempt += 1) {
+    const range = await family.logRange?.(uris, { files }).catch(() => undefined);
+    if (range !== undefined) return range.lastIndex - range.firstIndex + 1n;
+  }
+  return 0n;
 }
 
 /** How many files and directories are at `paths` and below. */

@@ -142,6 +142,14 @@ export async function stateOnDisk(
   return { ...stateOf(log, { meta, snapshot: found?.current?.meta ?? null }), lastTerm };
 }
 
+export async function logRange(files: FileLayer, directory: string) {
+  const { firstIndex, lastIndex } = await loadLog(files, directory, {
+    forWriting: true,
+    defersClosed: true,
+  });
+  return { firstIndex, lastIndex };
+}
+
 /** A log directory without log_meta, where nothing else lies either, is no instance. */
 async function requireSomething({ files, places, uris }: OpenLocalOptions): Promise<void> {
   if ((await occupiedPlaces(files, places, uris.groupId)) !== null) return;

@@ -23,7 +23,13 @@ import {
   refuseStaging,
   writeStagingMarker,
 } from '../../files/staging-marker.ts';
-import { openForWriting, openReadOnly, stateOnDisk, type OpenLocalOptions } from './engine.ts';
+import {
+  logRange,
+  openForWriting,
+  openReadOnly,
+  stateOnDisk,
+  type OpenLocalOptions,
+} from './engine.ts';
 import { encodeLogMeta } from './format/messages.ts';
 import { writeProtobufFile } from './format/protobuf-file.ts';
 import { logMetaName, parseLogName } from './format/segment-name.ts';
@@ -77,6 +83,7 @@ export function createLocalFamily(options: { readonly maxSegmentBytes: number })
     newerSnapshot,
     surveySnapshot: (uris, { files }) => surveySnapshot(files, localPlaces(uris).snapshot),
     stateOnDisk: (uris, { files }) => stateOnDisk({ files, uris, places: localPlaces(uris) }),
+    logRange: (uris, { files }) => logRange(files, localPlaces(uris).log),
     checkAhead: (uris, { files, checked }) =>
       checkSegmentsAhead(files, localPlaces(uris).log, checked),
     withdraw: withdrawMeta,
