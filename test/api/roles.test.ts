@@ -155,7 +155,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     const temporal = await sharedTemporal();
     await expect(
       ApiProcess.start(temporal, { authentication: 'off', listen: '0.0.0.0:0' }),
-    ).rejects.toThrow(/usage.invalid.*loopback interface alone/);
+    ).rejects.toThrow(/usage.invalid.*only on the loopback interface/);
     const open = await ApiProcess.start(temporal, { authentication: 'off' });
     try {
       expect(open.output).toContain('NO TOKEN');

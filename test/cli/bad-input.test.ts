@@ -169,7 +169,7 @@ describe('what a user gets wrong', () => {
       const { code, stderr } = await runCli([command, ...args, ...yes], { env: noTemporal });
       expect(code).toBe(7);
       expect(stderr).toContain('error [temporal.unavailable]');
-      expect(stderr).toContain('"status --local <replica>" works without');
+      expect(stderr).toContain('status --local <replica>" works without Temporal');
     },
   );
 

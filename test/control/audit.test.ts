@@ -68,12 +68,12 @@ describe('the audit log', () => {
   );
 
   test.each([
-    ['a line altered', "UPDATE audit SET reason = 'none' WHERE seq = 4", 'line 4: what it says'],
-    ['digests altered', "UPDATE audit SET digests = 'x' WHERE seq = 4", 'line 4: what it says'],
+    ['a line altered', "UPDATE audit SET reason = 'none' WHERE seq = 4", 'line 4: its content'],
+    ['digests altered', "UPDATE audit SET digests = 'x' WHERE seq = 4", 'line 4: its content'],
     [
       'a time altered',
       "UPDATE audit SET at = '2020-01-01T00:00:00.000Z' WHERE seq = 1",
-      'line 1: what it says',
+      'line 1: its content',
     ],
     ['a line removed', 'DELETE FROM audit WHERE seq = 4', 'line 4: it is numbered 5'],
     [
@@ -103,8 +103,8 @@ describe('the audit log', () => {
       const { lines, problem } = await verifyStore(store);
       expect(lines).toBe(3);
       expect(problem?.match(/line \d+: .{10}/g)).toEqual([
-        'line 4: what it sa',
-        'line 9: what it sa',
+        'line 4: its conten',
+        'line 9: its conten',
         'line 20: it is numb',
       ]);
     }));

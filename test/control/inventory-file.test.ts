@@ -282,7 +282,7 @@ describe('the rollouts of an inventory', () => {
       selectClusters(inventory, selection).clusters.map(({ cluster }) => cluster);
     expect(names({ labels: parseLabels(['env=prod,tier=1']) })).toEqual(['zeta']);
     expect(names({ clusters: ['10', 'zeta'] })).toEqual(['10', 'zeta']);
-    expect(() => names({ labels: { env: 'none' } })).toThrow(/nothing of its 2 clusters/);
+    expect(() => names({ labels: { env: 'none' } })).toThrow(/none of its 2 clusters/);
     expect(() => names({ clusters: ['kv'] })).toThrow(/"kv": the inventory has no cluster/);
     expect(() => parseLabels(['env'])).toThrow(/"env" selects no label/);
   });

@@ -37,7 +37,7 @@ describe('text of files', () => {
     [
       'half a unit of UTF-16',
       Buffer.from(`\u{feff}${text}`, 'utf16le').subarray(0, 9),
-      /UTF-16LE and is damaged/,
+      /UTF-16LE but is damaged/,
     ],
   ])('%s is refused, with its place', (_what, bytes, says) => {
     expect(() => decodeText(bytes)).toThrow(says);

@@ -14,8 +14,10 @@ test('docs/reference/command-line.md has every command and option (node scripts/
   expect(page).toBe(generated);
 });
 
-test('it explains every exit code', () => {
-  const [, explained = ''] = page.split('## Exit codes');
+test('the page of errors, to which it links, explains every exit code', () => {
+  expect(page).toContain('(errors.md#exit-codes)');
+  const errors = readFileSync(join(root, 'docs', 'reference', 'errors.md'), 'utf8');
+  const [, explained = ''] = errors.split('## Exit codes');
   for (const code of Object.values(exitCodes))
     expect(explained).toMatch(new RegExp(`^\\| ${code} `, 'm'));
 });

@@ -44,7 +44,7 @@ const goingBack: readonly Row[] = [
       toldToGoBack(one, 50_000);
       reports(one, 'n2', { rollingBack: true });
     },
-    waits('member', 'n2 goes back'),
+    waits('member', 'n2 is rolling back'),
   ],
   [
     'all go back, the newest first [CUT-5]',

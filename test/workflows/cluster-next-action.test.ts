@@ -79,7 +79,7 @@ const beginning: readonly Row[] = [
       one.order = ['n1'];
       one.transfer = { atMs: nowMs, from: 'n1', problem: null };
     },
-    waits('health', 'n1 leads'),
+    waits('health', 'n1 is the leader'),
   ],
   [
     'its successor is asked at once',
@@ -168,7 +168,7 @@ const moving: readonly Row[] = [
       change(one, 'n3', { raft: { ...raft('n3'), appliedIndex: '1' } });
       if (one.group) one.group = { ...one.group, maxLagEntries: 2 };
     },
-    waits('health', 'n3: it lacks 9 entries'),
+    waits('health', 'n3: it is 9 committed entries behind'),
   ],
   [
     'what was permitted is not permitted again at once',
@@ -272,7 +272,7 @@ const ending: readonly Row[] = [
     },
     { do: 'finalize' },
   ],
-  ['it has ten minutes', {}, (one) => finalizedAgo(one, 599_999), waits('member', 'retired')],
+  ['it has ten minutes', {}, (one) => finalizedAgo(one, 599_999), waits('member', 'finalizing')],
   ['and is then sent again', {}, (one) => finalizedAgo(one, 600_000), { do: 'finalize' }],
   [
     'all are final',

@@ -173,7 +173,7 @@ const taking: readonly Row[] = [
     { more: contested(view('copy', { lease: 2, recovery: { ...recovery, isRunning: true } })) },
     {
       do: 'wait-for-recovery',
-      waiting: expect.objectContaining({ reason: expect.stringContaining('ann@m1 recovers') }),
+      waiting: expect.objectContaining({ reason: expect.stringContaining('ann@m1 is recovering') }),
       untilMs: startMs + 10_000,
     },
   ],

@@ -164,7 +164,9 @@ describe.skipIf(missing('cpp'))('a store of the C++ client', () => {
     expect(await driver.append('log', [1, 2])).toBe('ok');
     expect(await driver.ok('range', 'votes')).toBe('1..2');
     const unknown = await driver.open('x', { socket, member: 'unknown' });
-    expect(unknown).toMatch(/^session.unknown-replica: .*kv\/unknown.* \(Add it to the host/);
+    expect(unknown).toMatch(
+      /^session.unknown-replica: .*kv\/unknown.* \(Add the replica to the storage host/,
+    );
     const long = await driver.open('x', { socket: `/${'x'.repeat(107)}`, member: 'local' });
     expect(long).toMatch(/^client.invalid-argument: .*at most 107 bytes/);
   });
