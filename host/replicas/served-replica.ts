@@ -388,6 +388,9 @@ export class ServedReplica {
   }
 
   async #reopen(): Promise<void> {
+    // The storage may have lost what was acknowledged just before it failed (CUT-12).
+    const isFirstTry = this.#refusal === null && !this.#isRewritten;
+    if (isFirstTry) await this.#serving.engine.watermark.advance().catch(() => {});
     // It has failed already; what matters is that its locks are gone.
     await this.#serving.instance.close().catch(() => {});
     try {
