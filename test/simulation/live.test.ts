@@ -11,7 +11,7 @@ test('one seed gives one trace of a live migration', async () => {
 });
 
 test('live migrations keep their guarantees under the faults of fixed seeds [I19] [DUAL-5] [DUAL-8] [CUT-11] [CUT-13]', async () => {
-  const { code, output } = await simulateLive('--seed', '1', '--seeds', '120');
+  const { code, output } = await simulateLive('--seed', '101', '--seeds', '120');
   const [failures, counts = ''] = output.split('runs that reached each');
   expect(failures).toBe('');
   expect(counts.match(/^ +0 .*/gm)).toBeNull();

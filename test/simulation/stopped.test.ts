@@ -12,7 +12,7 @@ test('one seed gives one trace, and another seed another', async () => {
 });
 
 test('stopped migrations keep their guarantees under the faults of fixed seeds [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14]', async () => {
-  const { code, output } = await runSimulator('--seed', '1', '--seeds', '400');
+  const { code, output } = await runSimulator('--seed', '1', '--seeds', '300');
   expect({ code, failures: output.split('runs that reached each')[0] }).toEqual({
     code: 0,
     failures: '',

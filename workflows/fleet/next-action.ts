@@ -123,7 +123,9 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
 
 function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
-  const again = whoBegins(failed, slotsOf(state));
+  // The member of a cluster whose workflow is gone still moves, so that cluster keeps its slots.
+  const lostFirst = failed.toSorted((a, b) => b.lost - a.lost);
+  const again = whoBegins(state.hasSecondRules ? failed : lostFirst, slotsOf(state));
   if (again.length === 0) return null;
   return toReadMachines(state, again) ?? { do: 'retry', clusters: namesOf(again) };
 }

@@ -70,7 +70,8 @@ function receiveEnd(
   nowMs: number,
 ): void {
   if (outcome === null) return;
-  const isDone = member.rollingBack || outcome === 'finalized' || outcome === 'partly';
+  const isBack = member.rollingBack && (outcome !== 'abandoned' || state.hasSecondRules);
+  const isDone = isBack || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over goes back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {

@@ -57,6 +57,8 @@ export async function migrateFleet(
       ? unpackFleet(request.state, nowMs, patched('reports-handed-over'))
       : new FleetState(request, nowMs);
   const log: FleetLog = new AuditLog(state, (asked) => applyRequest(state, fleetRequests, asked));
+  // Reports may have come with the start.
+  state.hasSecondRules = !patched('fleet-rules-3');
   serveFleet(state, log);
   CancellationScope.current().cancelRequested.catch(() => cancelFleet(state));
   return CancellationScope.nonCancellable(() => migrate(state, log));

@@ -31,7 +31,8 @@ export class LiveOperator extends Operator {
   readonly #machine: LiveMachine;
   readonly #model: LiveModel;
   #troubledLooks = 0;
-  /** The storage host has not answered the last promotion, which may have had its effect. */
+  /** A promotion that fails may have had its effect. */
+  #hasTried = false;
   #isUnanswered = false;
 
   constructor(server: Server, { input, machine, model }: Parts) {
@@ -53,7 +54,8 @@ export class LiveOperator extends Operator {
   async lookAtHost({ isCalm, nodeRuns }: { isCalm: boolean; nodeRuns: boolean }): Promise<boolean> {
     const shown = await this.show();
     if (shown === null) return true;
-    if (this.#isUnanswered && shown.migrationId === '') this.hasPromoted = true;
+    const isEnded = shown.migrationId === '' && this.status()?.outcome === 'abandoned';
+    this.hasPromoted ||= this.#hasTried && isEnded;
     this.#isUnanswered = false;
     const { reason = '', remedy = '' } = this.status()?.waiting ?? {};
     const advice = [...shown.next, remedy].filter((text) => text.includes('replica promote'));
@@ -85,6 +87,7 @@ export class LiveOperator extends Operator {
         return (this.hasPromoted = true);
       } catch (error) {
         this.#world.note('operator', `cannot promote the ${side}: ${messageOf(error)}`);
+        this.#hasTried = true;
         this.#isUnanswered = hasCode(error, 'host.unreachable');
         if (this.#isUnanswered) return false;
       }

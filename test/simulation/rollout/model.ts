@@ -111,6 +111,9 @@ export class Model {
     if (wrong !== undefined && outcome !== 'partly') {
       this.#world.violate('the outcome is wrong', `${outcome} does not hold for ${wrong.name}`);
     }
+    if (outcome === 'partly' && !this.#mayStop && this.#policy.deadlineSeconds === null) {
+      this.#world.violate('the outcome is wrong', 'partly, although nothing has failed');
+    }
     const [open] =
       [...this.#seen].find(([n, seen]) => seen.isOpen && !this.#leftOut.has(n.cluster)) ?? [];
     if (open === undefined) return;
