@@ -10,7 +10,7 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
-import { requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
+import { lostSnapshotFile, requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
 
 interface Freezing {
   readonly families: FamilyRegistry;
@@ -28,6 +28,8 @@ export async function freezeSnapshot(
 ): Promise<boolean> {
   if (!(await isChanging(freezing))) return false;
   const { instance, engine } = freezing.pair;
+  // The mirror's snapshot may be the only complete one.
+  if ((await lostSnapshotFile(engine.primary, engine.mirror)) !== null) return false;
   // To begin a snapshot ends the one that is being written, which must not be the client's.
   while (engine.snapshots.areWritten) await engine.snapshots.ended();
   const meta = instance.state().snapshot;
