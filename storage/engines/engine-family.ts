@@ -53,8 +53,8 @@ export interface EngineDefinition {
   /** Of a database that has had a large entry, in pieces (large-entries.ts). Absent: the same. */
   readonly piecesVersion?: string;
   /**
-   * Of a database whose snapshot has had unlisted or absent files; the highest version. Absent: that
-   * of pieces, which suits a family whose readers have always known such snapshots.
+   * Of a database whose snapshot has had unlisted or absent files; the highest version. Absent:
+   * that of pieces, which suits a family whose readers have always known such snapshots.
    */
   readonly listingVersion?: string;
   readonly limits: FamilyLimits;
