@@ -115,7 +115,8 @@ export const storedTreeCases: readonly ConformanceCase[] = [
       await first.close();
       await (await family.stage(uris, context)).publish();
       const instance = await family.open(uris, 'read-only', context);
-      const found = await dumpState(instance).finally(() => instance.close());
+      const found = await dumpState(instance);
+      await instance.close();
       deepStrictEqual(found, dumpModel({ ...emptyModel, firstIndex: 5n, snapshot }));
     },
   },

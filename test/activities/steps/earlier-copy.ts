@@ -16,9 +16,8 @@ export async function forgetDigestVersion(
   });
   await store.locked(async ({ record, write }) => {
     if (!record?.migration) throw new Error('no migration is in progress');
-    const results = record.migration.results.map(
-      ({ info: { digestVersion: _, ...info }, ...rest }) => ({ ...rest, info }),
-    );
+    const results = structuredClone(record.migration.results);
+    for (const { info } of results) delete info['digestVersion'];
     const next = { ...record, migration: { ...record.migration, results } };
     await write({ next, audit: { event: 'test', by: 'test', details: {} } });
   });
