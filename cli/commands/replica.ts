@@ -82,11 +82,12 @@ export async function finalize(
   const retired = await asked(socket, (client) =>
     client.finalize({ ...byHand(name), deletes, lost }),
   );
-  const gone = lost === true ? 'Data on a missing disk was not removed.' : 'No files of it remain.';
+  const gone =
+    lost === true ? 'Data on a missing disk was not removed.' : 'The previous primary is gone.';
   print(output, { replica: name, retired }, () =>
     [
       `${name} no longer has a mirror.`,
-      retired.length === 0 ? gone : `It is stored at ${retired.join(', ')}.`,
+      retired.length === 0 ? gone : `The previous primary was moved to ${retired.join(', ')}.`,
     ].join(' '),
   );
 }

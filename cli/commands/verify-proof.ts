@@ -1,7 +1,8 @@
 /** `quorumshift verify --proof`: compares an earlier proof with the present instances. */
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { checkProof, type ProofVerdict } from '../../storage/equivalence/check-proof.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
@@ -56,7 +57,13 @@ async function verdictOn(
 ): Promise<SideVerdict> {
   const places = await urisBehindFences({ files, families }, uris);
   if (places === null) return 'deleted';
-  const instance = await families.open(places, 'read-only', { files });
+  // A fence shows that the disk is mounted, so data that is missing behind it was deleted.
+  const isFenced = ownPaths(families, places).join() !== ownPaths(families, uris).join();
+  const instance = await families.open(places, 'read-only', { files }).catch((error: unknown) => {
+    if (isFenced && hasCode(error, 'instance.missing')) return null;
+    throw error;
+  });
+  if (instance === null) return 'deleted';
   try {
     return await withProgress('verify', (options) => checkProof(proof, instance, options));
   } finally {

@@ -26,7 +26,7 @@ export const migrationErrors = {
     ...refused,
     message: 'The fence at "{path}" is still needed: {actual}',
     remedy:
-      'Move the data that the fence names elsewhere first. Otherwise leave the fence, because a migration may still use the path.',
+      'Leave the fence in place. If it only guards data that you no longer need, move that data elsewhere and try again. The fence of a finalized source always stays (docs/operate/cleanup.md).',
   },
   'location.missing': {
     ...needsOperator,

@@ -51,11 +51,13 @@ describe('verify --proof', () => {
 
   afterEach(() => rm(root, { recursive: true }));
 
-  test('both as they were; one is parked behind its fence [EQ-3] [CUT-9]', async () => {
+  test('both as they were; one is parked behind its fence, and then deleted [EQ-3] [CUT-9]', async () => {
     const path = join(root, 'sqlite');
     const owner = { replica: 'kv/n1', migration: 'm1' };
     await fencePath(files, { path, parked: parkedName(path, 'm1-target') }, owner);
     expect(await verdict()).toMatchObject({ code: 0, source: 'as-proven', target: 'as-proven' });
+    await rm(parkedName(path, 'm1-target'), { recursive: true });
+    expect(await verdict()).toMatchObject({ code: 0, source: 'as-proven', target: 'deleted' });
   });
 
   test('one was written on, the other has dropped what was proven [EQ-3]', async () => {
