@@ -51,7 +51,8 @@ function absoluteIfPath(module: string): string {
 
 async function familiesOf(module: string): Promise<Family[]> {
   const specifier = module.startsWith('/') ? pathToFileURL(module).href : module;
-  const exported: object = await import(/* @vite-ignore */ specifier).catch((cause: unknown) => {
+  const loading = import(/* @vite-ignore */ specifier) as Promise<object>;
+  const exported = await loading.catch((cause: unknown) => {
     const reason = messageOf(cause).split('\n')[0] ?? '';
     throw fail('family.module-invalid', { module, reason }, { cause });
   });

@@ -81,7 +81,11 @@ async function withCopy(
   });
   await staging.publish();
   const copy = await family.open(uris, 'read-write', context);
-  await body(copy).finally(() => copy.close());
+  try {
+    await body(copy);
+  } finally {
+    await copy.close();
+  }
   const reopened = await family.open(uris, 'read-only', context);
   try {
     deepStrictEqual(await dumpState(reopened), dumpModel(subject.model));

@@ -39,9 +39,9 @@ export function familyCheck(options: FamilyCheckOptions): CheckGroup[] {
   ]);
   const bootstraps = pairs.map(({ primary, mirror }) => ({
     name: `bootstrap from ${primary.name} to ${mirror.name}`,
-    cases: moveCases.map(({ name, run }) => ({
-      name,
-      run: () => run(envOf(primary), envOf(mirror)),
+    cases: moveCases.map((one) => ({
+      name: one.name,
+      run: () => one.run(envOf(primary), envOf(mirror)),
     })),
   }));
   const dualWrites = pairs.map((pair, index) => {
@@ -55,10 +55,13 @@ export function familyCheck(options: FamilyCheckOptions): CheckGroup[] {
     const share = storeCases.filter((_case, i) => i % pairs.length === index);
     return {
       name: `dual write to ${pair.primary.name} with the mirror ${pair.mirror.name}`,
-      cases: share.map(({ name, run }) => ({ name, run: () => run(env) })),
+      cases: share.map((one) => ({ name: one.name, run: () => one.run(env) })),
     };
   });
-  const alone = conformanceCases.map(({ name, run }) => ({ name, run: () => run(envOf(family)) }));
+  const alone = conformanceCases.map((one) => ({
+    name: one.name,
+    run: () => one.run(envOf(family)),
+  }));
   return [{ name: 'storage contract', cases: alone }, ...bootstraps, ...dualWrites];
 }
 

@@ -7,6 +7,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeProof, readProof, writeProof } from '../../../storage/equivalence/proof.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { fileBytes } from '../../../storage/image/image-source.ts';
+import { verifyImage } from '../../../storage/image/transfer-image.ts';
 import { sampleInstance } from '../image/sample-state.ts';
 
 let directory: string;
@@ -50,3 +52,18 @@ test('a proof file that was altered is refused; an absent one is none', async ()
   await expect(readProof(nodeFileLayer, path)).rejects.toMatchObject({ code: 'data.corrupt' });
   expect(await readProof(nodeFileLayer, join(directory, 'absent.json'))).toBeNull();
 });
+
+test.for([
+  [1, 'full-1.0'],
+  [2, 'whole-tree-1.2'],
+] as const)(
+  'the golden proof of format %i is read, and has its state’s digest',
+  async ([version, state]) => {
+    const proof = await readProof(nodeFileLayer, `test/golden/proof-${version}.json`);
+    const { digest } = await verifyImage(fileBytes(nodeFileLayer, `test/golden/${state}.image`));
+    expect(proof).toMatchObject({
+      format: `quorumshift-proof/${version}`,
+      source: { digest: digest.root },
+    });
+  },
+);

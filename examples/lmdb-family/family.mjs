@@ -2,7 +2,7 @@
 // does not depend on the database: locking, staging, snapshots, term and vote, and the log's rules.
 import { engineFamily, engineLimits } from 'quorumshift/storage';
 
-import { LmdbStore } from './store.js';
+import { LmdbStore } from './store.mjs';
 
 /** @type {import('quorumshift/storage').Family} */
 export const lmdbFamily = engineFamily({

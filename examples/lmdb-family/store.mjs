@@ -64,8 +64,8 @@ export class LmdbStore {
     // Unlike a plain transaction, a child transaction is undone if its callback throws.
     await database.childTransaction(() => {
       if (remove !== undefined) {
-        for (const key of [...database.getKeys(chunkRange(remove.from, remove.to))])
-          database.removeSync(key);
+        const keys = Array.from(database.getKeys(chunkRange(remove.from, remove.to)));
+        for (const key of keys) database.removeSync(key);
       }
       for (const { key, value } of rows) {
         if (value === null) database.removeSync(key);
