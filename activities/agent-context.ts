@@ -1,4 +1,4 @@
-/** What an agent's activities work with. */
+/** The context that an agent's activities share. */
 import { fail } from '../core/errors.ts';
 import { contractVersion } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
@@ -17,14 +17,14 @@ export interface AgentContext {
   readonly config: AgentConfig;
   /** Persisted uuid of this machine's agent. */
   readonly agentId: string;
-  /** Tells this agent from its clone (core/migration/clone-detection.ts). */
+  /** Distinguishes this agent from its clone (core/migration/clone-detection.ts). */
   readonly runsOn?: { readonly computer: string; readonly process: string };
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
   /** Searches the processes of the machine for open files. */
   readonly findHolders: typeof findHolders;
   readonly now: () => Date;
-  /** How members are asked: as the configuration says, or as a simulation does. */
+  /** Queries members: the configured adapters, or those of a simulation. */
   readonly memberAdapter: MemberAdapters;
   readonly log: Log;
 }
@@ -32,10 +32,7 @@ export interface AgentContext {
 /** One attempt of an activity: its number, counted from 1, and how it reports progress. */
 export interface Attempt {
   readonly attempt: number;
-  /**
-   * With it another process can report to Temporal that this attempt has died
-   * (orphaned-attempts.ts).
-   */
+  /** Lets another process report to Temporal that this attempt has died (orphaned-attempts.ts). */
   readonly taskToken: Uint8Array;
   readonly signal: AbortSignal;
   heartbeat(progress: StepProgress): void;
@@ -69,7 +66,9 @@ export function checkAddressee(context: AgentContext, request: Addressee): void 
   }
 }
 
-/** Of whichever migration the record names, owning it or ended last. */
+/**
+ * The view of the migration that the record names: the one that owns it, or the last that ended.
+ */
 export function presentView(record: BindingRecord): BindingView {
   return viewOf(record, record.migration?.id ?? record.lastEnded?.id ?? '');
 }

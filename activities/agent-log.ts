@@ -11,21 +11,21 @@ import type { Attempt } from './agent-context.ts';
 export interface LoggedWork {
   readonly replica: ReplicaName;
   readonly migrationId: string;
-  /** A phase, or what is done that is none. */
+  /** A phase, or the name of an action that is not a phase. */
   readonly what: string;
   /** The beginning of long work is logged too. */
   readonly isLong?: boolean;
 }
 
-/** What it came to; null: nothing worth a line. */
+/** The outcome; null if it is not worth logging. */
 export interface Told {
   readonly says: string;
   readonly parts?: Readonly<Record<string, string | number | null>>;
-  /** It needs somebody's look. */
+  /** An operator should look at it. */
   readonly isWrong?: boolean;
 }
 
-/** In the sentence; the parts always have it. */
+/** The duration to show in the message; the structured fields always include it. */
 const shownMs = 1000;
 
 export async function logged<Answer>(

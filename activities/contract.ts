@@ -17,12 +17,14 @@ import type { OperatorRecovery } from '../storage/binding/migration/operator-rec
 import type { JournalSummary } from '../storage/binding/record/journal-summary.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 
-/** Named by every activity that touches a machine: a mismatch is refused before any effect. */
+/**
+ * Every activity that touches a machine names its agent. A mismatch is refused before any effect.
+ */
 export interface Addressee {
   readonly contractVersion: number;
   /** The agent's persisted uuid. */
   readonly agentId: string;
-  /** Only the agent on this computer may act; absent: any that has the id. */
+  /** Only the agent on this computer may act. If absent, any agent with the id may. */
   readonly computer?: string;
   readonly replica: ReplicaName;
 }
@@ -39,7 +41,7 @@ export interface Finding {
   readonly limit: string;
   /** Empty when ok. */
   readonly remedy: string;
-  /** The registry's, where it failed with one; absent in histories of before. */
+  /** The error code, if the check failed with one. Absent in older histories. */
   readonly code?: string;
 }
 
@@ -47,7 +49,7 @@ export interface PreflightAnswer {
   readonly findings: readonly Finding[];
   readonly entries: string;
   readonly bytes: number;
-  /** How it would be moved. */
+  /** How the replica would be migrated. */
   readonly mode: MigrationMode;
 }
 
@@ -61,7 +63,7 @@ export interface OwnActivityRequest {
   readonly expectedLease: number;
 }
 
-/** The approvable fact: a proof by its digest, in the generation it was made for. */
+/** What an operator approves: a proof's digest, and the generation that it was made for. */
 export interface ProofName {
   readonly digest: string;
   readonly generation: number;
@@ -74,7 +76,7 @@ export interface BindingView {
   readonly migrationId: string | null;
   readonly phase: Phase | null;
   readonly direction: Direction;
-  /** Absent in histories of before. */
+  /** Absent in older histories. */
   readonly mode?: MigrationMode;
   /** Highest step number that has begun. */
   readonly step: number;
@@ -82,16 +84,16 @@ export interface BindingView {
   /** Log URI of the primary, and the tag that it is parked under. */
   readonly primary: { readonly log: string; readonly parkedTag: string | null };
   readonly rollingBack: boolean;
-  /** The migration that ended last; absent in histories of before. */
+  /** The migration that ended last; absent in older histories. */
   readonly lastEnded?: string | null;
   /**
-   * An operator has taken the replica on its machine (`quorumshift recover`), no workflow since.
-   * Only `readBinding` answers it, and not that of earlier releases.
+   * Set if an operator has taken over the replica on its machine (`quorumshift recover`) and no
+   * workflow has since. Only `readBinding` returns it, and not in earlier releases.
    */
   readonly recovery?: OperatorRecovery;
 }
 
-/** The last pause or limit that was requested for a migration, by any workflow. */
+/** The last pause or throttle that was requested for a migration, by any workflow. */
 export interface RequestedControl {
   readonly paused: boolean;
   readonly bytesPerSecond: number | null;
@@ -112,20 +114,22 @@ export interface StepRequest extends Addressee {
   readonly step: number;
   /** For `swap` under a policy of manual approval: what was approved. */
   readonly approved?: ProofName;
-  /** For `swap`, Unix time: the end of the window in which it was allowed. Absent: no end. */
+  /**
+   * For `swap`, Unix time: the end of the window in which it was allowed. If absent, it never ends.
+   */
   readonly notAfterMs?: number;
-  /** Who approved the cutover, or ended the soak. Absent: the policy did. */
+  /** Who approved the cutover, or ended the soak. If absent, the policy did. */
   readonly decidedBy?: string;
 }
 
-/** Of a replica that soaks under this lease. */
+/** Identifies a replica that is in its soak under this lease. */
 export interface SoakRequest extends Addressee {
   readonly migrationId: string;
   readonly lease: number;
 }
 
 export interface SoakAnswer {
-  /** Null: it serves as it should. */
+  /** Null if the replica serves correctly. */
   readonly failure: string | null;
 }
 
@@ -180,42 +184,44 @@ export interface HostActivities extends StepActivities {
   decideAccept(request: AcceptRequest): Promise<StepAnswer>;
 }
 
-/** Of the member that lies on the agent's own machine. */
+/** The state of the member on the agent's own machine. */
 export interface MemberAnswer {
-  /** Null where its adapter got no answer; `problem` says why. */
+  /** Null if the adapter got no response; `problem` gives the reason. */
   readonly raft: RaftView | null;
   readonly problem: string | null;
-  /** Its binding record; null where it has none. */
+  /** The member's binding record, or null if it has none. */
   readonly binding: BindingView | null;
   /** Other replicas that stop when its process does. */
   readonly sharesProcessWith: readonly ReplicaName[];
 }
 
-/** The agent's uuid where it is pinned. */
+/** Includes the agent's uuid if that is pinned. */
 export interface MemberRequest extends Omit<Addressee, 'agentId'> {
   readonly agentId: string | null;
 }
 
 export interface TransferRequest extends MemberRequest {
-  /** Raft id of the member that shall lead. */
+  /** Raft id of the member that is to lead. */
   readonly to: string;
 }
 
-/** What `doctor` asks of an agent. */
+/** The agent's response to `doctor`. */
 export interface MachineAnswer extends PingAnswer {
-  /** Of the agent's release. */
+  /** The agent's release. */
   readonly version: string;
   /** Its clock, milliseconds since 1970. */
   readonly nowMs: number;
   /** The URI schemes of its families. Absent from agents that have only the built-in ones. */
   readonly schemes?: readonly string[];
-  /** Of what it has on the machine: permissions, roots, hooks. */
+  /** Checks of the agent's setup on the machine: permissions, roots, hooks. */
   readonly findings: readonly Finding[];
 }
 
 export interface ListReplicasRequest {
   readonly contractVersion: number;
-  /** `<cluster>/<member>`: those after it, by name. Null: from the first. */
+  /**
+   * Lists the replicas whose names sort after this `<cluster>/<member>`. Null starts at the first.
+   */
   readonly after: string | null;
   readonly limit: number;
 }
@@ -223,9 +229,9 @@ export interface ListReplicasRequest {
 /** A replica that the machine's state directory knows. */
 export interface HostedReplica {
   readonly replica: ReplicaName;
-  /** Null: a directory without a record. */
+  /** Null for a directory without a record. */
   readonly primary: BindingView['primary'] | null;
-  /** Of the primary, all three; absent without one, and from agents of before. */
+  /** The primary's three URIs. Absent if there is no primary, and from older agents. */
   readonly uris?: InstanceUris;
   readonly phase: Phase | null;
   readonly migrationId: string | null;
@@ -237,31 +243,31 @@ export interface ReplicaPage {
   readonly replicas: readonly HostedReplica[];
   /** Where the next page begins; null at the end. */
   readonly next: string | null;
-  /** On the machine. */
+  /** The number of replicas on the machine. */
   readonly total: number;
 }
 
 export interface ListProofsRequest {
   readonly contractVersion: number;
   readonly replica: ReplicaName;
-  /** The name of a file: those older than it. Null: from the newest. */
+  /** Lists the files older than the file of this name. Null starts at the newest. */
   readonly after: string | null;
   readonly limit: number;
 }
 
-/** A proof, or what a comparison found that was none: a file of the replica's `proofs/`. */
+/** A file in the replica's `proofs/`: a proof, or the report of a comparison that failed. */
 export interface ProofFile {
   readonly file: string;
   readonly kind: 'proof' | 'report';
   readonly bytes: number;
-  /** Of a proof: what it is named by; null for a report, and for a file that is damaged. */
+  /** The digest that identifies a proof; null for a report or a damaged file. */
   readonly digest: string | null;
-  /** ISO 8601, UTC; null where `digest` is. */
+  /** ISO 8601, UTC; null if `digest` is null. */
   readonly createdAt: string | null;
 }
 
 export interface ProofPage {
-  /** The newest first, by migration: what names say. */
+  /** Newest first, by the migration number in the file names. */
   readonly files: readonly ProofFile[];
   /** Where the next page begins; null at the end. */
   readonly next: string | null;
@@ -284,7 +290,7 @@ export interface ProofPart {
 export interface ListJournalRequest {
   readonly contractVersion: number;
   readonly replica: ReplicaName;
-  /** Number of a line: those before it. Null: from the newest. */
+  /** Lists the lines before this line number. Null starts at the newest. */
   readonly before: number | null;
 }
 
@@ -315,17 +321,17 @@ export interface ControlActivities {
   readMachine(): Promise<MachineAnswer>;
   listReplicas(request: ListReplicasRequest): Promise<ReplicaPage>;
   listProofs(request: ListProofsRequest): Promise<ProofPage>;
-  /** Null where there is no such file. */
+  /** Null if there is no such file. */
   readProof(request: ReadProofRequest): Promise<ProofPart | null>;
   listJournal(request: ListJournalRequest): Promise<JournalPage>;
-  /** Null where no storage host serves the replica. */
+  /** Null if no storage host serves the replica. */
   readLatency(request: LatencyRequest): Promise<ReplicaLatency | null>;
   readBinding(request: Addressee): Promise<BindingView | null>;
   setControl(request: ControlRequest): Promise<void>;
-  /** Asks the member itself, through the adapter of the agent's configuration. */
+  /** Queries the member itself, through the adapter of the agent's configuration. */
   readMember(request: MemberRequest): Promise<MemberAnswer>;
   /**
-   * Asked of the leader's own agent. Answers when the transfer was requested, not when it is done.
+   * Runs on the leader's agent. Returns when the transfer has been requested, not when it is done.
    */
   transferLeadership(request: TransferRequest): Promise<void>;
 }
@@ -334,7 +340,7 @@ export type { ClusterResult, FleetCluster, FleetPage };
 
 /** A line of the audit log, written before the change that it describes (I18). */
 export interface AuditEntry {
-  /** The same id is written once. */
+  /** An id is written only once. */
   readonly id: string;
   readonly by: string;
   readonly action: string;
@@ -354,24 +360,24 @@ export type WindowAnswer =
   | { readonly open: true; readonly closesInMs: number | null }
   | { readonly open: false; readonly opensInMs: number | null };
 
-/** How a workflow stands, from the server itself, not from visibility. */
+/** A workflow's status, read from the server itself rather than from visibility. */
 export interface RunAnswer {
   readonly workflowId: string;
   readonly state: 'running' | 'closed' | 'absent';
-  /** Of a cluster's or a fleet's rollout, from its memo. */
+  /** The id of a cluster or fleet rollout, from its memo. */
   readonly rolloutId: string | null;
 }
 
 export interface ScheduleAnswer {
   readonly exists: boolean;
-  /** Runs that did not begin within the catch-up window, ever. */
+  /** The total number of runs that did not start within the catch-up window. */
   readonly missed: number;
   readonly nextAtMs: number | null;
 }
 
-/** Activities on `quorumshift-store`, where the control plane's own store lies. */
+/** Activities on `quorumshift-store`, which run on the machine that has the control store. */
 export interface StoreActivities {
-  /** Of the immutable snapshot with this digest. */
+  /** Reads a page of the pinned configuration with this digest. */
   readFleetPage(request: {
     readonly snapshot: string;
     readonly from: number;
@@ -388,9 +394,9 @@ export interface StoreActivities {
     readonly atMs: number;
   }): Promise<WindowAnswer>;
   /**
-   * Notes durably that a fleet's rollout has begun, once; `fresh` the first time. So a run that
-   * follows one that was terminated knows that clusters may be under way.
-   * @throws `rollout.conflict` when the id was used with another snapshot
+   * Durably records, once, that a fleet rollout has begun, and returns `fresh` the first time. A
+   * run that follows a terminated run thus knows that clusters may be in progress.
+   * @throws `rollout.conflict` when the id was used with another pinned configuration
    */
   openRollout(request: {
     readonly fleet: string;
@@ -407,7 +413,7 @@ export interface StoreActivities {
     readonly rolloutId: string;
     readonly clusters: readonly string[];
   }): Promise<ClusterResult[]>;
-  /** By the id that the server has of it. */
+  /** Takes the schedule's id on the server. */
   describeSchedule(request: { readonly schedule: string }): Promise<ScheduleAnswer>;
   describeRuns(request: { readonly workflowIds: readonly string[] }): Promise<RunAnswer[]>;
 }

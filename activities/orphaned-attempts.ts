@@ -1,11 +1,10 @@
 /**
- * Reports attempts that died with a killed agent. Temporal would notice them only after the
- * heartbeat time-out of 30 s. So each attempt leaves its task token beside the record. An agent
- * that starts reports the attempts from before it as failed, and Temporal schedules them again at
- * once.
+ * Reports attempts that died with a killed agent. Temporal would detect them only after the
+ * heartbeat time-out of 30 s. So each attempt leaves its task token beside the record. At startup,
+ * an agent reports the earlier attempts as failed, and Temporal schedules them again at once.
  *
- * If an earlier agent is still alive, nothing is lost: the next attempt raises the fencing token,
- * and the earlier one is superseded.
+ * If an earlier agent is still alive, nothing is lost, because the next attempt raises the fencing
+ * token, and the earlier one is superseded.
  */
 import { dirname } from 'node:path';
 
@@ -18,8 +17,8 @@ import type { FileLayer } from '../storage/files/file-layer.ts';
 const maxTokenBytes = 64 * 1024;
 
 /**
- * An attempt of a recovery has no task (worker/recovery/recover-replica.ts). Then the token that a
- * killed agent has left stays, for the next agent to report.
+ * A recovery attempt has no task (worker/recovery/recover-replica.ts). The token that a killed
+ * agent left is then kept for the next agent to report.
  */
 export async function noteAttempt(
   files: FileLayer,

@@ -1,4 +1,6 @@
-/** The border between activities and Temporal: an attempt's context, and errors as failures. */
+/**
+ * The boundary between activities and Temporal: an attempt's context, and the mapping of errors.
+ */
 import { Context } from '@temporalio/activity';
 import { ApplicationFailure, CancelledFailure } from '@temporalio/common';
 
@@ -7,10 +9,12 @@ import { systemFailure } from '../storage/files/system-errors.ts';
 import type { Attempt } from './agent-context.ts';
 import type { StepProgress } from './contract.ts';
 
-/** Well below the heartbeat time-out of 30 s, so that one late beat is no lost attempt. */
+/**
+ * Well below the heartbeat time-out of 30 s, so that one late heartbeat does not fail the attempt.
+ */
 const heartbeatMs = 5_000;
 
-/** Makes an activity of `work`: its attempt beats by itself, its errors become failures. */
+/** Wraps `work` as an activity that sends heartbeats and converts errors to Temporal failures. */
 export function asActivity<Request, Answer>(
   work: (request: Request, attempt: Attempt) => Promise<Answer>,
 ): (request: Request) => Promise<Answer> {

@@ -1,4 +1,4 @@
-/** Pause and rate limit, written where running bulk work reads them. */
+/** Writes the pause and throttle to the file that running bulk work reads. */
 import { replicaText } from '../../core/ids.ts';
 import { writeControl } from '../../storage/binding/record/control-file.ts';
 import { checkAddressee, recordStore, type AgentContext } from '../agent-context.ts';

@@ -1,6 +1,6 @@
 /**
- * The control worker's one activity: it delivers a fleet's signals to its clusters, as any client
- * would. `workflows/fleet/signal-batches.ts` says why the fleet does not send them itself.
+ * The control worker's only activity: it delivers a fleet's signals to its clusters, as any client
+ * would. `workflows/fleet/signal-batches.ts` explains why the fleet does not send them itself.
  */
 import { status } from '@grpc/grpc-js';
 import { Context } from '@temporalio/activity';
@@ -11,21 +11,22 @@ export interface SignalToSend {
   readonly workflowId: string;
   readonly name: string;
   readonly args: readonly unknown[];
-  /** A uuid. The server takes a signal once, however often an attempt repeats it. */
+  /** A uuid. The server accepts a signal once, however often an attempt repeats it. */
   readonly requestId: string;
 }
 
 export interface SignalActivities {
   /**
-   * All at once, so one for each workflow. It fails only if it knows of none how it has fared.
-   * @returns for each, whether a workflow took it; null: not known, it is to be sent again
+   * Sends all signals concurrently, so pass at most one per workflow. Fails only if the outcome of
+   * every signal is unknown.
+   * @returns for each signal, whether a workflow accepted it; null if unknown, so it must be resent
    */
   sendSignals(request: { readonly signals: readonly SignalToSend[] }): Promise<(boolean | null)[]>;
 }
 
 /**
- * Of an attempt's time: for so long one workflow that is not reached holds up the answers of all.
- * What is sent after the attempt's end could arrive after the order that follows.
+ * The fraction of an attempt's time for which an unreachable workflow may delay all results. A
+ * signal sent after the attempt has ended could arrive after the next order.
  */
 const sendingShare = 0.3;
 

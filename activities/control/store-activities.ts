@@ -1,4 +1,4 @@
-/** Activities on `quorumshift-store`: what workflows keep in, and read from, the control store. */
+/** Activities on `quorumshift-store`, through which workflows read and write the control store. */
 import { Context } from '@temporalio/activity';
 import {
   ScheduleNotFoundError,
@@ -13,16 +13,16 @@ import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
 
-/** Each is a call to the server; more at once only wait there. */
+/** Each is a call to the server, where additional concurrent calls would only queue. */
 const describedAtOnce = 8;
 
-/** A server that does not answer within this is asked again by the next attempt. */
+/** If the server does not respond within this time, the next attempt repeats the call. */
 const askTimeoutMs = 5_000;
 
 export interface StoreContext {
   readonly store: ControlStore;
   readonly client: Client;
-  /** Whether anybody is notified. Otherwise notices are not stored. */
+  /** Whether notifications have a recipient. If not, they are not stored. */
   readonly notifies: boolean;
 }
 
@@ -47,7 +47,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
   };
 }
 
-/** The same for each attempt of one activity, so that a repeated one is one notice. */
+/** The same for every attempt of an activity, so that a retry does not notify twice. */
 function noticeId({ kind }: Notice): string {
   const { workflowExecution, activityId } = Context.current().info;
   const { workflowId = '', runId = '' } = workflowExecution ?? {};

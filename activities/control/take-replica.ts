@@ -63,16 +63,16 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
 }
 
 /**
- * Pause and limit that an earlier run of this migration has left on the machine, or null. So a
- * migration that is taken over stays paused and limited. The file may still have those of an
- * earlier migration, whose leases are smaller.
+ * The pause and throttle that an earlier run of this migration left on the machine, or null. They
+ * keep a migration paused and throttled when it is taken over. The file may still hold the values
+ * of an earlier migration, whose leases are smaller.
  */
 async function controlOf(
   store: RecordStore,
   migrationId: string,
 ): Promise<RequestedControl | null> {
   const { files, directory } = store;
-  // A file that cannot be read holds no request that anyone could follow.
+  // An unreadable file holds no request that could be obeyed.
   const found = await readControl(files, directory).catch(() => null);
   if (found === null || found.order.lease < (await firstLease(store, migrationId))) return null;
   const { paused, bytesPerSecond } = found;
@@ -80,8 +80,8 @@ async function controlOf(
 }
 
 /**
- * Source and target can be recorded, and belong to no other replica. @throws `uri.invalid`,
- * `instance.named-by-record`
+ * Checks that source and target can be recorded, and belong to no other replica.
+ * @throws `uri.invalid`, `instance.named-by-record`
  */
 export async function requireFree(context: AgentContext, input: MigrationInput): Promise<void> {
   const { files, families } = context;

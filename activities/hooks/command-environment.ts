@@ -1,6 +1,6 @@
-/** What an operator's command sees of the agent's environment. */
+/** The part of the agent's environment that an operator's command sees. */
 
-/** Variables that commands need to find programs and to speak the operator's language. */
+/** Variables that commands need to find programs and to use the operator's language. */
 const passedVariables = [
   'PATH',
   'HOME',
@@ -13,7 +13,7 @@ const passedVariables = [
   'TMPDIR',
 ];
 
-/** `added`, and the few variables that every command gets: the agent's own may hold secrets. */
+/** Returns `added` plus a few standard variables. The agent's other variables may hold secrets. */
 export function commandEnvironment(
   added: Readonly<Record<string, string>>,
 ): Record<string, string> {

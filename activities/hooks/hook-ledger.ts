@@ -1,10 +1,10 @@
 /**
- * The ledger of a replica's hooks. It names the session of processes of the last hook, and is
- * written before the hook can do anything (OPS-7). So a restarted agent knows whether that hook
- * still runs.
+ * The ledger of a replica's hooks. It records the process session of the last hook, and is written
+ * before the hook can do anything (OPS-7). A restarted agent can therefore tell whether that hook
+ * is still running.
  *
- * A session is known by its first process: pid, start time and boot. Its id is not given away while
- * any of its processes lives, whatever groups they form.
+ * A session is identified by its first process: pid, start time and boot. The kernel does not reuse
+ * the session id while any of its processes is alive, whatever groups they form.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -15,12 +15,12 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { refuseNewerFormat } from '../../storage/files/format-name.ts';
 import { processStat } from '../../storage/os/process-info.ts';
 
-/** As stored; `gone` once the whole session has been seen to have ended. */
+/** The stored form. `gone` is set once the whole session is known to have ended. */
 export interface HookLedger {
   readonly format: 'quorumshift-hooks/1';
   readonly hook: string;
   readonly replica: string;
-  /** Of the first process, and the session's id. */
+  /** The pid of the first process, which is also the session id. */
   readonly pid: number;
   /** Ticks since boot, as in /proc/<pid>/stat. */
   readonly startTicks: string;
@@ -30,7 +30,7 @@ export interface HookLedger {
 
 const maxLedgerBytes = 64 * 1024;
 
-/** Between two looks at /proc while waiting; one look takes about a millisecond. */
+/** The interval between scans of /proc while waiting. A scan takes about a millisecond. */
 const pollMs = 20;
 
 /** From SIGTERM to SIGKILL: time for a script to clean up. */
@@ -40,7 +40,7 @@ export async function readLedger(files: FileLayer, path: string): Promise<HookLe
   const bytes = await readWhole(files, path, maxLedgerBytes);
   if (bytes === null) return null;
   try {
-    // Written whole by writeLedger alone: its shape is its own.
+    // Only writeLedger writes the file, and always in full, so its shape can be trusted.
     const ledger = JSON.parse(bytes.toString('utf8')) as HookLedger;
     refuseNewerFormat(path, ledger, 'quorumshift-hooks/1');
     if (ledger.format === 'quorumshift-hooks/1') return ledger;
@@ -59,7 +59,7 @@ export async function writeLedger(
   await writeDurably(files, path, Buffer.from(`${JSON.stringify(ledger)}\n`));
 }
 
-/** What identifies a process that has just begun; null when it has ended already. */
+/** Identifies a process that has just started; null if it has already exited. */
 export async function identify(
   pid: number,
 ): Promise<Pick<HookLedger, 'pid' | 'startTicks' | 'bootId'> | null> {
@@ -67,9 +67,7 @@ export async function identify(
   return found && { pid, startTicks: found.startTicks, bootId: await readBootId() };
 }
 
-/**
- * Processes of the session that are alive; none after a reboot, nor when its id has a new owner.
- */
+/** The session's live processes. There are none after a reboot, or if its id has been reused. */
 export async function livingProcesses(ledger: HookLedger): Promise<number[]> {
   if (ledger.gone || ledger.bootId !== (await readBootId())) return [];
   const first = await processStat(ledger.pid);
@@ -84,7 +82,7 @@ export async function livingProcesses(ledger: HookLedger): Promise<number[]> {
 }
 
 /**
- * Waits until the session has ended; whether it has, within `timeoutMs`.
+ * Waits for the session to end, and returns whether it did so within `timeoutMs`.
  * @throws the signal's reason
  */
 export async function waitUntilGone(
@@ -101,11 +99,13 @@ export async function waitUntilGone(
   return true;
 }
 
-/** SIGTERM to every process of the session, after the grace SIGKILL; resolves when all are gone. */
+/**
+ * Sends SIGTERM to the session, then SIGKILL after the grace period. Resolves when all are gone.
+ */
 export async function killSession(ledger: HookLedger, graceMs = defaultGraceMs): Promise<void> {
   signalAll(await livingProcesses(ledger), 'SIGTERM');
   if (await waitUntilGone(ledger, graceMs)) return;
-  // Again and again: a process may have begun another one in between.
+  // Repeat, because a process may have started another in the meantime.
   do signalAll(await livingProcesses(ledger), 'SIGKILL');
   while (!(await waitUntilGone(ledger, pollMs)));
 }

@@ -1,9 +1,8 @@
 /**
- * What an operator's command prints: two files beside the ledger, of which only the end is kept.
+ * The output of an operator's command: two files beside the ledger, of which only the end is kept.
  *
- * The command appends (`O_APPEND`), so its file can be cut under it: what it prints next goes to
- * the new end. What it prints between the reading of the end and the cut is lost from the file, and
- * nothing else.
+ * The command appends (`O_APPEND`), so its file can be truncated while it runs, and later output
+ * goes to the new end. Only the output between reading the tail and truncating is lost.
  */
 import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
@@ -14,20 +13,22 @@ export interface HookOutput {
   readonly stderr: FileHandle;
 }
 
-/** What is kept of each stream: a screenful, to see why a command failed. */
+/** How much of each stream is kept: a screenful, to see why a command failed. */
 const keptBytes = 64 * 1024;
 
-/** Beyond this a file is cut while the command runs: much more than is kept, so that it is rare. */
+/**
+ * Above this size a file is truncated while the command runs. It is large, so that this is rare.
+ */
 const longBytes = 1024 * 1024;
 
-/** Between two looks at the files: a loop that prints writes some megabytes meanwhile. */
+/** The interval between size checks. A loop that prints writes a few megabytes in this time. */
 const lookMs = 20;
 
 /** Enough for the lines that say why a command failed. */
 const tailBytes = 4096;
 
 export async function openOutput(ledgerPath: string): Promise<HookOutput> {
-  // For appending: a process left behind and the next command may share the file.
+  // Append, because a leftover process and the next command may share the file.
   const stdout = await open(`${ledgerPath}.stdout`, 'a+');
   try {
     return { stdout, stderr: await open(`${ledgerPath}.stderr`, 'a+') };
@@ -37,11 +38,11 @@ export async function openOutput(ledgerPath: string): Promise<HookOutput> {
   }
 }
 
-/** Keeps the files short while `running` does, and cuts them to what is kept at its end. */
+/** Keeps the files short until `running` settles, and then truncates them to their tails. */
 export async function keptShort<T>(output: HookOutput, running: () => Promise<T>): Promise<T> {
   const ended = new AbortController();
   const cutting = cutWhileLong(output, ended.signal);
-  // It is awaited once the command has ended: until then its failure keeps nothing.
+  // This is awaited once the command has ended. Until then, a failure has no effect.
   cutting.catch(() => {});
   try {
     return await running();
@@ -59,7 +60,7 @@ async function cutWhileLong(output: HookOutput, ended: AbortSignal): Promise<voi
   }
 }
 
-/** Without giving way between the calls: what is printed meanwhile is lost. */
+/** Does not yield between the calls, because output written in between is lost. */
 function cut({ fd }: FileHandle, beyondBytes: number): void {
   const { size } = fstatSync(fd);
   if (size <= beyondBytes) return;

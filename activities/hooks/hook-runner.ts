@@ -1,9 +1,9 @@
 /**
  * Runs an operator's commands, one at a time for each replica (OPS-7).
  *
- * The command begins as a gate: a shell in a session of its own that waits for a line, and only
+ * The command starts as a gate: a shell in a session of its own that waits for a line, and only
  * then becomes the command. The ledger is durable before the line is sent. If the agent dies in
- * between, the gate reads the end of its input and ends. So no command runs that is not recorded.
+ * between, the gate reads end-of-file and exits, so an unrecorded command never runs.
  *
  * The command prints to files beside the ledger. A pipe would lose its reader if the agent died,
  * and the command would be killed at its next line. `hook-output.ts` keeps the files short.
@@ -30,7 +30,7 @@ export interface HookRun {
   readonly replica: string;
   readonly command: string;
   readonly args: readonly string[];
-  /** Added to the few variables that every command gets: the agent's own may hold secrets. */
+  /** Added to the few variables that every command gets. The agent's others may hold secrets. */
   readonly env: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly ledgerPath: string;
@@ -38,7 +38,7 @@ export interface HookRun {
   /** Ends the command as a time-out does. */
   readonly signal?: AbortSignal;
   /**
-   * Runs the launch: look, spawn, record, open the gate. A step gives its guard, so that a late
+   * Runs the launch: check, spawn, record, open the gate. A step passes its guard, so that a late
    * attempt launches nothing and two attempts do not launch at once (OPS-5).
    */
   readonly guard?: <T>(launch: () => Promise<T>) => Promise<T>;
@@ -58,14 +58,15 @@ export interface PreviousHook {
   readonly ledgerPath: string;
 }
 
-/** Of each, what an error's message carries. */
+/** How much of each stream an error message includes. */
 const messageCharacters = 400;
 
 const gateScript = 'read go && exec "$@"';
 
 /**
- * Runs the command to its end. A process that it leaves behind in its session is left alone, but
- * keeps the next hook from starting: a start command must hand over to a supervisor, or `setsid`.
+ * Runs the command to completion. A process that it leaves behind in its session is left alone, but
+ * prevents the next hook from starting. A start command must hand over to a supervisor, or
+ * `setsid`.
  * @throws `hook.still-running`, `hook.failed` (exit code, signal or time-out); the signal's reason
  */
 export async function runHook(run: HookRun): Promise<HookResult> {
@@ -92,8 +93,8 @@ export async function runHook(run: HookRun): Promise<HookResult> {
 }
 
 /**
- * Waits for a hook that an earlier agent launched; whether it is gone, within `timeoutMs`.
- * @throws the signal's reason: an agent that has to end does not wait for what a hook left
+ * Waits for a hook that an earlier agent launched, and returns whether it ended within `timeoutMs`.
+ * @throws the signal's reason, so that an agent that must exit does not wait for leftover processes
  */
 export async function waitForPreviousHook(
   previous: PreviousHook & { readonly timeoutMs: number; readonly signal?: AbortSignal },
@@ -102,7 +103,7 @@ export async function waitForPreviousHook(
   return ledger === null || waitUntilGone(ledger, previous.timeoutMs, previous.signal);
 }
 
-/** Ends what is left of the hook before, and returns once it is gone. */
+/** Kills the remaining processes of the previous hook, and returns once they are gone. */
 export async function killPreviousHook(
   previous: PreviousHook & { readonly graceMs?: number },
 ): Promise<void> {
@@ -119,7 +120,7 @@ async function launchHook(run: HookRun, output: HookOutput): Promise<Launched> {
   const { hook, replica, files, ledgerPath } = run;
   const previous = await readLedger(files, ledgerPath);
   if (previous !== null) await requireGone(run, previous);
-  // Not before: until here the files are those of the hook that was still running.
+  // Not earlier, because until now the files belonged to the hook that was still running.
   for (const file of [output.stdout, output.stderr]) await file.truncate(0);
   const child = spawnGate(run, output);
   await started(run, child);
@@ -153,7 +154,7 @@ function spawnGate({ command, args, env }: HookRun, output: HookOutput): ChildPr
     env: commandEnvironment(env),
     stdio: ['pipe', output.stdout.fd, output.stderr.fd],
   });
-  // A command that ends without reading its input is no failure.
+  // A command that exits without reading its input has not failed.
   child.stdin?.on('error', () => {});
   return child;
 }
@@ -170,7 +171,7 @@ async function started(run: HookRun, child: ChildProcess): Promise<void> {
   }
 }
 
-/** How it ended, in words. The ledger then says so, if nothing of the session is left. */
+/** Describes how the command ended. If its session is empty, the ledger records the end. */
 async function waitForEnd(run: HookRun, child: ChildProcess, ledger: HookLedger): Promise<string> {
   const interrupted = await exitOrInterrupt(run, child);
   if (interrupted !== null) await killSession(ledger, run.graceMs);

@@ -8,10 +8,10 @@ import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
 
-/** What a hook printed last, in a result: enough to see, far below the history's limits. */
+/** How much of a hook's last output a result includes; far below the history's limits. */
 const shownOutputCharacters = 500;
 
-/** A step that runs `hook` with the URIs of the instance that the replica is (to be) on. */
+/** A step that runs `hook` with the URIs of the instance that the replica is or will be on. */
 export function hookStep(hook: HookName, side: 'source' | 'target'): StepBody {
   return async ({ context, store, guard, attempt, phase }) => {
     const { migration } = guard;
@@ -32,11 +32,14 @@ interface MigrationHook {
   readonly migration: MigrationState;
   readonly phase: Phase;
   readonly signal: AbortSignal;
-  /** Runs the launch under the record's lock, if the migration still stands there (OPS-5). */
+  /** Runs the launch under the record's lock, if the migration is still at that step (OPS-5). */
   readonly effect: <T>(launch: () => Promise<T>) => Promise<T>;
 }
 
-/** Null when none is configured. @throws `hook.still-running`, `hook.failed` */
+/**
+ * Returns null if the hook is not configured.
+ * @throws `hook.still-running`, `hook.failed`
+ */
 export async function runHookOf(
   context: AgentContext,
   asked: MigrationHook,
@@ -48,7 +51,7 @@ export async function runHookOf(
   const ledgerPath = store.directory.hooks;
   const { files } = context;
   const timeoutMs = configured.timeoutSeconds * 1000;
-  // A hook of a killed agent may still run: wait for it, then name it (OPS-7).
+  // A hook of a killed agent may still be running. Wait for it, then report it (OPS-7).
   await waitForPreviousHook({ files, ledgerPath, timeoutMs, signal });
   return runHook({
     hook,

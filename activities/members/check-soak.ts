@@ -1,5 +1,6 @@
 /**
- * Checks, during the soak, whether a migrated replica serves. It is no step and changes nothing.
+ * Checks, during the soak, whether a migrated replica serves. It is not a step, and changes
+ * nothing.
  */
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -11,8 +12,8 @@ import { runHookOf } from '../hooks/hook-step.ts';
 
 /**
  * Runs the probe and, for a live replica, compares the append latency with its limit.
- * @throws `host.unreachable`, `hook.still-running`; `record.superseded` when the migration does not
- *   soak, or is another lease's
+ * @throws `host.unreachable`, `hook.still-running`; `record.superseded` when the migration is not
+ *   in its soak, or belongs to another lease
  */
 export async function checkSoak(
   context: AgentContext,
@@ -37,7 +38,7 @@ export async function checkSoak(
   }
 }
 
-/** Null where appends are fast enough, or nothing is asked for. */
+/** Null if appends are fast enough, or no limit is set. */
 async function slowness(
   { config }: AgentContext,
   { mode, input }: MigrationState,

@@ -96,7 +96,7 @@ function sameProcess({ replicas }: AgentConfig, replica: ReplicaName): ReplicaNa
     .map(([name]) => parseReplica(name));
 }
 
-/** The agent is named where it is pinned. */
+/** The request names the agent only if it is pinned. */
 function checkMemberAddressee(context: AgentContext, request: MemberRequest): void {
   checkAddressee(context, { ...request, agentId: request.agentId ?? context.agentId });
 }

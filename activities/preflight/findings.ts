@@ -1,10 +1,10 @@
-/** The findings of a preflight, one check after another; what fails says what to do. */
+/** Collects the findings of a preflight, one check at a time. A failed check includes a remedy. */
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import type { Finding } from '../contract.ts';
 
 /**
- * What does not refuse a migration, but the operator should know before it
+ * A problem that does not block a migration, but that the operator should know about beforehand
  * (core/migration/warnings.ts).
  */
 export interface Warning {
@@ -12,7 +12,9 @@ export interface Warning {
   readonly remedy: string;
 }
 
-/** Measures and notes; whether it is as it must be. A failure of `measure` is the finding. */
+/**
+ * Runs and records a check, and returns whether it passed. An error of `measure` is the finding.
+ */
 export type Check = (
   name: string,
   limit: string,
@@ -31,7 +33,7 @@ export function gatherFindings(): { readonly findings: readonly Finding[]; reado
   };
 }
 
-/** What to do where a check itself refuses, rather than what it calls. */
+/** Remedies for failures that a check raises itself, rather than the code that it calls. */
 const remedies: Readonly<Record<string, string>> = {
   root: 'create or mount it, or correct "roots" in the agent’s configuration',
   'families loaded':
@@ -74,7 +76,7 @@ async function finding(
   }
 }
 
-/** A check of a place has the place behind its name. */
+/** The name of a location's check ends with the location. */
 function remedyOf(check: string): string | undefined {
   return remedies[check.replace(/( in)? \/.*$/s, '')];
 }

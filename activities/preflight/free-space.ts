@@ -1,4 +1,4 @@
-/** Preflight: the bytes and the inodes that the file systems of a target have left. */
+/** Preflight: checks the free bytes and inodes on the target's file systems. */
 import { statfs } from 'node:fs/promises';
 
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -11,7 +11,7 @@ import { fileCount } from './state-size.ts';
 /** For the directories, fences, stamps, temporary files and engine files of any target. */
 export const spareInodes = 32;
 
-/** No family cuts a log into smaller files than braft's segments. */
+/** No family splits a log into smaller files than braft's segments. */
 const bytesPerLogFile = 8 * 1024 * 1024;
 
 /** @param options.bytes the size of the state */
@@ -33,7 +33,7 @@ export async function checkSpace(
   });
 }
 
-/** @returns what the fullest of the directories' file systems has, in words */
+/** @returns a description of the free space on the fullest of the directories' file systems */
 export async function requireFreeBytes(paths: readonly string[], needed: number): Promise<string> {
   const found = await Promise.all(paths.map((path) => statfs(path)));
   const free = Math.min(...found.map(({ bavail, bsize }) => bavail * bsize));

@@ -1,4 +1,4 @@
-/** Preflight: that the commands which a migration will run are there, and can be run. */
+/** Preflight: checks that the commands that a migration will run exist and are executable. */
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
@@ -8,7 +8,7 @@ import { hooksOf } from '../hooks/hook-step.ts';
 import type { Check } from './findings.ts';
 import { commandProblem } from './runnable-command.ts';
 
-/** Those that each kind of migration runs, one way or the other. */
+/** The hooks that each kind of migration runs, in either direction. */
 export const hooksOfMode = {
   stopped: ['stop', 'repoint', 'start', 'probe'],
   live: ['probe'],
@@ -28,7 +28,7 @@ export async function checkHooks(
   });
   const restarts = hooks.stop !== 'none' || hooks.start !== 'none';
   if (mode !== 'stopped' || !restarts || hooks.repoint !== 'none') return;
-  // Not a refusal: a start hook may pass the URIs to the node itself.
+  // Only a warning, because a start hook may pass the URIs to the node itself.
   await check('repoint hook', 'a hook that gives the node the URIs of the target', async () => ({
     warning:
       'the node is stopped or started by hooks, but no "repoint" hook is configured, so it may start with the URIs of the fenced source and fail',
@@ -37,10 +37,7 @@ export async function checkHooks(
   }));
 }
 
-/**
- * A stopped replica's process opens the target itself: that it can is known from the configuration
- * alone.
- */
+/** A stopped replica's process opens the target itself. Only the configuration tells if it can. */
 export async function checkSchemes(
   { config, families }: AgentContext,
   { replica, target }: Pick<MigrationInput, 'replica' | 'target'>,

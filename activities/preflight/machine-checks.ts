@@ -1,4 +1,4 @@
-/** Finds what would refuse every migration of this machine. */
+/** Finds problems that would block every migration on this machine. */
 import { opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -10,7 +10,7 @@ import { gatherFindings, type Check } from './findings.ts';
 import { requireFreeBytes, requireFreeInodes, spareInodes } from './free-space.ts';
 import { requireRunnable } from './hook-checks.ts';
 
-/** So many entries are looked through for a file, by which the look for open ones is tried. */
+/** How many directory entries are searched for a file with which to test the open-file check. */
 const searchedEntries = 1_000;
 
 export async function checkMachine(context: AgentContext): Promise<readonly Finding[]> {
@@ -53,7 +53,7 @@ async function checkRoot(context: AgentContext, root: string, check: Check): Pro
   });
 }
 
-/** The first one that a short search finds. */
+/** The first file that a short search finds. */
 async function anyFile(root: string): Promise<string | null> {
   const waiting = [root];
   let left = searchedEntries;

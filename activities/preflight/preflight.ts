@@ -123,7 +123,10 @@ export async function preflight(
   return { findings, mode, ...(await checkSource(context, input, check)) };
 }
 
-/** Refuses an instance in memory: it would end with the agent, and the replica would lose it. */
+/**
+ * Refuses an instance in memory, because it would end with the agent, and the replica would lose
+ * it.
+ */
 async function requirePlaces({ families }: AgentContext, input: MigrationInput): Promise<string> {
   for (const uris of [input.source, input.target]) {
     const family = families.familyOf(uris);
@@ -133,9 +136,7 @@ async function requirePlaces({ families }: AgentContext, input: MigrationInput):
   return 'both are on disk';
 }
 
-/**
- * A fence of somebody else's at a place of the target: an instance lies, or will lie, behind it.
- */
+/** Refuses a foreign fence at a target path, because another instance is or will be behind it. */
 async function requireOwnFences(
   { files }: AgentContext,
   input: MigrationInput,
@@ -224,7 +225,7 @@ async function checkAcls(
   );
 }
 
-/** Adds a finding only for an instance whose path may have been meant with white space. */
+/** Adds a finding only for an instance whose path may have been meant to contain white space. */
 async function checkSpelling(
   { files, families }: AgentContext,
   uris: InstanceUris,

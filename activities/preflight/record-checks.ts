@@ -1,4 +1,4 @@
-/** Preflight: checks by the record that the replica is free for this migration. */
+/** Preflight: checks in the record that the replica is free for this migration. */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
@@ -19,8 +19,8 @@ export interface PreflightRequest extends Addressee {
 const freeLimit = 'the source is its primary, and no other replica uses the source or the target';
 
 /**
- * Whether the replica is at its source and not yet at its target, as far as its machine knows.
- * Otherwise that is the one finding: what else would be measured says nothing of the replica.
+ * Checks that the replica is on its source and not yet on its target, as far as its machine knows.
+ * If not, this is the only finding, because the other checks would not describe the replica.
  */
 export async function checkPrimary(
   context: AgentContext,
@@ -29,7 +29,7 @@ export async function checkPrimary(
 ): Promise<boolean> {
   const { files, families } = context;
   const { source, target } = input;
-  // What cannot be read is a finding of its own.
+  // An unreadable record is a separate finding.
   const record = await recordStore(context, { replica })
     .read()
     .catch(() => null);

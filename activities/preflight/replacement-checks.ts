@@ -1,6 +1,6 @@
 /**
  * Preflight of a program upgrade (mode `binary`): checks its hooks, and whether the replica could
- * start again on its storage, as far as that shows while it runs.
+ * start again on its storage, as far as can be determined while it runs.
  */
 import { hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -13,12 +13,12 @@ import { hooksOfMode } from './hook-checks.ts';
 import { checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkState } from './state-checks.ts';
 
-/** All of them: without a probe nobody would know that it has come back and rejoined (ROLL-4). */
+/** All are required. Without a probe, nothing confirms that the node has rejoined (ROLL-4). */
 const neededHooks = hooksOfMode.binary;
 
 type Size = Pick<PreflightAnswer, 'entries' | 'bytes'>;
 
-/** Bytes are 0: none are moved. */
+/** Reports 0 bytes, because none are moved. */
 export async function checkReplacement(
   context: AgentContext,
   request: PreflightRequest,
@@ -64,7 +64,7 @@ async function checkServed(
   return entries;
 }
 
-/** One that is held is in use by the replica that runs: it has opened it. */
+/** A locked instance is present, because the running replica has opened it. */
 async function checkPresent(
   context: AgentContext,
   { input }: PreflightRequest,

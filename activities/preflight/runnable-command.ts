@@ -1,4 +1,4 @@
-/** Whether an operator's command can be run, as far as that shows without running it. */
+/** Checks whether an operator's command can be run, as far as possible without running it. */
 import { constants } from 'node:fs';
 import { access, open, stat } from 'node:fs/promises';
 import { basename, delimiter, join } from 'node:path';
@@ -13,7 +13,7 @@ const firstLineBytes = 256;
 const interpreters = /^(?:(?:ba|da|a|k|z)?sh|python[\d.]*|perl|ruby|node)$/;
 
 /**
- * The first thing in the way of the command, in words; null where nothing is.
+ * Describes the first problem that prevents the command from running; null if there is none.
  * @param exec program and arguments, as in the agent's configuration
  */
 export async function commandProblem(exec: readonly string[]): Promise<string | null> {
@@ -26,7 +26,7 @@ export async function commandProblem(exec: readonly string[]): Promise<string | 
   return runs ? unlessThere(script, constants.R_OK, 'be read') : null;
 }
 
-/** As a shell finds it: by its path, or in the directories of PATH. */
+/** Finds the program as a shell does: by its path, or in the directories of PATH. */
 async function locate(command: string): Promise<string | null> {
   if (command.includes('/')) return command;
   for (const directory of (commandEnvironment({})['PATH'] ?? '').split(delimiter)) {
@@ -67,7 +67,7 @@ async function scriptProblem(path: string): Promise<string | null> {
   return `the interpreter of ${path}, "${named}", is not on PATH`;
 }
 
-/** After `#!`; null for what is no script, or may be executed and not read. */
+/** The text after `#!`; null if the file is not a script, or is executable but not readable. */
 async function firstLine(path: string): Promise<string | null> {
   const file = await open(path).catch((error: unknown) => {
     if (isErrno(error, 'EACCES')) return null;

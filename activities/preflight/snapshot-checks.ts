@@ -13,7 +13,7 @@ import type { AgentContext } from '../agent-context.ts';
 import type { Check, Warning } from './findings.ts';
 import { requireFilesFit } from './state-checks.ts';
 
-/** Adds a finding only for a snapshot that is more than listed files at rest. */
+/** Adds a finding only for a snapshot that is not just a fixed set of listed files. */
 export async function checkSnapshotTree(
   context: AgentContext,
   { source, target }: MigrationInput,

@@ -11,7 +11,7 @@ const sampleBytes = 1024 * 1024;
 
 /**
  * Canonical bytes of log and snapshot: exact for files, estimated for entries from a sample.
- * @param from the first entry that counts; all do where it is absent
+ * @param from the first entry that counts; if absent, all entries count
  */
 export async function stateBytes(instance: Instance, from?: bigint): Promise<number> {
   const { firstIndex, lastIndex } = instance.state();
@@ -29,7 +29,8 @@ export async function stateBytes(instance: Instance, from?: bigint): Promise<num
 }
 
 /**
- * Bytes of all files at `paths` and below: the estimate for an instance that cannot be read now.
+ * Bytes of all files at and below `paths`. This is the estimate for an instance that cannot be read
+ * now.
  */
 export async function fileBytes(files: FileLayer, paths: readonly string[]): Promise<number> {
   let bytes = 0;

@@ -1,4 +1,4 @@
-/** What people who watch a replica ask its machine: its journal, and how fast it writes. */
+/** Queries for monitoring a replica: its journal and its write latency. */
 import { fail, hasCode } from '../../core/errors.ts';
 import { contractVersion, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
@@ -20,7 +20,7 @@ import type {
 /** With {@link mostCharacters} each, a page stays below 10 kB. */
 const mostLines = 30;
 
-/** Of what a line says; a hook's failure may be long. */
+/** The limit for the text of one line, because a hook's failure message may be long. */
 const mostCharacters = 200;
 
 /** The newest first. @throws `agent.contract-version`, `data.corrupt` */
@@ -56,7 +56,7 @@ export async function readLatency(
   }
 }
 
-/** It becomes part of a path. */
+/** Validates the name, because it becomes part of a path. */
 function replicaOf(request: {
   readonly contractVersion: number;
   readonly replica: ReplicaName;

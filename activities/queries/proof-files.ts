@@ -23,10 +23,10 @@ const mostFiles = 30;
 /** In base64 it stays below 10 kB. */
 const partBytes = 6 * 1024;
 
-/** A report's name ends so; a proof's never does. */
+/** The suffix of a report's name. A proof's name never has it. */
 const reportEnding = '-difference.json';
 
-/** Names have counts in them: of one migration the later file has the greater ones. */
+/** File names contain counters. Within a migration, a later file has higher counters. */
 const byCounts = new Intl.Collator('en', { numeric: true }).compare;
 
 /** The newest first. @throws `agent.contract-version` */
@@ -37,7 +37,7 @@ export async function listProofs(
   const { after, limit } = request;
   const directory = proofsOf(context, request);
   const names = (await namesIn(context, directory)).toSorted((a, b) => byCounts(b, a));
-  // Also where that one is gone meanwhile.
+  // This also works if that file has been deleted in the meantime.
   const from = after === null ? 0 : names.filter((name) => byCounts(name, after) >= 0).length;
   const page = names.slice(from, from + Math.min(limit, mostFiles));
   const files = await Promise.all(page.map((name) => proofFile(context, directory, name)));
@@ -45,7 +45,7 @@ export async function listProofs(
   return { files, next: more ? (page.at(-1) ?? null) : null };
 }
 
-/** @throws `agent.contract-version`, `data.corrupt` for what is too large to be one */
+/** @throws `agent.contract-version`, `data.corrupt` for a file too large to be a proof */
 export async function readProofPart(
   context: AgentContext,
   request: ReadProofRequest,
@@ -70,11 +70,11 @@ function proofsOf(
     const actual = request.contractVersion;
     throw fail('agent.contract-version', { supported: contractVersion, actual });
   }
-  // They become part of a path.
+  // These names become part of a path.
   return replicaDirectory(config.stateDir, replicaNameSchema.parse(request.replica)).proofs;
 }
 
-/** None where the machine does not know the replica. */
+/** Empty if the machine does not know the replica. */
 async function namesIn({ files }: AgentContext, directory: string): Promise<string[]> {
   const names = await files.list(directory).catch((error: unknown) => {
     if (isErrno(error, 'ENOENT')) return [];

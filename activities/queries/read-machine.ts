@@ -81,7 +81,7 @@ async function hostedReplica(store: RecordStore): Promise<HostedReplica> {
   }
 }
 
-/** Null where nothing is there: no storage host serves the machine. */
+/** Null if the path does not exist, which means that no storage host serves the machine. */
 async function ownerOnly(check: string, path: string): Promise<Finding | null> {
   const found = await stat(path).catch((error: unknown) => {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;

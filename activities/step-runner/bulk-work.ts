@@ -1,4 +1,4 @@
-/** Bulk work under control: follows `control.json` while it runs, and reports its progress. */
+/** Runs bulk work that obeys `control.json` and reports its progress. */
 import { withPace } from '../../storage/binding/record/control-file.ts';
 import type { RateLimit } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions, TransferProgress } from '../../storage/image/state-stream.ts';
@@ -7,7 +7,9 @@ import type { Step } from './step.ts';
 /** How often progress is reported. */
 const reportMs = 250;
 
-/** The rate shown is over this time: slow work moves in pieces that come seconds apart. */
+/**
+ * The rate is averaged over this time, because slow work moves in pieces that are seconds apart.
+ */
 const rateWindowMs = 5_000;
 
 interface Sample {
@@ -16,7 +18,7 @@ interface Sample {
 }
 
 export interface BulkTotals {
-  /** May change while the work runs: of what the host moves, an estimate. */
+  /** May change while the work runs. It is an estimate if the storage host moves the data. */
   bytesTotal: number;
 }
 
@@ -65,8 +67,8 @@ export async function underControl<T>(
 }
 
 /**
- * Under a limit a piece is moved at once, and its time is waited for afterwards. Of what was moved,
- * these are the bytes whose time has passed: the time that is left follows from them.
+ * Under a throttle, a piece is moved at once and the wait follows. These are the moved bytes whose
+ * wait has elapsed. The remaining time is computed from them.
  */
 class PassedBytes {
   #bytes = 0;

@@ -1,9 +1,9 @@
-/** Gives the migration a new place for its target, when a copy has to be made again. */
+/** Gives the migration a new target location when the copy has to be repeated. */
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
 
 /**
- * The migration with its target at a new place; what was published at the one before stays aside.
- * The next copy points the fences there.
+ * Returns the migration with its target at a new location. Anything published at the previous
+ * location stays parked. The next copy updates the fences.
  */
 export function withFreshTarget(record: BindingRecord, migration: MigrationState): MigrationState {
   const { lease, step, attempt } = record.token;

@@ -1,4 +1,4 @@
-/** What each phase does; the only list of it. */
+/** The only table that maps each phase to its implementation. */
 import { assert } from '../../core/errors.ts';
 import type { MigrationMode, StepPhase } from '../../core/phases.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
@@ -95,7 +95,7 @@ function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): Ste
   };
 }
 
-/** The storage stayed where it is: the source is the target. */
+/** The storage did not move, so the source is the target. */
 async function nothingToRetire(): Promise<StepEnding> {
   return { outcome: 'done', info: { retired: 'nothing' } };
 }

@@ -1,6 +1,6 @@
 /**
- * The locations that must be there before a step runs (CUT-13), and their markers from a
- * migration's first step to its last.
+ * The locations that must be present before a step runs (CUT-13), and the markers that identify
+ * them from a migration's first step to its last.
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -29,16 +29,16 @@ import {
 import type { Step } from './step.ts';
 
 /**
- * `wait`: the step fails until the disk is back. `ask`: an operator may also accept the loss, and
- * the step then has to do without the location.
+ * With `wait`, the step fails until the disk is back. With `ask`, an operator may also accept the
+ * loss, and the step then runs without the location.
  */
 type Needs = Readonly<Partial<Record<Side, 'wait' | 'ask'>>>;
 
 const both: Needs = { source: 'wait', target: 'wait' };
 
 /**
- * In the forward direction. A step that is not listed touches no location or looks for itself, as
- * do all steps of a copy back (`activities/steps/checks/copy-back-checks.ts`), `finalize`
+ * Applies to the forward direction. A step that is not listed touches no location or does its own
+ * check, as do all steps of a copy back (`activities/steps/checks/copy-back-checks.ts`), `finalize`
  * (`activities/steps/checks/finalize-checks.ts`) and the steps that give up a side of a live
  * replica (`activities/steps/live/live-removal.ts`).
  */
@@ -77,7 +77,7 @@ export async function requireLocations(step: Step): Promise<void> {
   }
 }
 
-/** An earlier release has left nothing at the target before it has reserved the paths. */
+/** An earlier release writes nothing at the target until it has reserved the paths. */
 export async function hasReachedTarget(inspection: Inspection): Promise<boolean> {
   const { migration } = inspection;
   const isReserved = resultsOf(migration, 'fence').length + resultsOf(migration, 'mirror').length;
@@ -159,7 +159,7 @@ export async function markSide(step: Step, side: Side): Promise<void> {
   await step.guard.effect(() => writeMarkers(inspection, { uris, access }));
 }
 
-/** Of the instance that the state is copied from, at its paths or parked. */
+/** The access settings of the instance that is being copied, at its paths or parked. */
 export async function replicaAccess(inspection: Inspection): Promise<PathAccess | null> {
   const { families, migration } = inspection;
   const { source, sourceTag, target, targetTag } = migration;

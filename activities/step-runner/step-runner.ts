@@ -63,7 +63,8 @@ export async function runStep(
   await checkRoots(context, [guard.migration.source.uris, guard.migration.target.uris]);
   const step = { phase, context, request, store, guard, attempt };
   const ending = await withLocations(step, body).catch(async (error: unknown) => {
-    // A late attempt may fail because its successor has moved the places. The step has not failed.
+    // A late attempt may fail because its successor has moved the directories. The step has not
+    // failed.
     await guard.effect(async () => {});
     throw error;
   });
@@ -99,13 +100,13 @@ async function requireCurrentRecord({
   ];
   await requireNotNewer({ ...context, replica: record.replica, record, named }).catch(
     (error: unknown) => {
-      // A stamp that cannot be read is a matter of the checks of that copy.
+      // An unreadable stamp is left to the checks of that copy.
       if (hasCode(error, 'record.stamp-newer')) throw error;
     },
   );
 }
 
-/** What an operator has decided is in the journal before it has an effect (I18). */
+/** An operator's decision is written to the journal before it takes effect (I18). */
 function decisionOf(phase: StepPhase, { approved, decidedBy }: StepRequest): StepDecision | null {
   if (decidedBy === undefined) return null;
   return { by: decidedBy, ...(phase === 'swap' && approved) };

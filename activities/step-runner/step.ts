@@ -14,5 +14,5 @@ export interface Step {
   readonly attempt: Attempt;
 }
 
-/** Does the phase's work through `step.guard`; what it returns ends the step. */
+/** Does the phase's work through `step.guard`. Its return value ends the step. */
 export type StepBody = (step: Step) => Promise<StepEnding>;

@@ -1,4 +1,4 @@
-/** Admits the published target to its places: from here a process may open it (CUT-7). */
+/** Admits the published target to its paths. From then on, a process may open it (CUT-7). */
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';

@@ -1,7 +1,7 @@
 /**
- * Copies the parked source into the staging place of the target, without an image between. It
- * continues the work of a killed attempt from its last checkpoint. A staging place is locked by one
- * attempt. If a stalled attempt holds the lock, this one begins a new place (BOOT-4).
+ * Copies the parked source into the target's staging directory, without an intermediate image. It
+ * resumes the work of a killed attempt from the last checkpoint. One attempt at a time locks a
+ * staging directory. If a stalled attempt holds the lock, this attempt starts a new one (BOOT-4).
  */
 import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -26,12 +26,13 @@ export const copy: StepBody = async (step) => {
   });
   try {
     await checkSource(step, source);
-    // What the replica had there before it was migrated is older than what moves back now.
+    // The replica's state there from before the migration is older than the state being copied
+    // back.
     const { direction, target } = step.guard.migration;
     if (direction === 'back') await withdraw(step, target.uris);
     const { staging, tag } = await stageTarget(step);
     try {
-      // An interrupted copy goes on where it was: what is left is what this attempt moves.
+      // An interrupted copy resumes, so this attempt moves only the remainder.
       const { progress } = staging;
       const bytesTotal = await stateBytes(source, progress ? progress.lastIndex + 1n : undefined);
       await underControl(step, { bytesTotal }, (options) => copyState(source, staging, options));
@@ -66,11 +67,11 @@ async function checkSource(step: Step, source: Instance): Promise<void> {
   }
 }
 
-/** The target's staging place; a new one when a late attempt still holds it. */
+/** The target's staging directory, or a new one if a late attempt still holds the lock. */
 async function stageTarget(step: Step): Promise<{ staging: StagingInstance; tag: string }> {
   const { guard } = step;
   const { targetTag, target } = guard.migration;
-  // A killed attempt may have named this place in the record, and not yet in the fences.
+  // A killed attempt may have named this directory in the record, and not yet in the fences.
   await pointFences(step, target.uris, targetTag);
   const staging = await tryStage(step, targetTag);
   if (staging !== 'locked') return { staging, tag: targetTag };
@@ -100,7 +101,7 @@ async function tryStage(step: Step, tag: string): Promise<StagingInstance | 'loc
   const uris = parkedUris(families, target.uris, tag);
   const access = await instanceAccess(step.context, urisNow(families, source));
   try {
-    // Making the place is a change of names: only the newest attempt may.
+    // Creating the directory changes names, which only the newest attempt may do.
     return await step.guard.effect(async () => {
       await makePlaces(step.context, uris, access);
       return families.stage(uris, { files });

@@ -44,7 +44,7 @@ function isProven(
   return (digestVersionOf(migration) === 1 ? rootOfVersion1 : root) === migration.proof?.digest;
 }
 
-/** The digest of what is read back from the instance now, wherever it lies. */
+/** Reads the instance back from its current location and returns the digest. */
 export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {
   const { files, families } = step.context;
   const instance = await families.open(urisNow(families, ref), 'read-only', {

@@ -1,5 +1,5 @@
 /**
- * Discards the target and every staging place of this migration; their fences stay (CUT-7). A
+ * Discards the target and every staging directory of this migration; their fences stay (CUT-7). A
  * target that a node has run on stays parked until the node has passed its probe on the source
  * (CUT-11).
  */
@@ -63,7 +63,7 @@ async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
   return doubt === null ? deleteTarget(step) : keepTarget(step, doubt);
 }
 
-/** Null also for a source that its node has locked: nobody else can read that one (CUT-12). */
+/** Also null if the node has locked the source, because no other process can read it (CUT-12). */
 async function runningSourceDoubt(step: Step): Promise<string | null> {
   const reading = await readOutline(step.context, copyOf(step.guard.migration, 'source'));
   if ('damage' in reading) {
@@ -81,7 +81,7 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
     ? await locationDoubt(inspection, 'target')
     : null;
   if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
-  // Before publishing, what lies at a shared place is not this migration's.
+  // Before publishing, the data at a shared location does not belong to this migration.
   if (results.some(({ did }) => did === 'publish')) {
     try {
       await withdraw(step, target.uris);
@@ -115,9 +115,9 @@ async function keepTarget(step: Step, reason: string): Promise<StepEnding> {
 }
 
 /**
- * Discards the staging places that late attempts were left to, but for those on a disk that is
- * missing; ends the step.
- * @param kept what else the step leaves
+ * Discards the staging directories that were left to late attempts, except those on a missing disk,
+ * and ends the step.
+ * @param kept anything else that the step leaves behind
  */
 export async function discardStaging(
   step: Step,
@@ -142,23 +142,23 @@ export async function discardStaging(
   };
 }
 
-/** Takes away what an instance wrote at places that it shares with others. */
+/** Removes the data that an instance wrote at locations that it shares with others. */
 export async function withdraw({ guard, context }: Step, uris: InstanceUris): Promise<void> {
   const { files, families } = context;
   await guard.effect(async () => families.familyOf(uris).withdraw?.(uris, { files }));
 }
 
-/** Removes a parked instance or staging place. Does nothing if it is done already. */
+/** Removes a parked instance or staging directory. Does nothing if it is done already. */
 export async function discardPlace(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files, families } = step.context;
   for (const path of ownPaths(families, uris)) {
     const parked = parkedName(path, tag);
     const trash = trashName(parked, 'discarded');
-    // What an attempt left that was killed between the two.
+    // Left by an attempt that was killed between the two operations.
     await removeTrash(files, trash);
     await step.guard.effect(async () => {
       await removeDraft(files, parked);
-      // Prepared by a fencing that never ended, and not yet at its path.
+      // A fence that an unfinished attempt prepared, but never moved to its path.
       if ((await readFence(files, parked)) !== null) await removeFence(files, parked);
       else await moveToTrash(files, { parked, trash });
     });

@@ -1,6 +1,6 @@
 /**
- * Fences the source and reserves the places of the target (CUT-7). One exchange of names at a time,
- * each under the record's lock.
+ * Fences the source and reserves the target's paths (CUT-7). Names are exchanged one pair at a
+ * time, each under the record's lock.
  */
 import { dirname } from 'node:path';
 
@@ -32,7 +32,7 @@ import { inspect, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { rollbackFence } from './rollback-fence.ts';
 
-/** Fences the source and reserves the target's places. */
+/** Fences the source and reserves the target's paths. */
 export const fence: StepBody = async (step) => {
   const { source, sourceTag, target, targetTag } = step.guard.migration;
   await fenceInstance(step, source.uris, sourceTag);
@@ -48,7 +48,7 @@ export const fence: StepBody = async (step) => {
   };
 };
 
-/** Rollback after the swap: fences the target, so that its digest cannot be overtaken. */
+/** For a rollback after the cutover: fences the target, so that its digest cannot become stale. */
 export const fenceTarget: StepBody = rollbackFence;
 
 async function fenceInstance(step: Step, uris: InstanceUris, tag: string): Promise<void> {
@@ -76,14 +76,15 @@ async function reserveInstance(step: Step, uris: InstanceUris, tag: string): Pro
 }
 
 /**
- * One migration owns a replica at a time, so that its fence of another one is of one that has
- * ended. What may still lie behind it (a target that a reversal left) stays under its parked name.
+ * Only one migration owns a replica at a time, so a fence of another migration of this replica
+ * belongs to one that has ended. Anything still behind that fence (a target left by a copy back)
+ * stays under its parked name.
  */
 function isOfEnded(present: Fence, owner: FenceOwner): boolean {
   return present.replica === owner.replica && present.migration !== owner.migration;
 }
 
-/** Makes the fences at an instance's places name its parked places of this tag; repeatable. */
+/** Points the fences at an instance's paths to its parked directories of this tag. Idempotent. */
 export async function pointFences(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   for (const path of ownPaths(step.context.families, uris)) {
     const place = { path, parked: parkedName(path, tag) };
@@ -91,10 +92,7 @@ export async function pointFences(step: Step, uris: InstanceUris, tag: string): 
   }
 }
 
-/**
- * @throws `fence.unexpected` when no fence is there: a fence is pointed, an instance never
- * replaced
- */
+/** @throws `fence.unexpected` if no fence is there, because an instance must never be replaced */
 async function pointFence(
   step: Step,
   place: FencedPath,
@@ -107,7 +105,9 @@ async function pointFence(
   await writeFence(files, path, { ...ownerOf(step.guard.migration), parked, holds });
 }
 
-/** Makes the fences at an instance's places say what lies under this tag, be it nothing. */
+/**
+ * Updates the fences at an instance's paths to describe what is parked under this tag, if anything.
+ */
 export async function pointBack(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files, families } = step.context;
   for (const path of ownPaths(families, uris)) {
@@ -119,7 +119,7 @@ export async function pointBack(step: Step, uris: InstanceUris, tag: string): Pr
   }
 }
 
-/** Puts a parked instance to its places; the fences are removed from the parked names. */
+/** Moves a parked instance to its paths, and removes the fences from the parked names. */
 export async function unfenceInstance(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files } = step.context;
   for (const path of await fencedLast(step, uris)) {
@@ -143,8 +143,8 @@ async function unfenceOne(files: FileLayer, place: FencedPath): Promise<void> {
 }
 
 /**
- * Rollback: the source comes back to its places. `wasFenced` false: the fencing never ended, and a
- * place where nothing was may have no fence yet.
+ * For a rollback: moves the source back to its paths. If `wasFenced` is false, the fencing never
+ * finished, and a path that was empty may have no fence yet.
  */
 export async function restoreInstance(
   step: Step,

@@ -1,7 +1,7 @@
 /**
  * Finalizes (CUT-8). The record says `finalize` since this step began, so no rollback is possible
  * and only the target is valid. Then the source is moved aside, or deleted on request. The fences
- * at its places stay, so that nothing starts empty there.
+ * at its paths stay, so that nothing starts empty there.
  */
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
@@ -69,7 +69,9 @@ async function retire(
   return wasThere ? aside : null;
 }
 
-/** Makes the fence at `path` say what has become of the data; one of no data says so already. */
+/**
+ * Updates the fence at `path` to say what happened to the data. A fence without data is unchanged.
+ */
 async function tellWhere(
   files: FileLayer,
   path: string,

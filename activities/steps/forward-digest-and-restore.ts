@@ -1,9 +1,9 @@
 /**
- * Cancels a rollback that copies the state back, before its own cutover. The target lies whole
+ * Cancels a rollback that copies the state back, before its own cutover. The target is intact
  * behind its fences. If nothing has changed there since, the replica stays on it.
  *
  * The copy is discarded. The source from before the cutover is kept until finalize, as before the
- * rollback. The record then has no proof, so a later rollback copies the state back anew.
+ * rollback. The record then has no proof, so a later rollback copies the state back again.
  */
 import { assert } from '../../core/errors.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
@@ -68,13 +68,14 @@ async function discardCopy(step: Step): Promise<void> {
   const { migration } = step.guard;
   const kept = sourceAside(migration);
   await pointBack(step, kept.uris, kept.tag);
-  // Copying has taken away what the source had at shared places; before that it is the source's.
+  // The copy has removed the source's data at shared locations. Before the copy, that data is the
+  // source's.
   const copied = sinceFenced(migration).some(({ did }) => did === 'copy');
   if (copied) await withdraw(step, migration.target.uris);
   await discardPlace(step, migration.target.uris, migration.targetTag);
 }
 
-/** The results of the reversal under way, with that of the target's digest first. */
+/** The results of the copy back in progress, starting with the target's digest. */
 function sinceFenced({ results }: MigrationState): MigrationState['results'] {
   return results.slice(results.findLastIndex(({ did }) => did === 'rollback-digest'));
 }

@@ -10,12 +10,12 @@ import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf } from './checks/copy-findings.ts';
 
-/** In characters: a result is a line for people, and stays in the workflow's history. */
+/** In characters. A result is one line for people to read, and stays in the workflow's history. */
 const longestText = 2000;
 
 export const lookAtSource: StepBody = (step) => look(step, ['source']);
 
-/** And at the source: a rollback may have had to fence that anew. */
+/** Also checks the source, which a rollback may have had to fence again. */
 export const lookAtTarget: StepBody = (step) => look(step, ['target', 'source']);
 
 async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {

@@ -1,6 +1,6 @@
 /**
  * Repoints a stopped replica. If the disk that it leaves was wiped, restored or not mounted at a
- * reboot, no fence stood there, and the node may be running on it. A start would leave that process
+ * reboot, it had no fence, and the node may be running on it. A start would leave that process
  * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14). If it has written
  * on top of the proven state, the migration does not leave that behind (CUT-12).
  */
@@ -54,7 +54,7 @@ async function writtenSince(step: Step, side: Side): Promise<string | null> {
   return `The node has written to ${copy.uris.log}, which holds ${outlineText(reading.outline)}`;
 }
 
-/** @throws `target.damaged` on the way forward, where an operator decides on the rollback */
+/** @throws `target.damaged` in the forward direction, where an operator decides on the rollback */
 function turnBack(step: Step, reason: string): StepEnding {
   const { record, migration } = step.guard;
   if (migration.direction === 'back') return giveUp(step, reason);

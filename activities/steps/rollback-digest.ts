@@ -49,7 +49,7 @@ export const rollbackDigest: StepBody = async (step) => {
 
 async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
   if (isSame(record.primary, migration.target)) {
-    // The stamp tells of an admission that a restored record has forgotten.
+    // The stamp reveals an admission that a restored record does not contain.
     const uris = urisNow(context.families, migration.target);
     const stamp = await stampOf({ ...context, uris }).catch(() => null);
     return wasAdmitted(migration) || stamp !== null ? 'target' : null;

@@ -78,7 +78,7 @@ export function hasFailedOnTarget(migration: MigrationState): boolean {
   return resultsOf(migration, 'rollback-fence').at(-1)?.info['parkedUnder'] === null;
 }
 
-/** At a location that is not recognised, only on the operator's word (CUT-13). */
+/** An unrecognised location may be written to only if the operator confirms (CUT-13). */
 async function mayWriteAt(step: Step, side: Side): Promise<boolean> {
   const isThere = (await locationDoubt(inspect(step), side)) === null;
   return isThere || hasDecidedOn(step.guard.migration, side);

@@ -1,10 +1,10 @@
-/** The cutover of a stopped replica, and its undoing: one write of the record each (CUT-2). */
+/** The cutover of a stopped replica, and its reversal. Each is one write of the record (CUT-2). */
 import { fail } from '../../core/errors.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { requireSoundTarget } from './checks/target-checks.ts';
 
-/** @throws what `checkProof` does; `target.damaged`: an approval may have taken days */
+/** @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days */
 export const swap: StepBody = async (step) => {
   checkProof(step);
   if (step.guard.migration.direction === 'forward') await requireSoundTarget(step);
@@ -28,7 +28,7 @@ function withPrimary(record: BindingRecord, primary: BindingRecord['primary']): 
 /**
  * Checks that the cutover is allowed, before it has an effect.
  * @throws `proof.stale` unless its proof is of this generation, and approved where it must be;
- *   `cutover.too-late` where the window has ended that it was approved for
+ *   `cutover.too-late` if the window that it was approved for has ended
  */
 export function checkProof(step: Step): void {
   const { record, migration } = step.guard;

@@ -1,4 +1,4 @@
-/** Rollback: puts the source back at its places, as the last change of paths. */
+/** Rollback: puts the source back at its paths, as the last change of paths. */
 import type { StepBody } from '../step-runner/step.ts';
 import { restoreInstance } from './fence.ts';
 

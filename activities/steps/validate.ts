@@ -30,7 +30,7 @@ export const validate: StepBody = async (step) => {
   if (!(error instanceof QuorumshiftError) || error.definition.exitCode !== exitCodes.corrupt) {
     throw error;
   }
-  // What cannot be read back is not equal. The rollback finds out which side is damaged.
+  // A copy that cannot be read back is not equal. The rollback determines which side is damaged.
   return rollBack(step, { report: null }, `validation failed: ${error.message}`);
 };
 
@@ -105,8 +105,8 @@ async function reportDifference(
 }
 
 /**
- * What killed attempts left of writing here: each attempt's file has a name of its own, which no
- * other would overwrite. Under the lock nobody is writing.
+ * Removes the partial files of killed attempts. Each attempt's file has a unique name, so no later
+ * attempt would overwrite it. No attempt is writing while the lock is held.
  */
 async function removeUnfinished({ context, store }: Step): Promise<void> {
   const { proofs } = store.directory;

@@ -6,7 +6,7 @@ import { isSameRaftId, isWitnessId } from '../../../core/raft/raft-id.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import { checkView } from './parse-view.ts';
 
-/** braft's other states are errors, or come before and after the node's life. */
+/** braft's other states are errors, or occur before startup and at shutdown. */
 const roles = new Map([
   ['LEADER', 'leader'],
   ['TRANSFERRING', 'leader'],

@@ -1,7 +1,8 @@
 /**
- * Asks a member by commands of the operator. One prints the member's state as JSON, another asks
- * the leader to transfer its leadership. Their environment names the member. Unlike hooks they
- * change nothing on the machine, so several may run at once. One that takes too long is killed.
+ * Queries a member through the operator's commands. One prints the member's state as JSON, and
+ * another requests a leadership transfer from the leader. Their environment names the member.
+ * Unlike hooks, they change nothing on the machine, so several may run at once. A command that
+ * takes too long is killed.
  */
 import { spawn } from 'node:child_process';
 
@@ -12,7 +13,7 @@ import { commandEnvironment } from '../../hooks/command-environment.ts';
 import type { MemberAdapter } from './member-adapter.ts';
 import { mostAnswerBytes, parseView } from './parse-view.ts';
 
-/** Of what a command that failed has printed last. */
+/** How much of a failed command's last output is shown. */
 const shownCharacters = 300;
 
 export function execAdapter(
@@ -30,14 +31,14 @@ export function execAdapter(
   };
 }
 
-/** What the command printed, once it has ended by itself, with exit code 0. */
+/** The command's output, once it has exited by itself with code 0. */
 function outputOf(
   { exec, timeoutSeconds }: AdapterCommand,
   env: Readonly<Record<string, string>>,
 ): Promise<string> {
   const [command = '', ...args] = exec;
   const child = spawn(command, args, {
-    // A process group of its own, so that what it starts ends with it.
+    // Use a separate process group, so that its children are killed with it.
     detached: true,
     env: commandEnvironment(env),
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -1,6 +1,6 @@
 /**
- * Asks a member over HTTP, as the cluster of examples/hashicorp-raft answers: `GET <url>/status`,
- * whose object `raft` is the member's state, and `POST <url>/leader-transfer?to=<raft id>`.
+ * Queries a member over the HTTP interface of examples/hashicorp-raft: `GET <url>/status`, whose
+ * object `raft` is the member's state, and `POST <url>/leader-transfer?to=<raft id>`.
  */
 import type { AdapterConfig } from '../../../schemas/agent-config.ts';
 import { callMember } from './http-call.ts';

@@ -1,20 +1,21 @@
-/** Asks the agent's own member of a Raft group for its state. */
+/** The interface through which an agent queries its own member of a Raft group. */
 import type { ReplicaName } from '../../../core/ids.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 
-/** Each call answers, or fails, within 5 s. May be used by several callers at once. */
+/** Each call returns or fails within 5 s. Concurrent callers are allowed. */
 export interface MemberAdapter {
   /** @throws Error whose message says why there is no answer: "it did not answer within 4 s" */
   view(): Promise<RaftView>;
-  /** Null: this member cannot transfer its leadership on request. */
+  /** Null if this member cannot transfer its leadership on request. */
   readonly transferLeadership: TransferLeadership | null;
 }
 
 /**
- * Asks the leader, which is this member, to transfer its leadership to the member with the raft id
- * `to`. Resolves when it was asked, not when it is done. @throws Error whose message says why not
+ * Requests that this member, the leader, transfer its leadership to the member with the raft id
+ * `to`. Resolves when the request is made, not when the transfer is done.
+ * @throws Error whose message gives the reason
  */
 export type TransferLeadership = (to: string) => Promise<void>;
 
-/** Null: nothing says how this member is asked. */
+/** Returns null if no adapter is configured for the member. */
 export type MemberAdapters = (replica: ReplicaName) => MemberAdapter | null;

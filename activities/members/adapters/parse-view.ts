@@ -1,10 +1,10 @@
-/** Reads a member's answer: text from outside, of a bounded size. */
+/** Parses a member's response, which is untrusted text of a bounded size. */
 import { z } from 'zod';
 
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import { raftViewSchema } from '../../../schemas/raft-view.ts';
 
-/** A view is below 10 kB; what else a member says of itself comes with it. */
+/** A view is below 10 kB, but the response may include other status information. */
 export const mostAnswerBytes = 256 * 1024;
 
 /** @param pick where in the answer the view is @throws Error saying what is wrong with it */

@@ -1,4 +1,7 @@
-/** Which adapter a member has, by the agent's configuration; the only list of their kinds. */
+/**
+ * Selects a member's adapter from the agent's configuration. This is the only list of adapter
+ * kinds.
+ */
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { AdapterConfig, AgentConfig } from '../../../schemas/agent-config.ts';
 import { braftAdapter } from './braft-adapter.ts';

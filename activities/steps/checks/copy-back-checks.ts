@@ -1,8 +1,8 @@
 /**
- * Guards the steps of a stopped replica's copy back. They are the steps of the way forward, with
- * the roles exchanged: the record's source is the target that the node ran on, and its target is a
- * fresh instance at the source's paths. If either is lost meanwhile, the copy back is given up,
- * nothing complete is deleted, and `rollback-digest` decides anew (CUT-11).
+ * Guards the steps of a stopped replica's copy back. They are the steps of the forward direction,
+ * with the roles exchanged: the record's source is the target that the node ran on, and its target
+ * is a fresh instance at the source's paths. If either is lost meanwhile, the copy back is given
+ * up, nothing complete is deleted, and `rollback-digest` decides again (CUT-11).
  */
 import { exitCodes } from '../../../core/error-registry.ts';
 import { assert, hasCode, messageOf, QuorumshiftError } from '../../../core/errors.ts';
@@ -69,7 +69,7 @@ export function unlessCopyIsDamaged(body: StepBody): StepBody {
     });
 }
 
-/** What a short read shows that the target has lost since it was fenced; null if nothing. */
+/** Describes any loss that a short read finds in the target since it was fenced; null if none. */
 export async function ranOnDoubt(step: Step): Promise<string | null> {
   const inspection = inspect(step);
   const expected = recordedOutline(step.guard.migration, 'target');
@@ -77,7 +77,7 @@ export async function ranOnDoubt(step: Step): Promise<string | null> {
   return missing ?? stateDoubt(inspection, { side: 'target', expected });
 }
 
-/** A staging place does not open, so `publish` finds out by itself. */
+/** A staging directory cannot be opened, so `publish` detects its damage itself. */
 async function freshCopyDoubt(step: Step): Promise<string | null> {
   if (step.phase === 'publish') return null;
   return stateDoubt(inspect(step), { side: 'source', expected: null });
@@ -102,7 +102,7 @@ export async function completeCopy(step: Step): Promise<Digested | null> {
   return 'outline' in ranOn && isAhead(ranOn.outline, fresh.outline) ? null : fresh;
 }
 
-/** Of the target, when the copy back began. */
+/** The target's digest when the copy back began. */
 export function fencedDigest(migration: MigrationState): string | null {
   const digest = resultsOf(migration, 'rollback-digest').at(-1)?.info['digest'];
   return typeof digest === 'string' ? digest : null;
@@ -140,7 +140,7 @@ export function giveUp({ phase, guard }: Step, reason: string): StepEnding {
   };
 }
 
-/** The migration with source and target in their first roles again, and without a proof. */
+/** The migration with source and target in their original roles again, and without a proof. */
 export function turnedForward(migration: MigrationState): MigrationState {
   const kept = sourceAside(migration);
   return {

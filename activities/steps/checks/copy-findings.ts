@@ -26,7 +26,7 @@ import { readFence } from '../../../storage/files/fence-text.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
 
-/** A migration, and the agent that looks at it. */
+/** A migration, and the agent that inspects it. */
 export interface Inspection extends MigrationSite {
   readonly context: AgentContext;
 }
@@ -51,7 +51,7 @@ export async function locationDoubt(site: MigrationSite, side: Side): Promise<st
   return `The ${side}'s disk at ${missing.join(', ')} is not mounted, or was wiped or replaced`;
 }
 
-/** Null if the copy has the stamp that it got when it was last admitted, or never got one. */
+/** Null if the copy has the stamp from its last admission, or was never stamped. */
 export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
   const { families, migration } = site;
   const { uris, tag } = copyOf(migration, side);
@@ -68,7 +68,7 @@ export async function stampDoubt(site: MigrationSite, side: Side): Promise<strin
 }
 
 /**
- * The least that this side has to hold; null if nothing was recorded. An earlier release recorded
+ * The minimum that this side has to hold; null if nothing was recorded. An earlier release recorded
  * only the range of its copy, and the term in its proof.
  */
 export async function expectedOutline(
@@ -95,7 +95,7 @@ async function provenTerm({ files, stateDir, migration }: MigrationSite): Promis
   return proof && BigInt(proof.cut.term);
 }
 
-/** What a short read shows that a copy has lost; null if nothing, or if a node is using it. */
+/** Describes any loss that a short read finds in a copy; null if none, or if a node is using it. */
 export async function stateDoubt(
   inspection: Inspection,
   { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },

@@ -1,4 +1,6 @@
-/** Reads the fenced source and target of a rollback completely, and says how fit each one is. */
+/**
+ * Reads the fenced source and target of a rollback completely, and reports the condition of each.
+ */
 import { hasCode } from '../../../core/errors.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import type { CopyFinding } from '../../../core/migration/rollback-verdict.ts';
@@ -28,13 +30,13 @@ export interface Examined extends CopyFinding {
   /** Null if it cannot be read. */
   readonly digest: string | null;
   readonly outline: StateOutline | null;
-  /** For an operator: what is wrong with it, and what it holds. */
+  /** For an operator: the copy's problem, and its contents. */
   readonly found: readonly string[];
 }
 
 export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Examined>>> {
   const source = await examineSource(step);
-  // A source that equals the proof tells more than the proof of an earlier release does.
+  // A source that equals the proof gives more information than an earlier release's proof does.
   const proven = source.fit === 'proven' ? source.outline : null;
   const expected =
     recordedOutline(step.guard.migration, 'target') ??
@@ -54,12 +56,12 @@ export async function examineSource(step: Step): Promise<Examined> {
   );
 }
 
-/** Anything else is a doubt, in words. */
+/** Any other value describes a doubt. */
 type Judgement = 'proven' | 'ahead' | (string & {});
 
 interface Expectation {
   readonly expected: StateOutline | null;
-  /** Of the proof; null if the target was never validated. */
+  /** The proof's digest; null if the target was never validated. */
   readonly digest: string | null;
 }
 
@@ -97,7 +99,7 @@ async function examine(
   const missing = await locationDoubt(inspect(step), side);
   const reading = await readAll(step, copyOf(step.guard.migration, side)).catch(
     (error: unknown) => {
-      // A node that has begun anew on a wiped disk holds it.
+      // A node that restarted empty on a wiped disk holds the lock.
       if (hasCode(error, 'instance.locked')) return asDamage(error);
       throw error;
     },

@@ -1,6 +1,6 @@
 /**
- * What finalize relies on (CUT-11, CUT-13). It is checked before the record says `finalize`, while
- * a rollback is still possible, and again by each later attempt.
+ * The preconditions of finalize (CUT-11, CUT-13). They are checked before the record says
+ * `finalize`, while a rollback is still possible, and again by each later attempt.
  */
 import { fail } from '../../../core/errors.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
@@ -23,10 +23,10 @@ export async function requireFinalizable(
   context: AgentContext,
   migration: MigrationState,
 ): Promise<void> {
-  // There the source is the target: a storage host may hold it, or have moved it since.
+  // In that mode the source is the target. A storage host may hold it, or have moved it since.
   if (migration.mode === 'binary') return;
   const inspection = inspectionOf(context, migration);
-  // Moving the source aside destroys nothing, so a finalize that has begun may end.
+  // Moving the source aside destroys nothing, so a finalize that has begun may complete.
   const needsTarget = migration.phase !== 'finalize' || migration.input.policy.deleteSource;
   if (needsTarget) await requireTarget(inspection);
   await requireOrAsk(inspection, 'source');

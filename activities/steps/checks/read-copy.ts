@@ -1,4 +1,4 @@
-/** Reads a copy of the replica that may be damaged or gone. Its damage is an answer, no error. */
+/** Reads a copy of the replica that may be damaged or gone. Damage is a result, not an error. */
 import { hasCode, InvariantError, messageOf } from '../../../core/errors.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
@@ -17,7 +17,7 @@ export type Reading<Found> = Found | Damaged;
 
 interface Damaged {
   readonly damage: string;
-  /** It may be whole, but a node has locked it. */
+  /** The copy may be intact, but a node has locked it. */
   readonly isInUse?: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface TaggedCopy {
   readonly tag: string;
 }
 
-/** Opens it and its snapshot, and reads its last entry. */
+/** Opens the copy and its snapshot, and reads its last entry. */
 export async function readOutline(
   context: AgentContext,
   copy: TaggedCopy,
@@ -48,7 +48,7 @@ export async function readOutline(
 }
 
 /**
- * Reads all of it. A state that a node would refuse counts as damaged.
+ * Reads the whole copy. A state that a node would refuse counts as damaged.
  * @throws `instance.locked`, and the reason of a cancelled attempt
  */
 export async function readAll(step: Step, copy: TaggedCopy): Promise<Reading<Digested>> {

@@ -1,6 +1,6 @@
 /**
- * The steps by which a stopped replica returns to its source. Each looks at the source first. If
- * that is damaged or gone, the step ends as `lost`, and `rollback-digest` decides anew (CUT-11).
+ * The steps by which a stopped replica returns to its source. Each checks the source first. If that
+ * is damaged or gone, the step ends as `lost`, and `rollback-digest` decides again (CUT-11).
  */
 import { hasCode } from '../../../core/errors.ts';
 import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
@@ -42,7 +42,7 @@ export function ifSourceIsThere(body: StepBody): StepBody {
   });
 }
 
-/** Looks before `body`, and again if it fails. */
+/** Checks before `body`, and again if `body` fails. */
 function guardedBy(body: StepBody, look: (step: Step) => Promise<string | null>): StepBody {
   return async (step) => {
     const doubt = await look(step);

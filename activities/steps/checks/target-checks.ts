@@ -18,8 +18,9 @@ import {
 import { readOutline } from './read-copy.ts';
 
 /**
- * What the instance that is being admitted or started has lost; null if nothing. That is the target
- * or, in a copy back, the fresh instance at the source's paths. Both must hold the target's state.
+ * Describes any loss in the instance that is being admitted or started; null if none. That instance
+ * is the target or, in a copy back, the fresh instance at the source's paths. Both must hold the
+ * target's state.
  */
 export async function primaryDoubt(step: Step): Promise<string | null> {
   const inspection = inspect(step);
@@ -30,7 +31,7 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
 }
 
 /**
- * @returns what the step's result has to record: the state that an operator has accepted
+ * @returns the state that an operator has accepted, which the step's result must record
  * @throws `location.missing`, `target.damaged`; `migration.needs-choice` if a node has run on the
  *   target and it can be read
  */

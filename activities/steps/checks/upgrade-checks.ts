@@ -1,6 +1,6 @@
 /**
- * Keeps a program upgrade from starting its node on less than the node had when it was stopped
- * (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
+ * Keeps a program upgrade from starting its node on less state than the node had when it was
+ * stopped (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
  */
 import {
   hasAccepted,

@@ -13,7 +13,7 @@ import { whySourceIsKept } from '../checks/uncopied-files.ts';
 import { askHost } from './storage-host-calls.ts';
 
 /**
- * Removes the present mirror, which is the target, also after a rollback. A target that was the
+ * Removes the current mirror, which is the target, also after a rollback. A target that was the
  * primary is only parked: {@link thenDeleteMirror} deletes it.
  */
 export const dropMirror: StepBody = async (step) => {
@@ -50,7 +50,7 @@ export function thenDeleteMirror(probe: StepBody): StepBody {
   };
 }
 
-/** The host ends dual write, durably, and then moves the source aside (CUT-8). */
+/** The storage host ends dual write, durably, and then moves the source aside (CUT-8). */
 export const finalizeLive: StepBody = async (step) => {
   const lost = await isGivenUp(step, 'source');
   const { input, source: ref } = step.guard.migration;
@@ -66,8 +66,8 @@ export const finalizeLive: StepBody = async (step) => {
 };
 
 /**
- * Before a rollback writes at the source's paths. On the operator's word, whatever is mounted there
- * becomes the source's disk.
+ * Before a rollback writes at the source's paths. If the operator confirms, whatever is mounted
+ * there becomes the source's disk.
  */
 export async function requireSourceDisk(step: Step): Promise<void> {
   if (await isGivenUp(step, 'source')) await markSide(step, 'source');

@@ -3,8 +3,8 @@
  * writes every change of primary or mirror into the record. A step reads the record first and does
  * only what is missing.
  *
- * The call carries the fencing token of the step. The host checks it in the section that changes
- * the record, so a late attempt changes nothing there either (OPS-5).
+ * The call carries the fencing token of the step. The storage host checks it in the section that
+ * changes the record, so a late attempt changes nothing there either (OPS-5).
  */
 import { join } from 'node:path';
 
@@ -22,10 +22,10 @@ import { askForBulk, askHost, unlessLost } from './storage-host-calls.ts';
 
 export { dropMirror, finalizeLive } from './live-removal.ts';
 
-/** A cut that was rewritten while it was read is read again; a leader changes now and then. */
+/** A cut that was rewritten during the read is read again, because leaders change occasionally. */
 const cutsBeforeGivingUp = 10;
 
-/** Makes the mirror and begins dual write, after removing what a failed mirror left. */
+/** Creates the mirror and begins dual write, after removing what a failed mirror left. */
 export const beginMirror: StepBody = async (step) => {
   const { record, migration } = step.guard;
   if (migration.direction === 'back') await requireSourceDisk(step);
@@ -39,7 +39,7 @@ export const beginMirror: StepBody = async (step) => {
   return { outcome: 'done', info: { mirror: uris.log, digestVersion } };
 };
 
-/** Both sides of the pair are read back and compared while it is written. */
+/** Reads back and compares both sides of the pair while writes continue. */
 export const validatePair: StepBody = (step) =>
   unlessLost(step, async () => {
     try {
@@ -61,12 +61,12 @@ export const validatePair: StepBody = (step) =>
 /**
  * Reads both sides completely before a rollback after the cutover (CUT-11). If the source has
  * failed or differs, it is moved aside, and the state is copied back to a fresh instance at its
- * paths. If the target has lost something, the host refuses, and names the way on.
+ * paths. If the target has lost something, the storage host refuses, and says how to continue.
  */
 export const validateWayBack: StepBody = async (step) => {
   const ending = await unlessLost(step, async () => {
     try {
-      // After a proof that was overtaken, only the changes are read again.
+      // If the proof has become stale, only the changes are read again.
       const isRead = step.guard.migration.results.at(-1)?.outcome === 'stale';
       return proven(await prove(step, isRead ? proofAge(step) : 0));
     } catch (error) {
@@ -104,7 +104,7 @@ export const cutBack: StepBody = (step) => cutOverTo(step, step.guard.migration.
 async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<StepEnding> {
   const { record, migration } = step.guard;
   const info = { primary: to.uris.log };
-  // An earlier attempt was killed after it.
+  // An earlier attempt was killed after the cutover.
   if (isSame(record.primary, to)) return { outcome: 'done', info };
   return unlessLost(step, async () => {
     const { proof } = migration;
@@ -128,8 +128,8 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
 }
 
 /**
- * The host reads the primary before it reports one of these. If it refuses the whole replica for
- * such a reason, it refuses to give the mirror up too.
+ * The storage host reads the primary before it reports one of these. If it refuses the whole
+ * replica for such a reason, it also refuses to drop the mirror.
  */
 function isMirrorFault(error: unknown): boolean {
   const codes = ['state.different', 'data.corrupt', 'snapshot.file-missing', 'io.failed'] as const;
@@ -146,12 +146,12 @@ async function isTooOld(step: Step, file: string): Promise<boolean> {
   return !(context.now().getTime() - madeMs <= proofMaxAgeSeconds * 1000);
 }
 
-/** How old may be what a cutover rests on; null where the policy does not say. */
+/** The maximum age of the data that a cutover relies on; null if the policy sets none. */
 function proofAge({ guard }: Step): number | null {
   return guard.migration.input.policy.proofMaxAgeSeconds;
 }
 
-/** @param readWithinSeconds as in the admin protocol; null: as the host is configured */
+/** @param readWithinSeconds as in the admin protocol; null uses the storage host's setting */
 async function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
   for (let cut = 1; ; cut += 1) {
     try {
@@ -188,7 +188,7 @@ function withRollback(step: Step, reason: string): NonNullable<StepEnding['chang
   });
 }
 
-/** Source and target change places: from now on the state moves back. */
+/** Exchanges source and target, so that the state now moves back. */
 function turnedBack(record: BindingRecord, migration: MigrationState): BindingRecord {
   const { source, target, sourceTag, targetTag } = migration;
   return {

@@ -13,7 +13,7 @@ import type { Step } from '../../step-runner/step.ts';
 
 /**
  * Live is the default if a storage host has ever served the replica: its `lock` file shows that. So
- * a host that is away for a moment does not turn the migration into a stopped one.
+ * a storage host that is briefly down does not turn the migration into a stopped one.
  */
 export async function modeOf(context: AgentContext, input: MigrationInput): Promise<MigrationMode> {
   if (input.mode !== null) return input.mode;
@@ -22,8 +22,10 @@ export async function modeOf(context: AgentContext, input: MigrationInput): Prom
 }
 
 /**
- * The host serves the replica from the source, without a mirror beside a target of this migration.
- * @throws `host.unreachable`, `session.unknown-replica`, and an Error that says what is otherwise
+ * Checks that the storage host serves the replica from the source, without a mirror beside a target
+ * of this migration.
+ * @throws `host.unreachable`, `session.unknown-replica`, and an Error that describes any other
+ *   mismatch
  */
 export async function requireServed(
   context: AgentContext,
@@ -34,7 +36,7 @@ export async function requireServed(
     client.show(replicaText(input.replica)),
   );
   const { refusal, mirror, former, withProcess } = status;
-  // It gives the replica when the migration begins.
+  // The process hands the replica over when the migration begins.
   if (withProcess) return status;
   if (refusal !== '') throw new Error(`it refuses the replica: ${refusal}`);
   if (mirror !== undefined && mirror.logUri !== input.target.log) {
@@ -45,11 +47,12 @@ export async function requireServed(
   return status;
 }
 
-/** How often a snapshot that is being published may look like one of somebody else's. */
+/** How many times a snapshot that is being published may appear to belong to another process. */
 const looksAtSnapshots = 3;
 
 /**
- * The host has the snapshot that the log follows, and no other process writes its own there.
+ * Checks that the storage host has the snapshot that the log follows, and that no other process
+ * writes its own there.
  * @throws `snapshot.kept-elsewhere`
  */
 export async function requireHostedSnapshots(
@@ -75,7 +78,7 @@ export async function requireHostedSnapshots(
 }
 
 /**
- * Asks under the step's own token: a late attempt changes nothing there either (OPS-5).
+ * Calls with the step's fencing token, so a late attempt changes nothing there either (OPS-5).
  * @throws `host.unreachable`, `record.superseded`, and what the call throws
  */
 export function askHost<Result>(
@@ -92,7 +95,7 @@ export function askHost<Result>(
   );
 }
 
-/** Copies and comparisons of the host, which follows the control file by itself. */
+/** For copies and comparisons by the storage host, which reads the control file itself. */
 export function askForBulk<Result>(
   step: Step,
   work: (
@@ -116,7 +119,7 @@ export function askForBulk<Result>(
   );
 }
 
-/** Whether dual write is over: the host has detached a mirror that failed (DUAL-8). */
+/** Whether dual write has ended because the storage host detached a failed mirror (DUAL-8). */
 export async function hasLostMirror({ store }: Step): Promise<boolean> {
   return (await store.read())?.mirror?.stage !== 'dual';
 }
