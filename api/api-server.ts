@@ -1,4 +1,4 @@
-/** The HTTP server: what holds for every request, and the routes of each resource. */
+/** The HTTP server: the rules that apply to every request, and the routes of each resource. */
 import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 
@@ -26,23 +26,23 @@ import { refuseConnection } from './requests/refuse-connection.ts';
 import { completeSchema, isChange } from './route-schemas.ts';
 import { addRoutes } from './routes/all-routes.ts';
 
-/** How long running requests may go on when the server has to end. */
+/** How long running requests may continue when the server shuts down. */
 const settleMs = 15_000;
 
 export interface ApiServerOptions {
   readonly temporal: Client;
-  /** Temporal's, for what is said of it. */
+  /** Temporal's address, for messages. */
   readonly address: string;
   readonly store: ControlStore;
-  /** `off`: whoever reaches the server may do everything. */
+  /** With `off`, any client that reaches the server may do everything. */
   readonly authentication: 'tokens' | 'off';
-  /** That signs people in; absent: none. */
+  /** The proxy that signs users in, if any. */
   readonly proxy?: ProxyConfig | null;
-  /** Requests of one token, or one address without, in a minute. */
+  /** The requests allowed per minute for each token, or for each address that sends no token. */
   readonly perMinute: number;
 }
 
-/** A resource that the server has, as its test of roles finds it. */
+/** A route of the server, as listed for the test of roles. */
 export interface ApiRoute {
   readonly method: string;
   readonly url: string;
@@ -54,7 +54,7 @@ export interface ApiServer {
   readonly routes: readonly ApiRoute[];
 }
 
-/** Nothing listens yet: `app.listen()`. `app.close()` ends streams, and waits for changes. */
+/** Call `app.listen()` to start listening. `app.close()` ends streams and waits for changes. */
 export async function createApiServer(options: ApiServerOptions): Promise<ApiServer> {
   const { temporal, address, store } = options;
   const app: ApiApp = fastify({
@@ -67,7 +67,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     routerOptions: { maxParamLength: limits.parameterBytes },
     http: {
       maxHeaderSize: limits.headerBytes,
-      // Node goes by the longer of the two, and takes them from here alone for bodies.
+      // Node uses the longer of the two time-outs, and for bodies it reads them only from here.
       requestTimeout: limits.requestMs,
       headersTimeout: limits.requestMs,
       connectionsCheckingInterval: limits.checkMs,
@@ -149,16 +149,16 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** A stream of events: it stays open, and is counted as such. */
+    /** An event stream, which stays open and counts toward the stream limit. */
     readonly stream?: boolean;
-    /** Answered however many requests are under way, and however many came before. */
+    /** Exempt from the limits on concurrent requests and on the request rate. */
     readonly always?: boolean;
-    /** Stands for the methods that a resource does not have. */
+    /** Handles the methods that a resource does not support. */
     readonly refuses?: boolean;
   }
 }
 
-/** How many requests are being answered, and what none may exceed. */
+/** The number of requests in progress, and the limits that apply to them. */
 class Gate {
   size = 0;
 
@@ -176,7 +176,7 @@ class Gate {
   };
 }
 
-/** Completes each route as it is registered, and notes it. */
+/** Completes each route as it is registered, and records it. */
 function listRoutes(app: ApiApp): ApiRoute[] {
   const routes: ApiRoute[] = [];
   app.addHook('onRoute', (route) => {
@@ -190,7 +190,7 @@ function listRoutes(app: ApiApp): ApiRoute[] {
   return routes;
 }
 
-/** Fastify answers 404 where the resource is there and the method is not. */
+/** Without this, Fastify returns 404 if the resource exists but does not support the method. */
 function refuseOtherMethods(app: ApiApp, routes: readonly ApiRoute[]): void {
   for (const url of new Set(routes.map((route) => route.url))) {
     if (url.startsWith(docsPrefix)) continue;
@@ -208,7 +208,7 @@ function refuseOtherMethods(app: ApiApp, routes: readonly ApiRoute[]): void {
       url,
       config: { role: 'public', refuses: true },
       schema: { hide: true },
-      // Before a body is asked for.
+      // Refuse before the body is read.
       onRequest: refuse,
       handler: refuse,
     });

@@ -1,4 +1,4 @@
-/** What the routes work with. */
+/** The context that the routes share. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
 import type { Client } from '@temporalio/client';
@@ -24,7 +24,7 @@ export interface Clients {
   readonly machines: MachineClient;
 }
 
-/** They hold nothing but the connection. */
+/** The clients hold nothing but the connection. */
 export function clientsOf(client: Client): (by: string) => Clients {
   return (identity) => ({
     migrations: new MigrationClient({ client, identity }),
@@ -35,13 +35,13 @@ export function clientsOf(client: Client): (by: string) => Clients {
   });
 }
 
-/** Who reads; nothing is recorded of it. */
+/** The identity for reads, which are not recorded. */
 export const reader = 'api';
 
 export interface ApiContext {
   readonly temporal: Client;
   readonly store: ControlStore;
-  /** As somebody: who asks is recorded in what is asked for. */
+  /** Clients that record the given caller in their requests. */
   readonly clients: (by: string) => Clients;
   readonly authentication: Authentication;
   readonly changes: Changes;
@@ -57,7 +57,7 @@ export type ApiApp = FastifyInstance<
   ZodTypeProvider
 >;
 
-/** A read-only value as an answer's schema has it; serializing changes nothing of it. */
+/** Casts a read-only value to the type of a response schema. Serialization does not modify it. */
 export type Mutable<Value> = Value extends readonly (infer Item)[]
   ? Mutable<Item>[]
   : Value extends object

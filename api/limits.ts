@@ -3,27 +3,27 @@
 const kibibyte = 1024;
 
 export const limits = {
-  /** Of a body; an inventory of 10,000 members has some 2 MB and a limit of its own. */
+  /** The size of a body. An inventory of 10,000 members is about 2 MB and has its own limit. */
   bodyBytes: 256 * kibibyte,
   inventoryBytes: 16 * 1024 * kibibyte,
-  /** Of what names its clusters, up to 10,000. */
+  /** The size of a body that lists its clusters, up to 10,000. */
   selectionBytes: 1024 * kibibyte,
-  /** Objects and arrays within each other; ours have at most eight. */
+  /** The nesting depth of objects and arrays. Valid requests have at most eight levels. */
   jsonDepth: 32,
-  /** The longest that is meant is a cursor's, 1,200, with its filters. */
+  /** The longest legitimate URL has a cursor of 1,200 bytes and its filters. */
   urlBytes: 4 * kibibyte,
-  /** Of a name in the path. */
+  /** The size of a name in the path. */
   parameterBytes: 256,
-  /** All of a request's headers and its first line; Node refuses what has more. */
+  /** The total size of a request's first line and headers. Node refuses larger requests. */
   headerBytes: 16 * kibibyte,
-  /** Requests being answered, streams aside. */
+  /** Concurrent requests, not counting streams. */
   requests: 200,
-  /** Streams of events. */
+  /** Concurrent event streams. */
   streams: 500,
-  /** Of those, one token's. */
+  /** Concurrent event streams of one token. */
   streamsOfOne: 250,
-  /** A client that sends its request slower than this is cut off. */
+  /** A client that takes longer than this to send its request is disconnected. */
   requestMs: 30_000,
-  /** How often that is checked. Node's own 30 s would double it. */
+  /** How often that limit is checked. Node's default of 30 s would double the limit. */
   checkMs: 5_000,
 } as const;

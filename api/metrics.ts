@@ -11,7 +11,7 @@ import {
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
 
 const msPerSecond = 1000;
-/** Seconds: from a read of memory to a request that no control worker takes. */
+/** In seconds, from a memory read to a request that no control worker picks up. */
 const requestBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 15];
 
 export class ApiMetrics {
@@ -21,7 +21,7 @@ export class ApiMetrics {
   constructor(measured: { streams(): number; requests(): number; operations(): number }) {
     const registers = [this.#registry];
     collectDefaultMetrics({ register: this.#registry });
-    // Gauges with the names of counters; each is the sum of another one.
+    // These gauges are named like counters. Each is the sum of another gauge.
     for (const of of ['handles', 'requests', 'resources']) {
       this.#registry.removeSingleMetric(`nodejs_active_${of}_total`);
     }
@@ -46,10 +46,12 @@ export class ApiMetrics {
     gauge('operations_under_way', 'Changes in progress', () => measured.operations());
   }
 
-  /** What is under way, and what waits for a person, read for each answer. */
+  /**
+   * Reports the runs that are in progress or wait for an operator. They are read for each scrape.
+   */
   showRuns(read: () => Promise<Overview>): void {
     const registers = [this.#registry];
-    // The registry collects all at once: they share one reading.
+    // The registry collects all gauges at once, so they share one read.
     let reading: Promise<Overview | null> | null = null;
     const overview = async () => {
       reading ??= read()
@@ -107,7 +109,7 @@ export class ApiMetrics {
   }
 }
 
-/** It enters the registry that its options name. */
+/** The gauge registers itself with the registry in its options. */
 function addGauge<Label extends string>(options: GaugeConfiguration<Label>): Gauge<Label> {
   return new Gauge(options);
 }

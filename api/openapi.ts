@@ -7,10 +7,12 @@ import type { ApiApp } from './context.ts';
 
 export const docsPrefix = '/docs';
 
-/** Of the resources under /v1; raised with each change that a client may notice. */
+/**
+ * The version of the resources under /v1. Raise it with every change that is visible to clients.
+ */
 const apiVersion = '1.0.0';
 
-/** Without the schemas that nothing refers to: those of answers as inputs, and the reverse. */
+/** Removes unreferenced schemas: the input variants of responses, and the reverse. */
 function onlyUsed<Document extends object>(document: Document): Document {
   const { components, ...rest } = document as Document & Components;
   const schemas = components?.schemas ?? {};

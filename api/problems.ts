@@ -1,4 +1,4 @@
-/** The one place that turns errors into answers for clients (RFC 9457). */
+/** The only place that turns errors into responses (RFC 9457). */
 import { STATUS_CODES } from 'node:http';
 
 import { status } from '@grpc/grpc-js';
@@ -14,14 +14,14 @@ import { limits } from './limits.ts';
 
 export const problemType = 'application/problem+json';
 
-/** A defect of ours: what it was is in the log alone. */
+/** An internal error, whose details are only in the log. */
 const unexpected = {
   code: 'unexpected',
   detail: 'The server hit an internal error',
   remedy: 'Report it, and include the log lines with the id in "instance".',
 } as const;
 
-/** A request that no schema takes: made by the validator, mapped below. */
+/** A request that fails its schema. The validator creates this error, and it is mapped below. */
 export class UnfitRequest extends Error {
   readonly issues: readonly z.core.$ZodIssue[];
 
@@ -31,10 +31,10 @@ export class UnfitRequest extends Error {
   }
 }
 
-/** Fields of a body that fits its schema and is wrong all the same. */
+/** Fields that are invalid although the body matches its schema. */
 export class UnfitFields extends Error {
   readonly errors: readonly FieldProblem[];
-  /** Absent: `request.invalid`. */
+  /** Defaults to `request.invalid`. */
   override readonly cause: QuorumshiftError;
 
   constructor(errors: readonly FieldProblem[], cause?: QuorumshiftError) {
@@ -45,7 +45,7 @@ export class UnfitFields extends Error {
   }
 }
 
-/** Of whatever was thrown. `address` is Temporal's, for what it refused. */
+/** Maps any thrown value to a problem. `address` is Temporal's, for errors that come from it. */
 export function problemOf(
   thrown: unknown,
   context: { instance: string; address: string },
@@ -82,7 +82,7 @@ function known(error: QuorumshiftError, instance: string): Problem {
   };
 }
 
-/** Only a cursor is handed to Temporal as it came. */
+/** A cursor is the only input that is passed to Temporal unchecked. */
 function ofTemporal(thrown: unknown, address: string): unknown {
   if (isGrpcServiceError(thrown) && thrown.code === status.INVALID_ARGUMENT) {
     return fail('request.invalid', { reason: `Temporal refused it: ${thrown.details}` });
@@ -92,7 +92,7 @@ function ofTemporal(thrown: unknown, address: string): unknown {
 
 type FrameworkError = Pick<FastifyError, 'code' | 'statusCode' | 'message' | 'validationContext'>;
 
-/** What the HTTP framework, its parsers and the schemas refuse. */
+/** Maps the errors of the HTTP framework, its parsers and the schemas. */
 export function requestProblem(
   error: FrameworkError & Partial<Pick<FastifyError, 'cause'>>,
   request: FastifyRequest,
@@ -131,7 +131,7 @@ function placeOf(context: string | undefined): FieldProblem['in'] {
   return context === 'headers' ? 'header' : 'body';
 }
 
-/** Of a union, what was wrong with the alternative that fitted furthest. */
+/** For a union, reports the problems of the alternative that matched best. */
 export function fieldProblems(
   issues: readonly z.core.$ZodIssue[],
   place: FieldProblem['in'],

@@ -1,6 +1,6 @@
 /**
- * What every route's documentation has in common: which problems it answers, which headers it
- * takes, and that parameters nobody named are refused. Added to each route as it is registered.
+ * The schema parts that all routes share: the problems that they return, the headers that they
+ * accept, and the refusal of unknown parameters. They are added to each route as it is registered.
  */
 import type { FastifySchema, RouteOptions } from 'fastify';
 import { z } from 'zod';
@@ -9,7 +9,7 @@ import { problemSchema } from '../schemas/http/problem.ts';
 import type { RouteRole } from './auth/principal.ts';
 import { problemType } from './problems.ts';
 
-/** Each status of the registry that a request may be answered with, in words. */
+/** Describes each HTTP status that the error registry can produce. */
 const problemTexts = {
   400: 'The request does not match this document',
   401: 'The request has no valid API token',
@@ -33,7 +33,7 @@ const always = [400, 414, 429, 431, 500, 503] as const;
 const guarded = [401, 403] as const;
 const changing = [404, 409, 413, 415, 422, 423, 502] as const;
 
-/** Optional in the document, so that what is missing is answered as such. */
+/** Optional in the document, so that a missing key gets its own error. */
 const keyHeader = z.looseObject({
   'idempotency-key': z
     .string()
@@ -43,7 +43,7 @@ const keyHeader = z.looseObject({
     ),
 });
 
-/** Of a change that may be bound to what it replaces. */
+/** The headers that make a change conditional on the state that it replaces. */
 export const conditionalHeaders = keyHeader.extend({
   'if-match': z.string().max(200).exactOptional().describe('ETag of the version to replace'),
 });
@@ -84,7 +84,7 @@ const answerTexts: Readonly<Record<string, string>> = {
   202: 'The request was accepted. The body is its operation, done or in progress, and Location is its URL.',
 };
 
-/** Says of each answer that has no words of its own what it is. */
+/** Adds a description to each response that has none. */
 function answersOf(responses: unknown): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(responses ?? {}).map(([status, answer]: [string, unknown]) => {

@@ -1,4 +1,4 @@
-/** The API as a process runs it: connected, listening, and ended in order. */
+/** Runs the API in a process: connects, listens, and shuts down in order. */
 import type { AddressInfo } from 'node:net';
 
 import type { ControlStore } from '../control/store/control-store.ts';
@@ -12,7 +12,8 @@ import { isLoopback } from './auth/loopback.ts';
 export interface RunningApi {
   readonly url: string;
   /**
-   * Ends streams, waits for changes under way, and disconnects from Temporal. The store stays open.
+   * Ends streams, waits for changes in progress, and disconnects from Temporal. The store stays
+   * open.
    */
   close(): Promise<void>;
 }
@@ -39,7 +40,7 @@ export async function startApi(options: {
     throw fail('usage.invalid', { reason });
   }
   const temporal = await connectClient(target);
-  // What another process left unfinished is found again by its ids, when it is asked for again.
+  // Operations that another process left unfinished are found by their ids when they are retried.
   await store.operations.resolveLeft();
   const { address } = target;
   const { app } = await createApiServer({
@@ -64,7 +65,7 @@ export async function startApi(options: {
   return { url: `http://${listen.replace(/\d+$/, String(port))}`, close };
 }
 
-/** Of `<host>:<port>`, as the configuration's schema has checked it. */
+/** Parses `<host>:<port>`, which the configuration's schema has already validated. */
 function placeOf(listen: string): { readonly host: string; readonly port: number } {
   const at = listen.lastIndexOf(':');
   const host = listen.slice(0, at).replace(/^\[(.*)\]$/, '$1');

@@ -4,12 +4,12 @@ import { setFlagsFromString } from 'node:v8';
 import { collectEverything } from '../storage/bulk/buffer-collection.ts';
 import { nativePart } from '../storage/bulk/native-addon.ts';
 
-/** Of bytecode that a function has run, in bytes. What runs for each entry still gets there. */
+/** In bytes of bytecode that a function has run. Code that runs for each entry still reaches it. */
 const interruptBudget = 2_000_000;
 
 /**
- * What is in use while V8 collects young objects twice becomes old, with the buffers that it holds.
- * By itself V8 lets some 25 MB of that gather.
+ * Objects that survive two young-generation collections become old, along with their buffers. By
+ * default, V8 lets about 25 MB of them accumulate.
  */
 const collectEveryMs = 2_000;
 
@@ -19,9 +19,9 @@ export function setUpForBulk(): void {
 }
 
 /**
- * Beside the native part, JavaScript runs once for a megabyte. Node 20 would compile it for speed
- * all the same, which takes a tenth of the processor time and 10 MB, and would give its young
- * objects 24 MB more as the work goes on. Later versions have other settings, and keep their own.
+ * With the native addon, JavaScript runs once per megabyte. Node 20 would still optimize it, which
+ * takes a tenth of the processor time and 10 MB, and would grow the young generation by 24 MB as
+ * the work continues. Later versions have different settings, and keep their defaults.
  */
 function setUpNode20(): void {
   const keepYoungSmall = () => setFlagsFromString('--semi-space-growth-factor=1');

@@ -17,7 +17,7 @@ interface Measured {
   readonly warnings: readonly string[];
 }
 
-/** Asks the agents of the first `measure` clusters: each reads its whole log once. */
+/** Queries the agents of the first `measure` clusters. Each agent reads its whole log once. */
 export async function planFleet(given: {
   readonly fleet: string;
   readonly rollouts: readonly ClusterRollout[];

@@ -28,14 +28,14 @@ To migrate node n1 of cluster kv on machine m1:
 All commands: quorumshift --help
 `;
 
-/** For errors before options are parsed, and after. */
+/** Needed for errors both before and after the options are parsed. */
 function outputFormat(): OutputFormat {
   const args = process.argv.join(' ');
   if (/(-o|--output)[ =]?jsonl/.test(args)) return 'jsonl';
   return /(-o|--output)[ =]?json/.test(args) ? 'json' : 'text';
 }
 
-// The reader of our output has gone (`| head`): end like a process that a broken pipe ends.
+// The reader of the output has exited (`| head`), so exit as if killed by a broken pipe.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit(128 + constants.signals.SIGPIPE);
@@ -49,12 +49,15 @@ if (given.length === 0) {
   try {
     await (await buildProgram(given)).parseAsync();
   } catch (error) {
-    // Workers that were made and never ran would keep the process, and swallow what would end it.
+    // Workers that were created but never ran would keep the process alive and swallow its signals.
     process.exit(endOf(error));
   }
 }
 
-/** The exit code; help that was asked for, or shown in place of a command, is no error to print. */
+/**
+ * The exit code. Help that was requested, or shown instead of a command, is not printed as an
+ * error.
+ */
 function endOf(error: unknown): number {
   if (!(error instanceof CommanderError)) return printError(outputFormat(), error);
   if (error.exitCode === 0) return exitCodes.ok;

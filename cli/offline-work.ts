@@ -1,4 +1,4 @@
-/** What the commands share that work on files without a migration. */
+/** Code shared by the commands that work on files without a migration. */
 import { fail } from '../core/errors.ts';
 import { instanceText } from '../core/text/instance-text.ts';
 import { discardImport, type OfflineTarget } from '../storage/binding/offline/offline-import.ts';
@@ -29,7 +29,7 @@ export async function offlineTarget(
   return target;
 }
 
-/** "--discard". */
+/** Implements "--discard". */
 export async function discardUnfinished(
   target: OfflineTarget,
   { output, what }: { readonly output: OutputFormat; readonly what: 'import' | 'copy' },
@@ -41,7 +41,7 @@ export async function discardUnfinished(
   );
 }
 
-/** What "--force" has passed over. */
+/** Prints the problems that "--force" has ignored. */
 export function printProblems(problems: readonly string[]): void {
   for (const problem of problems) process.stderr.write(`no node could start on it: ${problem}\n`);
 }

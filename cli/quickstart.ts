@@ -1,7 +1,8 @@
 /**
- * The main job on real input, on a fresh machine: a replica that real braft wrote (its node was
- * killed) moves from braft's files to RocksDB, back, and there again for good, by Temporal
- * workflows with an embedded server. In the middle of the first copy the agent is killed with -9.
+ * Demonstrates the main job on real input, on a fresh machine. A replica that real braft wrote (its
+ * node was killed) is migrated from braft's files to RocksDB, rolled back, and migrated again for
+ * good, by Temporal workflows on an embedded server. The agent is killed with -9 during the first
+ * copy.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
@@ -37,13 +38,13 @@ const program = fileURLToPath(new URL('../../bin/quorumshift.mjs', import.meta.u
 const host = 'quickstart';
 const replica = { cluster: 'kv', member: 'n1' };
 
-/** The fixture has 250 kB: slow enough that its copy can be seen, and killed. */
+/** The fixture is 250 kB. At this rate its copy is slow enough to watch and to kill. */
 const slowBytesPerSecond = 64 * 1024;
 
 /** Frequent enough that a short migration is seen to pass its phases. */
 const watchIntervalMs = 200;
 
-/** Waits of a migration that nobody here will end. */
+/** The reasons to wait that need an operator, which the quickstart does not have. */
 const needsOperator = ['failed', 'held', 'cancelled'];
 
 async function quickstart(): Promise<void> {
@@ -62,7 +63,7 @@ async function quickstart(): Promise<void> {
     stateDir: join(root, 'state'),
     roots: [data],
     reserveBytes: 0,
-    // A directory made just now for this user alone: nobody else's process is in it.
+    // The directory was just created for this user only, so no other user's process is in it.
     mayNotLook: 'pass-over',
   };
   const configFile = join(root, 'agent.json');
@@ -153,7 +154,7 @@ async function start(client: MigrationClient, story: Story, id: string): Promise
   await client.start(
     migrationInputSchema.parse({
       contractVersion,
-      // An external server may remember a quickstart of before.
+      // An external server may remember an earlier quickstart.
       migrationId: `${id}-${Date.now().toString(36)}`,
       replica,
       host,
@@ -167,8 +168,8 @@ async function start(client: MigrationClient, story: Story, id: string): Promise
 }
 
 /**
- * Says each step that is done, until the migration soaks or has ended.
- * @throws `migration.needs-operator` when it waits for one
+ * Prints each completed step, until the migration soaks or has ended.
+ * @throws `migration.needs-operator` when it waits for an operator
  */
 async function follow(
   client: MigrationClient,
@@ -223,6 +224,6 @@ onStop(() => process.exit(interruptedCode));
 try {
   await quickstart();
 } catch (error) {
-  // What still waits for the agent would keep the process.
+  // Calls that still wait for the agent would keep the process alive.
   process.exit(printError('text', error));
 }

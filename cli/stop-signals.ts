@@ -1,7 +1,7 @@
-/** As shells name an end by Ctrl-C. */
+/** The exit code that shells report after Ctrl-C. */
 export const interruptedCode = 130;
 
-/** The first signal drains; a second one ends at once. */
+/** The first signal drains the process. A second signal exits immediately. */
 export function onStop(stop: () => unknown): void {
   const handler = () => {
     process.once('SIGINT', () => process.exit(interruptedCode));

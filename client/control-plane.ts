@@ -10,7 +10,7 @@ import type { ClusterClient } from './temporal/cluster-client.ts';
 import type { FleetClient, StartedFleet } from './temporal/fleet-client.ts';
 import type { ScheduleClient } from './temporal/schedule-client.ts';
 
-/** As {@link ClusterClient} documents them. */
+/** The methods are documented in {@link ClusterClient}. */
 export type Clusters = Pick<
   ClusterClient,
   | 'start'
@@ -29,7 +29,7 @@ export type Clusters = Pick<
   | 'abandon'
 >;
 
-/** As {@link FleetClient} documents them. */
+/** The methods are documented in {@link FleetClient}. */
 export type Fleets = Pick<
   FleetClient,
   | 'status'
@@ -46,13 +46,13 @@ export type Fleets = Pick<
   | 'complete'
 >;
 
-/** As {@link ScheduleClient} documents them. */
+/** The methods are documented in {@link ScheduleClient}. */
 export type Schedules = Pick<
   ScheduleClient,
   'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'delete'
 >;
 
-/** What a schedule is besides the clusters that it rolls out, and their policy. */
+/** The settings of a schedule, apart from its clusters and their policy. */
 export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'requestedBy'>;
 
 export interface ControlPlane {
@@ -60,7 +60,9 @@ export interface ControlPlane {
   readonly clusters: Clusters;
   readonly fleets: Fleets;
   readonly schedules: Schedules;
-  /** What all rollouts must follow; null: they follow what they are made from. */
+  /**
+   * The inventory that all rollouts must follow. If null, each follows the one it was built from.
+   */
   inventory(): Promise<DeclaredInventory | null>;
   /**
    * Starts the rollout of these clusters, which have one policy and one rollout id.
@@ -71,7 +73,7 @@ export interface ControlPlane {
     rollouts: readonly ClusterRollout[],
   ): Promise<StartedFleet & { readonly snapshot: string }>;
   /**
-   * Makes the checks of {@link startFleet} that concern all machines, and changes nothing.
+   * Runs the checks of {@link startFleet} that concern all machines, and changes nothing.
    * @throws `agent.duplicate`
    */
   checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<void>;

@@ -1,11 +1,11 @@
-/** The results in the order of `items`, of which at most `atOnce` are worked on at a time. */
+/** Processes at most `atOnce` items at a time, and returns the results in the order of `items`. */
 export async function inParallel<Item, Result>(
   items: readonly Item[],
   atOnce: number,
   work: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
-  // All take from one iterator.
+  // All workers share one iterator.
   const open = items.entries();
   const takeNext = async () => {
     for (const [i, item] of open) results[i] = await work(item);

@@ -13,11 +13,11 @@ import type { Asked } from '../workflows/questions/read-machines.ts';
 
 export interface InventoryDifference {
   readonly kind:
-    /** Its primary lies at another place than the declared source. */
+    /** Its primary is stored at a different location than the declared source. */
     | 'elsewhere'
     /** Another machine has it. */
     | 'other-machine'
-    /** A machine has it, the inventory does not. */
+    /** A machine has it, but the inventory does not. */
     | 'undeclared'
     /** Its record cannot be read. */
     | 'unreadable'
@@ -29,7 +29,7 @@ export interface InventoryDifference {
   readonly host: string;
   readonly declared: string | null;
   readonly reported: string | null;
-  /** What it is doing, where a migration owns it. */
+  /** The current phase, if a migration owns the replica. */
   readonly phase: string | null;
   readonly note: string;
 }
@@ -46,7 +46,7 @@ export function contradicts({ kind }: InventoryDifference): boolean {
   return contradictions.includes(kind);
 }
 
-/** Of the members of `inventory`; machines in `asked` that it does not name are compared too. */
+/** Compares the members of `inventory`, and also the machines in `asked` that it does not name. */
 export function inventoryDifferences(
   families: FamilyRegistry,
   inventory: DeclaredInventory,
@@ -62,11 +62,11 @@ export function inventoryDifferences(
 class Comparison {
   readonly #families: FamilyRegistry;
   readonly #declared: ReadonlyMap<string, DeclaredMember>;
-  /** By machine that did not answer. */
+  /** Keyed by the machines that did not respond. */
   readonly #problems = new Map<string, string>();
   /** By machine, then replica. */
   readonly #reported = new Map<string, Map<string, HostedReplica>>();
-  /** Machines by replica that they have. */
+  /** For each replica, the machines that have it. */
   readonly #hosts = new Map<string, string[]>();
 
   constructor(
@@ -146,7 +146,9 @@ class Comparison {
   }
 }
 
-/** Of one family, and at one path; as they are written, for families without paths. */
+/**
+ * Whether family and path are equal. For families without paths, the URIs are compared as written.
+ */
 export function samePlace({ families }: FamilyRegistry, a: string, b: string): boolean {
   const [left, right] = [parseUri(a), parseUri(b)];
   const family = ({ scheme }: { readonly scheme: string }) =>

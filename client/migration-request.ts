@@ -10,25 +10,28 @@ import { controlPlaneFamilies as families } from '../storage/families/registry.t
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
-/** A {@link MigrationInput} is one with nothing left out. */
+/** A {@link MigrationInput} is a request with every field filled in. */
 export interface MigrationRequest {
   readonly replica: ReplicaName;
-  /** Its machine, as its agent is configured. */
+  /** The replica's machine, as named in its agent's configuration. */
   readonly host: string;
-  /** What the replica is on: `local:///data/a`, or the three URIs; absolute. */
+  /** The replica's current storage: `local:///data/a`, or the three URIs. Paths are absolute. */
   readonly source: string | InstanceUris;
-  /** Where it goes; for mode `binary` the source. */
+  /** The storage to migrate to. For mode `binary`, this is the source. */
   readonly target: string | InstanceUris;
-  /** Starting twice with one id is one migration. Absent: a new one. */
+  /** Two starts with the same id are one migration. If absent, a new id is generated. */
   readonly migrationId?: string;
   readonly policy?: Partial<MigrationInput['policy']>;
-  /** Null: live where the machine's storage host serves the replica, else stopped. */
+  /**
+   * If null, the mode is live if the machine's storage host serves the replica, and otherwise
+   * stopped.
+   */
   readonly mode?: MigrationInput['mode'];
-  /** Do not wait for the lock of the group: you answer for the group, and say why. */
+  /** Skips the group's lock. You then take responsibility for the group, and must give a reason. */
   readonly standalone?: { readonly by?: string; readonly note: string } | null;
-  /** The agent's persisted id; null: whichever answers first. */
+  /** The agent's persisted id. If null, the first agent that responds is used. */
   readonly agentId?: string | null;
-  /** Absent: the client's identity. */
+  /** Defaults to the client's identity. */
   readonly requestedBy?: string;
   readonly contractVersion?: number;
 }

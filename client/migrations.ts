@@ -12,7 +12,7 @@ import type { AttemptReport } from './temporal/attempt-report.ts';
 import type { OperationOptions, RunState } from './temporal/workflow-calls.ts';
 import type { WatchOptions } from './watch-runs.ts';
 
-/** What can be said of a migration from outside, even when its workflow does not answer. */
+/** A migration's externally visible state, available even if its workflow does not respond. */
 export interface MigrationReport {
   readonly replica: ReplicaName;
   readonly migrationId: string | null;
@@ -21,7 +21,7 @@ export interface MigrationReport {
   readonly closedAt: string | null;
   /** Null when no worker answered within 2 s, or the history is gone. */
   readonly status: MigrationStatus | null;
-  /** Progress of the step under way, from its last heartbeat. */
+  /** Progress of the running step, from its last heartbeat. */
   readonly progress: StepProgress | null;
   readonly attempt: AttemptReport | null;
   /** Why the run failed. */
@@ -57,13 +57,13 @@ export interface Migrations {
    */
   start(request: MigrationRequest): Promise<StartedMigration>;
   /**
-   * What a start with this input would find; changes nothing.
+   * Runs the checks of a start with this input, and changes nothing.
    * @throws `agent.unreachable`, `control.unreachable`
    */
   plan(request: MigrationRequest): Promise<PlanAnswer>;
   /** @throws `migration.not-found` */
   status(replica: ReplicaName): Promise<MigrationReport>;
-  /** Reports until the migration has ended, one after each `intervalMs`. */
+  /** Reports until the migration has ended, once every `intervalMs`. */
   watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport>;
   /** Newest first; it lags by a moment. */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
@@ -72,7 +72,7 @@ export interface Migrations {
   resume(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
   approve(replica: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted>;
-  /** Limits copies and comparisons; null removes the limit. */
+  /** Throttles copies and comparisons; null removes the limit. */
   throttle(
     replica: ReplicaName,
     bytesPerSecond: number | null,

@@ -1,4 +1,4 @@
-/** Who runs this process, as operations record it; unverified. */
+/** The user who runs this process, as recorded with operations. It is not verified. */
 import { hostname, userInfo } from 'node:os';
 
 /** `<user>@<machine>` */

@@ -1,4 +1,4 @@
-/** Finds the present places of an inventory's members, from their machines. */
+/** Queries the machines for the current locations of an inventory's members. */
 import type { HostedReplica } from '../activities/contract.ts';
 import type { DeclaredInventory } from '../control/inventory/inventory-file.ts';
 import { replicaText } from '../core/ids.ts';
@@ -19,13 +19,13 @@ export interface MovedMember {
   readonly to: InstanceUris;
 }
 
-/** A member whose place cannot be said now. */
+/** A member whose location cannot be determined now. */
 export interface UnsettledMember {
   readonly replica: string;
   readonly host: string;
   /**
-   * `away`: its machine did not answer. `in-transition`: a migration owns it. `unclear`: somebody
-   * must look, since its record is damaged or another machine has one too.
+   * `away`: its machine did not answer. `in-transition`: a migration owns it. `unclear`: an
+   * operator must investigate, because its record is damaged or another machine has one too.
    */
   readonly kind: 'away' | 'in-transition' | 'unclear';
   readonly note: string;

@@ -3,15 +3,15 @@ import { randomUUID } from 'node:crypto';
 
 import { fail } from '../core/errors.ts';
 
-/** Letters of an id that is made here. */
+/** The length of a generated id. */
 const idLetters = 8;
 
-/** Of a migration or a rollout that was given none. */
+/** Generates the id of a migration or rollout that has none. */
 export function newId(kind: 'm' | 'r'): string {
   return `${kind}-${randomUUID().slice(0, idLetters)}`;
 }
 
-/** As Temporal would send it: a field that is undefined is absent. */
+/** The value as Temporal would send it, without undefined fields. */
 export function asSent(value: object): unknown {
   return JSON.parse(JSON.stringify(value));
 }

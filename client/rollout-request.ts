@@ -14,30 +14,30 @@ import { controlPlaneFamilies as families } from '../storage/families/registry.t
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
-/** A policy as a file has it: only what differs from the defaults. */
+/** A policy as written in a file, with only the fields that differ from the defaults. */
 export type RolloutPolicyRequest = z.input<typeof rolloutPolicySchema>;
 
 export interface RolloutMemberRequest {
   readonly member: string;
-  /** Its machine, as its agent is configured. */
+  /** The member's machine, as named in its agent's configuration. */
   readonly host: string;
-  /** What it is on: `local:///data/a`, or the three URIs. */
+  /** The member's current storage: `local:///data/a`, or the three URIs. */
   readonly source: string | InstanceUris;
-  /** Absent: where the policy's target leads. Null: its storage stays (shape `binary`). */
+  /** Defaults to the policy's target. If null, the storage stays where it is (shape `binary`). */
   readonly target?: string | InstanceUris | null;
-  /** How the group's own configuration calls it; absent: by the member's name. */
+  /** The member's id in the group's Raft configuration. Defaults to the member's name. */
   readonly raftId?: string;
   readonly agentId?: string | null;
 }
 
-/** A {@link ClusterRollout} is one with nothing left out. */
+/** A {@link ClusterRollout} is a request with every field filled in. */
 export interface ClusterRolloutRequest {
   readonly cluster: string;
   readonly members: readonly RolloutMemberRequest[];
   readonly policy: RolloutPolicyRequest;
-  /** Starting twice with one id is one rollout. Absent: a new one. */
+  /** Two starts with the same id are one rollout. If absent, a new id is generated. */
   readonly rolloutId?: string;
-  /** Absent: the client's identity. */
+  /** Defaults to the client's identity. */
   readonly requestedBy?: string;
   readonly contractVersion?: number;
 }
@@ -87,14 +87,17 @@ function rolloutPolicy(request: RolloutPolicyRequest): RolloutPolicy {
 
 export interface FleetStart {
   readonly fleet: string;
-  /** 1 to 20 letters, digits, "_" or "-". Absent: a new one. */
+  /** 1 to 20 letters, digits, "_" or "-". If absent, a new id is generated. */
   readonly rolloutId?: string;
-  /** Digest of the stored snapshot of inventory and policy. */
+  /** The digest of the pinned configuration (inventory and policy). */
   readonly snapshot: string;
-  /** The snapshot's. */
+  /** The policy of the pinned configuration. */
   readonly policy: RolloutPolicyRequest;
-  /** The snapshot's machines. The start is refused while two agents answer for one of them. */
+  /**
+   * The machines of the pinned configuration. The start is refused while two agents answer for one
+   * of them.
+   */
   readonly hosts?: readonly string[];
-  /** Absent: the client's identity. */
+  /** Defaults to the client's identity. */
   readonly requestedBy?: string;
 }

@@ -1,21 +1,19 @@
-/** Reports of a run until it has ended. */
+/** Yields the reports of a run until it has ended. */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { RunState } from './temporal/workflow-calls.ts';
 
 export interface WatchOptions {
-  /** Absent: one second. */
+  /** Defaults to one second. */
   readonly intervalMs?: number;
-  /** The report under way is the one at the end. */
+  /** On abort, the report in progress is the last one. */
   readonly signal?: AbortSignal;
 }
 
-/**
- * How often a run that is over is asked what it came to: its worker may be busy, or just starting.
- */
+/** How many times a finished run is queried for its outcome. Its worker may be busy or starting. */
 export const lastAsks = 5;
 
-/** One after each `intervalMs`. */
+/** Yields a report once every `intervalMs`. */
 export async function* watchRuns<
   Report extends { readonly run: RunState; readonly status?: unknown },
 >(

@@ -2,7 +2,7 @@
 import { controlConfigSchema, type ControlConfig } from '../schemas/control-config.ts';
 import { readConfiguration } from '../schemas/parsing/configuration-file.ts';
 
-/** @throws `config.invalid` saying where which field is wrong, and how */
+/** @throws `config.invalid` with the position of the invalid field and its problem */
 export function readControlConfig(file: string): Promise<ControlConfig> {
   return readConfiguration(file, controlConfigSchema);
 }

@@ -1,2 +1,2 @@
-/** Where an agent's configuration is, if nothing else is said. */
+/** The default path of an agent's configuration. */
 export const defaultConfigFile = '/etc/quorumshift/agent.json';

@@ -1,10 +1,10 @@
 /**
- * The one registry of errors. `docs/reference/errors.md` is generated from it and held equal by a
+ * The one registry of errors. `docs/reference/errors.md` is generated from it and kept current by a
  * test.
  *
- * A message says the action, the required state and the actual one; `{name}` marks a value that the
- * thrower must give, checked by the compiler. The registry is pure data: it is in the workflow
- * bundle.
+ * A message states the action, the required state and the actual one; `{name}` marks a value that
+ * the thrower must give, checked by the compiler. The registry is pure data, because it is in the
+ * workflow bundle.
  */
 import { agentErrors } from './error-codes/agent.ts';
 import { controlPlaneErrors } from './error-codes/control-plane.ts';

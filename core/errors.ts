@@ -1,4 +1,4 @@
-/** Errors of the registry (error-registry.ts): made, recognised, and told apart from bugs. */
+/** Creates and recognises the errors of the registry (error-registry.ts), as distinct from bugs. */
 import { errorRegistry, type ErrorDefinition } from './error-registry.ts';
 
 export type ErrorCode = keyof typeof errorRegistry;
@@ -47,7 +47,7 @@ function codeOf(error: Error): string {
   return 'code' in error ? String(error.code) : '';
 }
 
-/** Makes (does not throw) the error `code` with its details. */
+/** Creates, but does not throw, the error `code` with its details. */
 export function fail<Code extends ErrorCode>(
   code: Code,
   details: ErrorDetails<Code>,
@@ -57,7 +57,7 @@ export function fail<Code extends ErrorCode>(
   return new QuorumshiftError(code, texts, options);
 }
 
-/** Whether `error` is one of ours with this code, or had it before it got one of its own. */
+/** Whether `error` is a registry error with this code, or had this code in earlier releases. */
 export function hasCode(error: unknown, code: ErrorCode): error is QuorumshiftError {
   if (!(error instanceof QuorumshiftError)) return false;
   const { formerCode }: ErrorDefinition = errorRegistry[error.code];
@@ -68,7 +68,7 @@ function fill(template: string, details: Readonly<Record<string, string>>): stri
   return template.replace(/\{([a-zA-Z]+)\}/g, (whole, name: string) => details[name] ?? whole);
 }
 
-/** What was thrown, in words, whatever it is. */
+/** The message of any thrown value. */
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

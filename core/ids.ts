@@ -1,4 +1,4 @@
-/** Names and ids: what they look like, and how one follows from another. Pure. */
+/** The formats of names and ids, and how they are derived from each other. Pure. */
 import { fail } from './errors.ts';
 
 /** One member of one Raft group. Both names: `[A-Za-z0-9._-]{1,64}`, not "." or "..". */
@@ -44,22 +44,22 @@ export function fleetWorkflowId(fleet: string): string {
   return `fleet/${fleet}`;
 }
 
-/** A schedule of fleets' rollouts, as the server calls it. */
+/** The server's id for a schedule of fleet rollouts. */
 export function scheduleId(schedule: string): string {
   return `quorumshift/${schedule}`;
 }
 
-/** The workflow that tells of a schedule's missed runs. */
+/** The workflow that reports a schedule's missed runs. */
 export function scheduleWatchWorkflowId(schedule: string): string {
   return `schedule/${schedule}`;
 }
 
-/** Each run of a schedule is called so, with its time behind it. */
+/** The workflow id of a schedule's runs. Each run's time is appended to it. */
 export function scheduledRunWorkflowId(schedule: string): string {
   return `scheduled/${schedule}`;
 }
 
-/** Of a schedule's run: the same for the same scheduled time. */
+/** The rollout id of a schedule's run. The same scheduled time yields the same id. */
 export function scheduledRolloutId(at: Date): string {
   return `s${at
     .toISOString()
@@ -78,20 +78,20 @@ export const storeTaskQueue = 'quorumshift-store';
 /** Task queue of control workers: every run begins here, and runs the code in `workflows/`. */
 export const controlTaskQueue = 'quorumshift-control-2';
 
-/** Where earlier releases began their runs. Those end with the code that they began with. */
+/** Task queue on which earlier releases began their runs. These finish with their original code. */
 export const releasedTaskQueue = 'quorumshift-control';
 
-/** Task queue of one machine's agent: its activities that work. */
+/** Task queue of one machine's agent, for the activities that do the work. */
 export function hostTaskQueue(host: string): string {
   return `host-${host}`;
 }
 
-/** Task queue of one machine's agent: short activities that steer the others; slots of its own. */
+/** Task queue of one machine's agent, for short steering activities. It has its own slots. */
 export function hostControlTaskQueue(host: string): string {
   return `host-${host}-control`;
 }
 
-/** An agent's name where it takes tasks: two agents of one machine name are told apart. */
+/** An agent's poller identity, which distinguishes two agents with the same machine name. */
 export function agentPoller(
   agentId: string,
   { pid, hostname }: { readonly pid: number; readonly hostname: string },
@@ -100,8 +100,9 @@ export function agentPoller(
 }
 
 /**
- * The agent and its computer in what {@link agentPoller} made, the same after a restart; null for
- * agents of earlier releases. A computer that was cloned has the id of the other's agent.
+ * Extracts the agent and its computer from an {@link agentPoller} identity. The result survives a
+ * restart, and is null for agents of earlier releases. A cloned computer has the same agent id as
+ * its original.
  */
 export function polledBy(identity: string): string | null {
   const [, agentId, computer] = /^([\da-f-]{36}) \d+@(.*)$/.exec(identity) ?? [];

@@ -1,9 +1,9 @@
-/** What a long-running process tells whoever keeps its log: a sentence, and its parts. */
+/** A log entry of a long-running process: a sentence, and its structured fields. */
 export type LogLevel = 'info' | 'warn' | 'error';
 
 export type Log = (
   line: string,
-  /** For machines; the sentence says all that matters of it. */
+  /** Fields for programs. The sentence already contains everything that matters. */
   parts?: Readonly<Record<string, string | number | null>>,
   level?: LogLevel,
 ) => void;

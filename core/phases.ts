@@ -18,26 +18,26 @@
  *         written to since:    → copy → … → swap → … → probe → ended, in a fresh instance
  *
  *     a step of a rollback finds the copy that it relies on damaged or gone:
- *       → rollback-fence → … → rollback-digest, which decides anew
+ *       → rollback-fence → … → rollback-digest, which decides again
  *
  *     forward again, before rollback-swap:  → repoint → admit → start → probe → soak
  *     forward again, before a reversal's swap:
  *       forward-digest → forward-restore → repoint → admit → start → probe → soak
- *         changed since it was fenced:  → copy → …, the reversal goes on
+ *         changed since it was fenced:  → copy → …, the reversal continues
  *
- * A live one, which its storage host moves (host/mirror/live-mirror.ts):
+ * A live replica, which its storage host migrates (host/mirror/live-mirror.ts):
  *
  *     mirror → validate → SWAP → probe → soak → finalize → ended
  *       the proof no longer covers what was written:  swap → validate
- *       the mirror has failed and was left:           validate, swap → mirror
- *       now and then while it soaks:                  soak → soak-validate → soak
+ *       the mirror has failed and was detached:       validate, swap → mirror
+ *       periodically during the soak:                 soak → soak-validate → soak
  *
  *     rollback before the swap:   discard → probe-back → ended
  *     rollback after the swap:    rollback-validate → rollback-swap → discard → probe-back → ended
- *       the source has failed and was left, or differs:
- *         → mirror → validate → swap → discard → …, back into a fresh instance at its places
+ *       the source has failed and was detached, or differs:
+ *         → mirror → validate → swap → discard → …, back into a fresh instance at its paths
  *
- * One whose program alone is replaced (ROLL-1); its storage stays, and the record's primary:
+ * A replica whose program is replaced (ROLL-1), while its storage and the record's primary stay:
  *
  *     stop → replace → start → probe → soak → finalize → ended
  *     rollback:  rollback-stop → replace-back → start-back → probe-back → ended
@@ -49,27 +49,27 @@
 export type Direction = 'forward' | 'back';
 
 /**
- * Whether a storage host serves the replica throughout, or it is stopped; or its program alone is
- * replaced.
+ * Whether a storage host serves the replica throughout, the replica is stopped, or only its program
+ * is replaced.
  */
 export type MigrationMode = 'live' | 'stopped' | 'binary';
 
-/** Where a migration stands. */
+/** A migration's current position in the state machine. */
 export interface Position {
   readonly phase: Phase;
   readonly direction: Direction;
-  /** Absent in what was said before there was another: stopped. */
+  /** Absent in data from before there were other modes, and then means stopped. */
   readonly mode?: MigrationMode;
 }
 
 export const firstPhase = { live: 'mirror', stopped: 'stop', binary: 'stop' } as const;
 
 interface PhaseDefinition {
-  /** What an operator reads. */
+  /** The description that an operator reads. */
   readonly says: string;
   /** Whether the step runs a hook, moves bulk data, or changes names and records only. */
   readonly kind: 'hook' | 'bulk' | 'change' | 'wait';
-  /** Where a rollback requested now begins; absent where it is refused or already under way. */
+  /** Where a rollback requested now begins; absent where it is refused or already in progress. */
   readonly rollback?: 'discard' | 'rollback-stop';
 }
 
@@ -182,7 +182,7 @@ const binary: Partial<Record<Phase, Phase>> = {
 
 const following = { live, stopped, binary } as const;
 
-/** How a step ended, where it makes a difference to what comes next. */
+/** How a step ended, if that affects the next phase. */
 export type StepOutcome =
   | 'done'
   /** look: a process still holds files. */
@@ -190,8 +190,8 @@ export type StepOutcome =
   /** validate, digest-again, rollback-digest, rollback-validate, forward-digest: states differ. */
   | 'different'
   /**
-   * Live, validate and the swaps: the mirror failed and was left (DUAL-8). Stopped, in a rollback:
-   * the copy that the step relies on is damaged or gone (CUT-11).
+   * Live, validate and the swaps: the mirror failed and was detached (DUAL-8). Stopped, in a
+   * rollback: the copy that the step relies on is damaged or gone (CUT-11).
    */
   | 'lost'
   /**
@@ -201,9 +201,9 @@ export type StepOutcome =
   | 'stale';
 
 /**
- * The phase after `phase`. A reversal that ended its probe has nothing to soak: it is a rollback.
- * A copy that turns out different is thrown away: forward that is the rollback, in a reversal the
- * copy is made again.
+ * The phase after `phase`. A reversal that ended its probe has no soak, because it is a rollback. A
+ * copy that turns out different is discarded. In the forward direction that starts the rollback,
+ * and in a reversal the copy is repeated.
  */
 export function nextPhase({ phase, direction, mode }: Position, outcome: StepOutcome): Phase {
   if (outcome === 'held') return phase === 'look' ? 'stop-again' : 'rollback-stop-again';
@@ -242,7 +242,7 @@ function none(phase: Phase): never {
   throw new Error(`no phase follows ${phase}`);
 }
 
-/** Where a rollback requested now begins; null when it is refused or already under way. */
+/** Where a rollback requested now begins; null when it is refused or already in progress. */
 export function rollbackStart({ phase, direction, mode }: Position): Phase | null {
   if (direction === 'back') return null;
   const { rollback }: PhaseDefinition = phases[phase];
@@ -269,8 +269,8 @@ const untilVerdict: readonly Phase[] = [
 ];
 
 /**
- * Where a rollback that is cancelled goes on; null when that is refused. It is possible while the
- * target is the primary of a stopped replica: until `rollback-swap`, or the swap of a reversal.
+ * Where a cancelled rollback continues; null when that is refused. It is possible while the target
+ * is the primary of a stopped replica: until `rollback-swap`, or the swap of a reversal.
  * @param isOnTarget whether the record names the target as the primary
  */
 export function forwardStart(
@@ -289,15 +289,13 @@ export function rollbackPlan(position: Position): readonly Phase[] {
   return start === null ? [] : stepsFrom(start, position.mode ?? 'stopped');
 }
 
-/**
- * Whether a step of `phase` may begin where the record says `stands`: the soak waits for nobody.
- */
+/** Whether a step of `phase` may begin if the record says `stands`. The soak blocks no step. */
 export function mayBegin(phase: Phase, stands: Phase): boolean {
   const inSoak = stands === 'soak' || stands === 'soak-validate';
   return phase === stands || (inSoak && (phase === 'finalize' || phase === 'soak-validate'));
 }
 
-/** Whether a migration that stands at `position` has come to `phase`, or gone by it on its way. */
+/** Whether a migration at `position` has reached or passed `phase`. */
 export function hasReached(phase: Phase, position: Position): boolean {
   const follows = following[position.mode ?? 'stopped'];
   for (let next: Phase | undefined = phase; next !== undefined; next = follows[next]) {
@@ -306,7 +304,7 @@ export function hasReached(phase: Phase, position: Position): boolean {
   return false;
 }
 
-/** Whether a replica whose record stands there counts as out: not as before, and not verified. */
+/** Whether a replica at this position is in transition: it has changed, and is not yet verified. */
 export function isInTransition(phase: Phase | null): boolean {
   return phase !== null && !['soak', 'soak-validate', 'finalize', 'ended'].includes(phase);
 }

@@ -1,6 +1,6 @@
 /**
- * The agent's own configuration, on its machine. Hooks and adapters come from here alone, never
- * from outside, and instances may lie only under the roots that it lists. Editors show the
+ * The agent's own configuration, on its machine. Hooks and adapters come only from here, never from
+ * outside, and instances may be stored only under the roots that it lists. Editors show the
  * descriptions; docs/operate/agent.md has every setting.
  */
 import { z } from 'zod';
@@ -51,8 +51,8 @@ export const hooksSchema = z.strictObject({
 });
 
 /**
- * A member is asked before each cutover, by calls that are given 5 s in all: what takes longer
- * would look like a machine that is away.
+ * A member is queried before each cutover, by calls that have 5 s in total. A slower adapter would
+ * look like an unreachable machine.
  */
 const longestAdapterSeconds = 4;
 
@@ -65,9 +65,7 @@ const adapterTimeout = z
 
 const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
 
-/**
- * How a member is asked what it says of itself and its group: docs/integrate/cluster-adapters.md.
- */
+/** How to query a member for its Raft state (docs/integrate/cluster-adapters.md). */
 export const adapterSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('http'),

@@ -1,6 +1,7 @@
 /**
- * The binding record: the one durable truth, on the machine, about which instance is a replica's
- * primary, which migration owns the replica, and which step it has reached (`binding.json`).
+ * The binding record: the authoritative, durable record, on the machine, of which instance is a
+ * replica's primary, which migration owns the replica, and which step it has reached
+ * (`binding.json`).
  *
  * Every write raises `revision`. `generation` rises with each change of primary or mirror. `lease`
  * rises when a workflow takes or adopts the replica; `token` is the highest (step, attempt) that
@@ -23,8 +24,8 @@ const phaseSchema = z.custom<Phase>((value) => phaseNames.some((phase) => phase 
 });
 
 /**
- * An instance by its URIs. While `parkedTag` is set, its directories lie under parked names made
- * from it, and files that say so at the places the URIs name.
+ * An instance by its URIs. While `parkedTag` is set, its directories have parked names derived from
+ * it, and fences are at the paths that the URIs name.
  */
 export const instanceRefSchema = z.strictObject({
   uris: instanceUrisSchema,
@@ -49,9 +50,11 @@ const proofRefSchema = z.strictObject({
   generation: counter,
 });
 
-/** An instance or staging place that is no longer used. It is kept until somebody deletes it. */
+/**
+ * An instance or staging directory that is no longer used. It is kept until somebody deletes it.
+ */
 const leftAsideSchema = z.strictObject({
-  /** `staging`: never was an instance, may be discarded. */
+  /** `staging` means that it never was an instance, and may be discarded. */
   kind: z.enum(['staging', 'instance']),
   uris: instanceUrisSchema,
   tag: z.string(),
@@ -68,14 +71,15 @@ const migrationStateSchema = z.strictObject({
    * replaced, source and target are its primary.
    */
   mode: migrationModeSchema.default('stopped'),
-  /** Names one taking of ownership, so that a retried one finds its own lease. */
+  /** Identifies one request for ownership, so that a retry finds its own lease. */
   claim: z.string(),
   phase: phaseSchema,
   direction: z.enum(['forward', 'back']),
   source: instanceRefSchema,
   target: instanceRefSchema,
   /**
-   * Tag of the target's parked name; changes when a staging place is abandoned to a late attempt.
+   * Tag of the target's parked name; changes when a staging directory is abandoned to a late
+   * attempt.
    */
   targetTag: z.string(),
   sourceTag: z.string(),
@@ -90,9 +94,9 @@ const mirrorStateSchema = z.strictObject({
   ref: instanceRefSchema,
   /** `bootstrapping`: it holds an earlier state at most, and is never primary. */
   stage: z.enum(['bootstrapping', 'dual']),
-  /** After a cutover: it is the rollback target, and a configuration may name its places. */
+  /** After a cutover: it is the rollback target, and a configuration may name its paths. */
   wasPrimary: z.boolean().default(false),
-  /** By how much both may differ after a crash (DUAL-4); null before dual write. */
+  /** By how much the two sides may differ after a crash (DUAL-4); null before dual write. */
   window: z.strictObject({ entries: counter, bytes: counter }).nullable().default(null),
 });
 
@@ -104,7 +108,7 @@ const formerMirrorSchema = z.strictObject({
    * stays until somebody drops it, and never becomes the primary.
    */
   next: z.enum(['retire', 'delete', 'keep']),
-  /** A fence stands at its places afterwards (CUT-7). */
+  /** Its paths get a fence afterwards (CUT-7). */
   wasPrimary: z.boolean(),
   /** Makes the names that it is moved to unique. */
   tag: z.string(),

@@ -1,4 +1,4 @@
-/** Input of one cluster's rollout, made from inventory and policy: what its workflow is given. */
+/** The input of one cluster rollout's workflow, built from inventory and policy. */
 import { z } from 'zod';
 
 import { instanceUrisSchema } from './migration.ts';
@@ -9,16 +9,19 @@ export const rolloutMemberSchema = z.strictObject({
   member: nameSchema,
   host: nameSchema,
   agentId: z.uuid().nullable(),
-  /** How the group's own configuration calls it. */
+  /** The member's id in the group's Raft configuration. */
   raftId: z.string().min(1),
   source: instanceUrisSchema,
-  /** Null: its storage stays (shape `binary`). */
+  /** Null if its storage does not move (shape `binary`). */
   target: instanceUrisSchema.nullable(),
 });
 
 export const clusterRolloutSchema = z.strictObject({
   contractVersion: z.number().int(),
-  /** Its members' migrations are called by it, a stage and a count: 20 of their 32 letters. */
+  /**
+   * The ids of the members' migrations consist of this id, a stage and a counter. It may take 20 of
+   * their 32 characters.
+   */
   rolloutId: rolloutIdSchema,
   cluster: nameSchema,
   members: z.array(rolloutMemberSchema).min(1),

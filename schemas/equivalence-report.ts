@@ -9,7 +9,7 @@ const indexText = z.string().regex(/^-?\d{1,19}$/);
 export const differenceSchema = z.strictObject({
   part: z.enum(['log', 'metadata', 'snapshot']),
   /**
-   * `structural`: a part or a place is there on one side only; `content`: the same place holds
+   * `structural`: a part or a position exists on one side only; `content`: the same position holds
    * other values; `freshness`: one side is an earlier state of the other.
    */
   kind: z.enum(['structural', 'content', 'freshness']),
@@ -17,7 +17,7 @@ export const differenceSchema = z.strictObject({
   index: indexText.nullable(),
   /** Field of the metadata, or path of the snapshot's file; null for the log. */
   path: z.string().nullable(),
-  /** Both values in words; long ones by length and hash. */
+  /** Descriptions of both values. Long values are given by length and hash. */
   a: z.string(),
   b: z.string(),
   remedy: z.string(),

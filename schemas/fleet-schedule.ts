@@ -1,10 +1,10 @@
-/** When a fleet is rolled out by itself: once, or again and again. */
+/** The schedule of a fleet's automatic rollouts, once or recurring. */
 import { z } from 'zod';
 
 import { nameSchema } from './names.ts';
 import { rolloutPolicySchema } from './rollout-policy.ts';
 
-/** A year, for an interval; shorter than a minute no rollout makes sense. */
+/** The longest interval is a year. An interval below a minute makes no sense for a rollout. */
 const longestIntervalSeconds = 31_536_000;
 const shortestIntervalSeconds = 60;
 
@@ -15,7 +15,7 @@ export const scheduleTimesSchema = z.union([
   }),
   z.strictObject({
     everySeconds: z.number().int().min(shortestIntervalSeconds).max(longestIntervalSeconds),
-    /** After a multiple of the interval since 1970. */
+    /** The offset from a multiple of the interval since 1970. */
     offsetSeconds: z.number().int().min(0).default(0),
   }),
   /** Once. */
@@ -25,14 +25,16 @@ export const scheduleTimesSchema = z.union([
 export const fleetScheduleSchema = z.strictObject({
   schedule: nameSchema,
   fleet: nameSchema,
-  /** Digest of the stored snapshot that each run follows. */
+  /** The digest of the pinned configuration that each run follows. */
   snapshot: z.string().min(1),
-  /** The snapshot's. */
+  /** The policy of the pinned configuration. */
   policy: rolloutPolicySchema,
   when: scheduleTimesSchema,
-  /** IANA name; of cron expressions. */
+  /** The IANA name of the time zone of the cron expressions. */
   timeZone: z.string().default('UTC'),
-  /** When a run is due while the fleet is still rolled out: leave it out, or let one wait. */
+  /**
+   * What to do if a run is due while a rollout is still in progress: skip it, or let one run wait.
+   */
   overlap: z.enum(['skip', 'buffer-one']).default('skip'),
   /** Begins paused, until it is resumed. */
   paused: z.boolean().default(false),

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { familyModulesSchema } from './family-modules.ts';
 import { instanceUrisSchema, replicaNameSchema } from './migration.ts';
 
-/** sun_path of a unix socket has 108 bytes, its end included. */
+/** sun_path of a unix socket has 108 bytes, including its terminator. */
 const maxSocketBytes = 107;
 
 const socketPath = z

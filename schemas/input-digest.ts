@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { migrationInputText } from '../core/migration/migration-input-text.ts';
 import type { MigrationInput } from './migration.ts';
 
-/** Hex SHA-256 of what the input means. */
+/** The hexadecimal SHA-256 of the input's canonical text. */
 export function inputDigest(input: MigrationInput): string {
   return createHash('sha256').update(migrationInputText(input)).digest('hex');
 }

@@ -1,5 +1,5 @@
 /**
- * The inventory: Raft groups, their members, and the machines of these. It is a YAML file that a
+ * The inventory: Raft groups, their members, and the members' machines. It is a YAML file that a
  * platform team writes. Reports of agents are compared with it, and never merged into it.
  */
 import { z } from 'zod';
@@ -7,22 +7,24 @@ import { z } from 'zod';
 import { instanceUrisSchema } from './migration.ts';
 import { nameSchema } from './names.ts';
 
-/** More voters than this no Raft group has; the input of a cluster's workflow stays below 10 kB. */
+/** No Raft group has more voters. This keeps the input of a cluster's workflow below 10 kB. */
 const mostMembers = 15;
 
 const inventoryMemberSchema = z.strictObject({
   /** Machine whose agent serves the member. */
   host: nameSchema,
-  /** Short form (`local:///data/a`), or the three URIs: where its state lies before a rollout. */
+  /**
+   * Short form (`local:///data/a`), or the three URIs: where its state is stored before a rollout.
+   */
   source: z.union([z.string().min(1), instanceUrisSchema]),
-  /** How the group's own configuration calls it; absent: by the member's name. */
+  /** The member's id in the group's Raft configuration. Defaults to the member's name. */
   raftId: z.string().min(1).max(256).exactOptional(),
   /** Members of one machine with the same process stop together: several groups in one process. */
   process: nameSchema.exactOptional(),
 });
 
 const inventoryClusterSchema = z.strictObject({
-  /** For selecting: `env: production`. */
+  /** Labels for selecting clusters, such as `env: production`. */
   labels: z.record(nameSchema, z.string().max(256)).default({}),
   members: z
     .record(nameSchema, inventoryMemberSchema)
@@ -34,7 +36,7 @@ const inventoryClusterSchema = z.strictObject({
 });
 
 const machineSchema = z.strictObject({
-  /** The persisted uuid of its agent; absent: whichever agent answers under the name. */
+  /** The persisted uuid of its agent. If absent, any agent with the machine's name is accepted. */
   agentId: z.uuid().exactOptional(),
 });
 

@@ -1,4 +1,6 @@
-/** What a user asks for: the input of a replica's migration. Parsed once, at the border. */
+/**
+ * The input of a replica's migration, as a user requests it. It is parsed once, at the boundary.
+ */
 import { z } from 'zod';
 
 import { migrationDefaults as defaults } from '../core/migration/migration-defaults.ts';
@@ -9,37 +11,42 @@ export const replicaNameSchema = z.strictObject({ cluster: nameSchema, member: n
 export const instanceUrisSchema = z.strictObject({
   log: z.string().min(1),
   meta: z.string().min(1),
-  /** Empty: the replica keeps no snapshots. */
+  /** Empty if the replica keeps no snapshots. */
   snapshot: z.string(),
   groupId: z.string().min(1).exactOptional(),
 });
 
 export const migrationPolicySchema = z.strictObject({
-  /** `manual`: the swap waits until an operator approves the proof by its digest. */
+  /** `manual`: the cutover waits until an operator approves the proof by its digest. */
   approval: z.enum(['none', 'manual']).default(defaults.approval),
   /** How long the replica runs on the target before it may be finalized. */
   soakSeconds: z.number().int().min(0).max(31_536_000).default(defaults.soakSeconds),
   /** `manual`: finalize waits for an operator; until then rollback is possible. */
   finalize: z.enum(['manual', 'auto']).default(defaults.finalize),
-  /** How often the probe runs while the replica soaks; null: only once, before. */
+  /** How often the probe runs during the soak. If null, it runs only once, before the soak. */
   probeEverySeconds: z.number().int().min(1).nullable().default(defaults.probeEverySeconds),
-  /** After so many failed probes in a row the migration rolls back by itself; null: never. */
+  /**
+   * The migration rolls back automatically after this many consecutive failed probes; never if
+   * null.
+   */
   probeFailures: z.number().int().min(1).nullable().default(defaults.probeFailures),
-  /** Live: how often both are compared again while the replica soaks; null: never. */
+  /** Live only: how often both sides are compared again during the soak; never if null. */
   validateEverySeconds: z.number().int().min(1).nullable().default(defaults.validateEverySeconds),
-  /** Live: a cutover rests on a proof no older than this; null: of any age. */
+  /** Live only: the maximum age of the proof that a cutover relies on; unlimited if null. */
   proofMaxAgeSeconds: z.number().int().min(1).nullable().default(defaults.proofMaxAgeSeconds),
-  /** Live: an append p99 of the last minute above it is a probe that failed; null: no limit. */
+  /**
+   * Live only: a probe fails if the append p99 of the last minute exceeds this; no limit if null.
+   */
   appendP99Ms: z.number().positive().nullable().default(defaults.appendP99Ms),
   /** Delete the source at finalize, instead of moving it aside. */
   deleteSource: z.boolean().default(defaults.deleteSource),
-  /** Limit for copies and comparisons; null: none. */
+  /** The throttle for copies and comparisons; none if null. */
   bytesPerSecond: z.number().int().min(1).nullable().default(defaults.bytesPerSecond),
 });
 
 /**
- * How a replica is moved: while a storage host serves it, or while it is stopped. `binary`: it is
- * not moved; its program is replaced.
+ * How a replica is migrated: while a storage host serves it, or while it is stopped. With `binary`,
+ * its program is replaced and its storage does not move.
  */
 export const migrationModeSchema = z.enum(['live', 'stopped', 'binary']);
 
@@ -53,12 +60,15 @@ export const migrationInputSchema = z
     replica: replicaNameSchema,
     /** Name of the machine: its agent polls the queues `host-<host>` and `host-<host>-control`. */
     host: nameSchema,
-    /** The agent's persisted uuid; null: whichever answers first is pinned. */
+    /** The agent's persisted uuid. If null, the first agent that responds is pinned. */
     agentId: z.uuid().nullable().default(null),
     source: instanceUrisSchema,
     target: instanceUrisSchema,
     policy: migrationPolicySchema,
-    /** Null: live where the machine's storage host serves the replica, else stopped. */
+    /**
+     * If null, the mode is live if the machine's storage host serves the replica, and otherwise
+     * stopped.
+     */
     mode: migrationModeSchema.nullable().default(null),
     /** Who states that no other voter of the group is at risk, and why. */
     standalone: z

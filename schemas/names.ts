@@ -1,4 +1,4 @@
-/** Names as they stand in paths, workflow ids and task queues. */
+/** Names that are used in paths, workflow ids and task queues. */
 import { z } from 'zod';
 
 export const nameSchema = z

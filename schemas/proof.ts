@@ -26,13 +26,16 @@ export const proofSchema = z.strictObject({
   /** ISO 8601, UTC. */
   createdAt: z.string().min(1),
   /**
-   * When the full read of both began that it rests on; what has changed since was read again.
-   * Absent: both were read wholly for this proof alone.
+   * The start of the full read of both sides that the proof is based on. Later changes were read
+   * again. If absent, both sides were read in full for this proof.
    */
   readSince: z.string().min(1).exactOptional(),
 });
 
-/** Of a proof or a report: as `validate` names them, and nothing that leads elsewhere. */
+/**
+ * The file name of a proof or report, as `validate` generates it. It cannot lead to another
+ * directory.
+ */
 export const proofFileNameSchema = z
   .string()
   .regex(/^[A-Za-z0-9_-]{1,120}\.json$/, 'must be the name of a proof or a report');

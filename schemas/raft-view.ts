@@ -25,7 +25,7 @@ const memberSchema = z.object({
 /** More than any group has; a workflow's messages stay below 10 kB. */
 const mostMembers = 30;
 
-/** What an adapter says besides is left out. */
+/** Additional fields from an adapter are dropped. */
 export const raftViewSchema: z.ZodType<RaftView> = z.object({
   raftId: raftIdSchema.exactOptional(),
   witness: z.boolean().exactOptional(),

@@ -19,7 +19,7 @@ export const windowSchema = z.strictObject({
     .min(1)
     .exactOptional(),
   from: timeOfDay,
-  /** At or before `from`: on the next day. */
+  /** If this is at or before `from`, it means the next day. */
   to: timeOfDay,
   /** IANA name. */
   timeZone: z
@@ -38,7 +38,7 @@ function isTimeZone(name: string): boolean {
 
 const waveSchema = z.strictObject({
   name: nameSchema.exactOptional(),
-  /** How many clusters have begun with the end of this wave: a canary of 1, then "10%", "100%". */
+  /** How many clusters have begun by the end of this wave: a canary of 1, then "10%", "100%". */
   clusters: shareSchema,
 });
 
@@ -51,42 +51,49 @@ export const rolloutPolicySchema = z
       .union([z.string().min(1), instanceUrisSchema])
       .nullable()
       .default(null),
-    /** Members that go first, in this order; learners before voters, the leader last, whatever. */
+    /**
+     * Members that go first, in this order. Learners always precede voters, and the leader is
+     * always last.
+     */
     order: z.array(nameSchema).default([]),
-    /** Of a fleet. */
+    /** The waves of a fleet. */
     waves: z
       .array(waveSchema)
       .min(1)
       .default([{ clusters: 1 }, { clusters: '10%' }, { clusters: '100%' }]),
     concurrency: z
       .strictObject({
-        /** Clusters under way on one machine, before they soak. */
+        /** The limit of clusters in progress on one machine, not counting those in their soak. */
         perMachine: z.number().int().min(1).max(100).default(1),
-        /** Clusters under way at once, before they soak. */
+        /** The limit of clusters in progress at once, not counting those in their soak. */
         clusters: z.number().int().min(1).max(100).default(10),
         /** Clusters that soak at once; null is no limit. */
         soaking: z.number().int().min(1).nullable().default(null),
       })
       .prefault({}),
-    /** Of a fleet: so many clusters may fail before no other one begins. */
+    /** For a fleet: how many clusters may fail before no further cluster begins. */
     failureBudget: shareSchema.default(0),
-    /** Outside of them no member begins and no cutover starts; empty: at any time. */
+    /**
+     * Outside these windows, no member begins and no cutover starts. If empty, any time is allowed.
+     */
     windows: z.array(windowSchema).default([]),
-    /** At the end of a window a member that is not cut over holds, or gives its mirror up. */
+    /** When a window ends, a member that is not cut over either waits or drops its mirror. */
     atWindowEnd: z.enum(['hold', 'detach']).default('hold'),
     /** How long each member runs on its target before it may be finalized. */
     soakSeconds: z.number().int().min(0).max(31_536_000).default(3600),
-    /** Who says that cutovers may begin: nobody, or an operator for each cluster or wave. */
+    /** Who approves the cutovers: nobody, or an operator for each cluster or wave. */
     approval: z.enum(['none', 'per-cluster', 'per-wave']).default('none'),
-    /** What finalizes once all have soaked: an operator, or the rollout. */
+    /** Who finalizes once all have soaked: an operator, or the rollout. */
     finalize: z.enum(['manual', 'per-cluster', 'per-wave']).default('manual'),
-    /** What a failed member leads to, besides that the cluster stops. */
+    /** What happens after a member fails, in addition to the cluster stopping. */
     onFailure: z.enum(['hold', 'rollback-replica', 'rollback-cluster']).default('hold'),
-    /** A member that lacks more than this of what is committed counts as lagging. */
+    /** A member that is more than this many committed entries behind is lagging. */
     maxLagEntries: z.number().int().min(0).default(1000),
-    /** From its start; what has not been cut over by then is not any more. Null: none. */
+    /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
-    /** Of each member; see docs/operate/rollouts.md for what the rollout decides itself. */
+    /**
+     * The policy of each member. docs/operate/rollouts.md lists what the rollout decides itself.
+     */
     replica: migrationPolicySchema
       .pick({
         probeEverySeconds: true,

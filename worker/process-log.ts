@@ -6,8 +6,9 @@ import type { Log } from '../core/log.ts';
 export type LogFormat = 'text' | 'json';
 
 /**
- * @param name of the process, in each line of JSON. A line is written when its call returns: a
- *   process that is killed has said what it did. Where nobody reads it any more it is lost.
+ * A line is written before its call returns, so a killed process has logged what it did. If the log
+ * has no reader any more, the line is lost.
+ * @param name the process's name, which each line of JSON includes
  */
 export function processLog(name: string, format: LogFormat): Log {
   const { stderr } = process;
@@ -25,7 +26,7 @@ export function processLog(name: string, format: LogFormat): Log {
   return (line, parts = {}, level = 'info') => logger[level](parts, line);
 }
 
-/** What people gave as a reason must not look like another line. */
+/** A reason that a user gave must not look like another log line. */
 function oneLine(line: string): string {
   return line.replaceAll(
     /\p{Cc}/gu,

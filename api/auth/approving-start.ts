@@ -1,7 +1,7 @@
 /**
- * Requires the role `approve` for a start whose policy asks nobody for approval, because such a
- * start is itself the approval of the cutovers. Otherwise one person would decide what two were
- * meant to. A plan changes nothing, so the role of the route suffices.
+ * Requires the role `approve` for a start whose policy requires no approval, because such a start
+ * is itself the approval of the cutovers. Otherwise one person would decide what should take two. A
+ * plan changes nothing, so the role of the route suffices.
  */
 import { fail } from '../../core/errors.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -14,7 +14,7 @@ const required = 'approve';
 type Approval = MigrationInput['policy']['approval'] | RolloutPolicy['approval'];
 
 /**
- * @param asksNobody what the policy may say, so that at least one cutover waits for nobody
+ * @param asksNobody the policy settings under which at least one cutover needs no approval
  * @throws `auth.approval`
  */
 export function requireApprover(

@@ -1,6 +1,6 @@
 /**
  * Authenticates requests and checks their role. Each route names the lowest role that may use it,
- * or is public. A route without a role accepts nobody, and a test finds it.
+ * or is public. A route without a role accepts nobody, and a test reports such a route.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 
@@ -24,7 +24,7 @@ declare module 'fastify' {
   }
 }
 
-/** For `authentication: off`: on the loopback interface only, and everybody may do everything. */
+/** For `authentication: off`, which allows everything and works only on the loopback interface. */
 const anyone: Principal = {
   id: 'none',
   name: 'unauthenticated',
@@ -40,13 +40,13 @@ export class Authentication {
   readonly #tokens: Tokens | null;
   readonly #proxy: ProxyConfig | null;
 
-  /** @param tokens null: whoever reaches the server may do everything */
+  /** @param tokens if null, any client that reaches the server may do everything */
   constructor(tokens: Tokens | null, proxy: ProxyConfig | null = null) {
     this.#tokens = tokens;
     this.#proxy = proxy;
   }
 
-  /** Notes who asks; refuses nobody yet, so that the rate is limited first. */
+  /** Identifies the caller but refuses nothing yet, so that the rate limit applies first. */
   readonly identify = async (request: FastifyRequest): Promise<void> => {
     request.principal = await this.#principalOf(request);
   };
@@ -66,7 +66,9 @@ export class Authentication {
     });
   };
 
-  /** Whether the token still counts: for streams, which outlive their requests' checks. */
+  /**
+   * Whether the token is still valid. Streams need this, because they outlive the request's check.
+   */
   async stillAllowed({ secret }: Principal): Promise<boolean> {
     if (this.#tokens === null || secret === null) return true;
     return (await this.#tokens.verify(secret)) !== null;
@@ -89,13 +91,13 @@ export function allows(given: Role, required: Role): boolean {
   return roles.indexOf(given) >= roles.indexOf(required);
 }
 
-/** As workflows and the audit log record it. */
+/** The identity that workflows and the audit log record. */
 export function identityOf({ id, name, by }: Principal): string {
   if (by === 'proxy') return `${name} (signed in by the proxy)`;
   return by === 'none' ? name : `${name} (token ${id})`;
 }
 
-/** Of a request that was authorized. @throws `auth.refused` */
+/** The principal of an authorized request. @throws `auth.refused` */
 export function principalOf({ principal }: FastifyRequest): Principal {
   if (principal === null) throw fail('auth.refused', {});
   return principal;

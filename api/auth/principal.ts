@@ -1,15 +1,15 @@
-/** Who asks, and who may. */
+/** The identity and role of a caller. */
 import type { Role } from '../../core/roles.ts';
 
-/** Who asked; recorded in the audit log and in workflows. */
+/** The caller, as recorded in the audit log and in workflows. */
 export interface Principal {
   /** The token's id. */
   readonly id: string;
   readonly name: string;
   readonly role: Role;
-  /** For {@link Tokens.verify}, again; null where none was sent. */
+  /** Kept to repeat {@link Tokens.verify}; null if none was sent. */
   readonly secret: string | null;
-  /** How the request was recognized. */
+  /** How the request was authenticated. */
   readonly by: 'token' | 'proxy' | 'none';
 }
 

@@ -1,6 +1,6 @@
 /**
- * Who a proxy has signed in, as its headers say. They count only in requests that come from an
- * address which the configuration lists: anybody else can write them, too.
+ * Reads the user that a proxy has signed in from its headers. The headers are trusted only in
+ * requests from an address that the configuration lists, because any other client can set them too.
  */
 import type { FastifyRequest } from 'fastify';
 
@@ -8,7 +8,7 @@ import { roles } from '../../core/roles.ts';
 import type { ProxyConfig } from '../../schemas/control-config.ts';
 import type { Principal } from './principal.ts';
 
-/** A header that came twice has a comma: one of them is not the proxy's. */
+/** A repeated header contains a comma, and one of its values is not from the proxy. */
 const userPattern = /^[^\s,\p{Cc}]{1,128}$/u;
 
 export function proxiedPrincipal(
@@ -23,7 +23,7 @@ export function proxiedPrincipal(
   return { id: `proxy/${name}`, name, role, secret: null, by: 'proxy' };
 }
 
-/** A socket for both families names IPv4 addresses as IPv6 ones. */
+/** A dual-stack socket reports IPv4 addresses in IPv6 form. */
 function plainAddress(address = ''): string {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

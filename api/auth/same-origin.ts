@@ -1,6 +1,7 @@
 /**
- * Keeps other pages of a user's browser from acting for the user. Such a page cannot know a token,
- * but where none is asked for, or a proxy signs in by itself, the browser sends all that counts.
+ * Prevents other pages in a user's browser from acting as the user. Such a page cannot know a
+ * token. But if no token is required, or a proxy signs users in, the browser sends all the
+ * credentials that are needed.
  */
 import type { FastifyRequest } from 'fastify';
 
@@ -18,7 +19,7 @@ export function requireOwnOrigin(
 ): void {
   const { host = '', origin } = headers;
   if (by === 'none') {
-    // A name of somebody else's may lead here, too.
+    // A foreign host name may also resolve to this server.
     if (!isLoopback(host.replace(/:\d+$/, ''))) {
       throw fail('auth.origin', { header: 'Host', required: 'localhost', actual: host });
     }

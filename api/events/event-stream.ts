@@ -1,11 +1,11 @@
 /**
- * Server-sent events. Each event is a whole state, and its id is the state's digest. So a client
- * that comes back with `Last-Event-ID` needs no history: it gets the newest state, unless it has
- * that. A slow client costs the memory of one state. Each subject is read once a second, however
- * many clients watch it.
+ * Server-sent events. Each event is a complete state, and its id is the state's digest. A client
+ * that reconnects with `Last-Event-ID` therefore needs no history. It gets the newest state, unless
+ * it already has it. A slow client costs the memory of one state. Each subject is read once a
+ * second, however many clients watch it.
  *
- * A client that asks for patches gets one in place of a state if it has the state before: the
- * overview of a thousand clusters has some 150 KB, and one of them changes nearly every second.
+ * A client that requests patches gets a patch instead of a state if it has the previous state. The
+ * overview of a thousand clusters is about 150 KB, and one of them changes nearly every second.
  */
 import type { ServerResponse } from 'node:http';
 
@@ -15,13 +15,13 @@ import { fail, messageOf } from '../../core/errors.ts';
 import { limits } from '../limits.ts';
 import { eventOf, Subject, type Event, type Listener, type Seen } from './event-subject.ts';
 
-/** Proxies close what is silent for a minute, some for 30 s. */
+/** Proxies close connections that are idle for a minute, some after 30 s. */
 const heartbeatMs = 10_000;
 
-/** A client that reads nothing for so long is disconnected. */
+/** A client that reads nothing for this long is disconnected. */
 const stalledMs = 60_000;
 
-/** How long a client waits before it comes back. */
+/** How long a client waits before it reconnects. */
 const retryMs = 2_000;
 
 const streamType = 'text/event-stream';
@@ -29,7 +29,7 @@ const streamType = 'text/event-stream';
 export class EventStreams {
   readonly #subjects = new Map<string, Subject>();
   readonly #open = new Set<Stream>();
-  /** Of each stream, from before its first state is read: who has it. */
+  /** The owner of each stream, recorded before its first state is read. */
   readonly #places = new Set<{ readonly by: string }>();
   #closed = false;
 
@@ -38,20 +38,20 @@ export class EventStreams {
   }
 
   /**
-   * Answers with the subject's states until it has ended, the client goes, `allowed` says no, or
-   * the server stops. The first state is read before anything is answered.
-   * @throws what `read` throws at first; `api.overloaded`
+   * Streams the subject's states until the subject ends, the client disconnects, `allowed` returns
+   * false, or the server stops. The first state is read before the response starts.
+   * @throws the error of the first `read`; `api.overloaded`
    */
   async serve(
     request: FastifyRequest,
     reply: FastifyReply,
     watched: {
-      /** The same subject is asked for once, for all. */
+      /** Streams of the same subject share one read. */
       readonly subject: string;
       readonly read: () => Promise<Seen>;
       readonly allowed: () => Promise<boolean>;
       readonly takesPatches?: boolean;
-      /** Who watches: none may take all streams. */
+      /** The watcher, so that no single caller can take all streams. */
       readonly by: string;
     },
   ): Promise<void> {
@@ -63,13 +63,13 @@ export class EventStreams {
     }
   }
 
-  /** Ends every stream. The clients connect again. */
+  /** Ends every stream. The clients reconnect. */
   close(): void {
     this.#closed = true;
     for (const stream of this.#open) stream.end();
   }
 
-  /** Before anything is waited for, so that many at once are counted too. */
+  /** Call this before any await, so that concurrent requests are counted too. */
   #take(by: string): { readonly by: string } {
     const { streams, streamsOfOne } = limits;
     if (this.#places.size >= streams) {
@@ -95,13 +95,13 @@ export class EventStreams {
       readonly takesPatches?: boolean;
     },
   ): Promise<void> {
-    // What others watch is not read again: it is a moment old at most.
+    // A subject that others already watch is not read again, because its state is recent.
     const known = this.#subjects.get(watched.subject)?.newest ?? null;
     const { first, isOver } =
       known === null ? firstOf(await watched.read()) : { first: known, isOver: known.ended };
     const last = request.headers['last-event-id'];
     if (isOver && last === first.id) {
-      // A browser stops coming back for this answer alone.
+      // Only this response stops a browser from reconnecting.
       await reply.code(204).send();
       return;
     }
@@ -110,7 +110,7 @@ export class EventStreams {
       return;
     }
     reply.hijack();
-    // The client has gone meanwhile: nothing would tell of that again.
+    // The client has already disconnected, and no further event would report that.
     if (reply.raw.destroyed) return;
     const stream = new Stream(reply.raw, typeof last === 'string' ? last : null, watched);
     this.#open.add(stream);
@@ -149,7 +149,7 @@ function firstOf(seen: Seen): { first: Event; isOver: boolean } {
   return { first: eventOf({ ...seen, ended }), isOver: seen.ended };
 }
 
-/** One client's. Of states that it does not take in time only the newest is kept. */
+/** One client's stream. If the client falls behind, only the newest state is kept. */
 class Stream implements Listener {
   readonly closed: Promise<void>;
   readonly #response: ServerResponse;
@@ -158,7 +158,7 @@ class Stream implements Listener {
   readonly #heartbeat: NodeJS.Timeout;
   #told: string | null;
   #pending: Event | null = null;
-  /** Since when the client has not taken what was written; by a clock that only goes forward. */
+  /** When the client stopped reading, on a monotonic clock. */
   #blockedSince: number | null = null;
   #delivering = false;
   #problem: string | null = null;
@@ -175,7 +175,7 @@ class Stream implements Listener {
     response.writeHead(200, {
       'content-type': streamType,
       'cache-control': 'no-store',
-      // Kept, it would hold up the end of the server, which ends the stream first.
+      // A kept connection would delay the server's shutdown, which ends the stream first.
       connection: 'close',
       'x-accel-buffering': 'no',
     });
@@ -208,7 +208,7 @@ class Stream implements Listener {
     this.#write(`: cannot ask now: ${says.replaceAll(/\s+/g, ' ')}\n\n`);
   }
 
-  /** A client that takes nothing would never hear of an end, and hold up the server's. */
+  /** A client that does not read would never see the end, and would delay the server's shutdown. */
   end(): void {
     if (this.#blockedSince !== null) this.#response.destroy();
     else if (!this.#response.writableEnded) this.#response.end();
@@ -233,7 +233,7 @@ class Stream implements Listener {
     return isShorter ? `event: patch\ndata: ${patch.text}` : `event: state\ndata: ${data}`;
   }
 
-  /** To a client that takes nothing, silence says the same; for a while. */
+  /** A client that does not read needs no heartbeat, and is tolerated only for a while. */
   async #beat(): Promise<void> {
     if (!(await this.#mayGoOn())) return;
     if (this.#blockedSince === null) this.#write(': still here\n\n');

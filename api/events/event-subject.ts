@@ -1,4 +1,7 @@
-/** What is watched: read once a second for all that watch it, as whole states and as patches. */
+/**
+ * A watched subject. It is read once a second for all its watchers, and sent as complete states or
+ * as patches.
+ */
 import { createHash } from 'node:crypto';
 
 import { lastAsks } from '../../client/watch-runs.ts';
@@ -12,11 +15,11 @@ export interface Seen {
   readonly state: unknown;
   /** Nothing will change any more. */
   readonly ended: boolean;
-  /** It has ended, and no worker has said what it came to: it is read again, some times. */
+  /** It has ended, but no worker has reported the outcome, so it is read again a few times. */
   readonly isSilent?: boolean;
 }
 
-/** What is sent to one stream. The newest wins. */
+/** Receives the states for one stream. A newer state replaces an unsent one. */
 export interface Listener {
   see(event: Event): void;
   fail(error: unknown): void;
@@ -26,13 +29,13 @@ export interface Event {
   readonly id: string;
   readonly data: string;
   readonly ended: boolean;
-  /** From the state that was read before; null: none was. */
+  /** The patch from the previously read state; null if there was none. */
   readonly patch: Patch | null;
 }
 
-/** Made once, when a stream first asks for it. */
+/** Computed once, when a stream first needs it. */
 class Patch {
-  /** Id of the state that it changes. */
+  /** The id of the state that the patch applies to. */
   readonly before: string;
   readonly #before: string;
   readonly #after: string;
@@ -59,7 +62,7 @@ export class Subject {
   #timer: NodeJS.Timeout | null = null;
   #silentReads = 0;
 
-  /** @param first what its first listener has already */
+  /** @param first the state that the first listener already has */
   constructor(read: () => Promise<Seen>, first: Event) {
     this.#read = read;
     this.newest = first;
@@ -84,12 +87,12 @@ export class Subject {
       this.newest = event;
       for (const listener of this.listeners) listener.see(event);
     } catch (error) {
-      // It is no state, so nobody gets it. Streams stay open and get the next state.
+      // An error is not a state, so it is not sent. Streams stay open and get the next state.
       this.newest = null;
       for (const listener of this.listeners) listener.fail(error);
     }
     if (this.listeners.size === 0) return;
-    // A server that is slow to answer is left alone for half of the time.
+    // If the server responds slowly, leave it idle for half of the time.
     const pauseMs = Math.max(pollMs, performance.now() - beganMs);
     this.#timer = setTimeout(() => void this.#look(), pauseMs);
   }

@@ -13,7 +13,7 @@ export function cursorOf(filters: unknown, at: string): string {
   return Buffer.from(content).toString('base64url');
 }
 
-/** Where the page begins; null at the first. @throws `request.invalid` */
+/** Where the page begins; null for the first page. @throws `request.invalid` */
 export function placeOf(filters: unknown, cursor: string | undefined): string | null {
   if (cursor === undefined) return null;
   const content = contentSchema.safeParse(jsonOf(cursor));

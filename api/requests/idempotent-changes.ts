@@ -1,10 +1,10 @@
 /**
- * Accepts a change once for its `Idempotency-Key`. A line in the audit log is durable before
- * Temporal is asked, and a second one has the outcome.
+ * Accepts a change once per `Idempotency-Key`. An audit line is durable before Temporal is called,
+ * and a second line records the outcome.
  *
- * The operation's id is made from the token and the key, and goes to the workflow with the request.
- * So a call that is repeated after the API was killed counts once, although store and server share
- * no transaction.
+ * The operation's id is derived from the token and the key, and is sent to the workflow with the
+ * request. A call that is repeated after the API was killed therefore counts once, although the
+ * store and the server share no transaction.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -21,7 +21,7 @@ import { identityOf, principalOf } from '../auth/authentication.ts';
 import type { Principal } from '../auth/principal.ts';
 import { sendProblem } from '../problems.ts';
 
-/** A change that takes longer is answered as running. */
+/** A change that takes longer is reported as running. */
 const answerWithinMs = 2_000;
 
 const keyPattern = /^[\x21-\x7e]{1,200}$/;
@@ -35,20 +35,20 @@ export interface Change {
   /** `replica/<cluster>/<member>`. */
   readonly subject: string;
   readonly reason?: string | undefined;
-  /** False for what changes nothing: a plan. */
+  /** False for an operation that changes nothing, such as a plan. */
   readonly audited?: boolean;
-  /** What is to be done; a function where that depends on what is there now. */
+  /** The requested action; a function if that depends on the current state. */
   readonly does: Deed | (() => Promise<Deed>);
 }
 
 export interface Deed {
-  /** What it rests on: an input's digest, a proof's. */
+  /** The digests that the change is based on, such as an input's or a proof's. */
   readonly digests: readonly string[];
-  /** Repeated under the same operation's id it must not count twice. */
+  /** Must be idempotent for the same operation id. */
   run(): Promise<unknown>;
 }
 
-/** Who asks for a change, and under which id. */
+/** The caller of a change, and the operation id. */
 export interface Asker {
   readonly operationId: string;
   /** Recorded in workflows and in the audit log. */
@@ -64,7 +64,7 @@ interface Taken {
   readonly log: FastifyBaseLogger;
 }
 
-/** What is known of an operation from its beginning on; the store holds it with the key. */
+/** The data that is known when an operation starts. The store keeps it with the key. */
 interface OperationPayload {
   readonly action: string;
   readonly subject: string;
@@ -91,8 +91,8 @@ export class Changes {
   }
 
   /**
-   * Takes the change, or answers what the same call has led to. What `make` refuses has not been
-   * taken, and its key may be used again.
+   * Accepts the change, or returns the result of the same earlier call. If `make` throws, the
+   * change has not been accepted, and its key may be used again.
    * @throws `idempotency.in-progress`, `idempotency.key-reused`
    */
   async take(
@@ -109,7 +109,7 @@ export class Changes {
     const stored = { principal: storedAs, key: id, payload: canonicalJson(payload) };
     const begun = await this.#store.operations.begin(stored);
     if (begun.kind === 'other-payload') throw fail('idempotency.key-reused', { operation: id });
-    // The store takes old operations for dead, but the plan of a large log may take hours.
+    // The store treats old operations as dead, but the plan of a large log may take hours.
     if (begun.kind === 'in-progress' || this.#underWay.has(id)) throw inProgress(id);
     if (begun.kind === 'recorded') return send(reply, parseOperation(begun.body));
     const createdAt = new Date().toISOString();
@@ -139,19 +139,19 @@ export class Changes {
   }
 
   /**
-   * Waits for running changes, but not longer than this. A change that goes on is found by its key.
+   * Waits for running changes, at most this long. A change that continues can be found by its key.
    */
   async settle(timeoutMs: number): Promise<void> {
     const all = Promise.allSettled(this.#underWay.values());
     await Promise.race([all, delay(timeoutMs, null, { ref: false })]);
   }
 
-  /** Never rejects for what the change itself threw: that is its outcome. */
+  /** Never rejects with an error of the change itself, because that error is its outcome. */
   async #run({ id, principal, change, createdAt, log }: Taken): Promise<OperationAnswer> {
     const by = identityOf(principal);
     const { action, subject, reason = '', does } = change;
     const line = { by, role: principal.role, action, subject, reason };
-    /** Null until the change is on record, and where it is to be on none. */
+    /** Null until the change is recorded, and for a change that is not audited. */
     let digests: string[] | null = null;
     let ended: Pick<OperationAnswer, 'state' | 'result' | 'problem'>;
     try {
@@ -172,7 +172,7 @@ export class Changes {
     const { problem } = ended;
     if (digests !== null) {
       const outcome = problem === null ? 'done' : `failed: ${problem.code}`;
-      // A line of its own for each attempt; without it the change stands all the same.
+      // Each attempt writes its own line. The change is valid even if this line is missing.
       await this.#store.audit
         .append({ id: `${id}/${randomUUID()}`, ...line, digests, outcome })
         .catch((error: unknown) => log.error({ err: error, operation: id }, 'no outcome audited'));
@@ -202,7 +202,7 @@ function keyOf(request: FastifyRequest): string {
   throw fail('idempotency.key-missing', { actual });
 }
 
-/** In the form of a UUID (version 8: of our own making), as workflows' update ids are. */
+/** Formatted as a UUID (version 8, custom), like the update ids of workflows. */
 function operationIdOf(principal: Principal, key: string): string {
   const hex = createHash('sha256').update(`${principal.id}\n${key}`).digest('hex');
   const parts = [hex.slice(0, 8), hex.slice(8, 12), `8${hex.slice(13, 16)}`];
@@ -231,7 +231,7 @@ function parseOperation(body: string): OperationAnswer {
   return JSON.parse(body) as OperationAnswer;
 }
 
-/** As it will be read again. */
+/** The value as it will be read back from the store. */
 function toJson(value: unknown): unknown {
   return value === undefined ? null : JSON.parse(JSON.stringify(value));
 }

@@ -1,11 +1,11 @@
-/** An inventory that a request gives: read and checked before its route has it. */
+/** Parses and validates the inventory in a request before the route receives it. */
 import { Worker } from 'node:worker_threads';
 
 import { limits } from '../limits.ts';
 import { UnfitFields } from '../problems.ts';
 import { readInventory, type GivenInventory, type InventoryReading } from './read-inventory.ts';
 
-/** Large ones are read one after another: each takes many times its text's size in memory. */
+/** Large inventories are parsed one at a time, because each needs many times its size in memory. */
 let last: Promise<unknown> = Promise.resolve();
 
 /** @throws UnfitFields */

@@ -1,4 +1,4 @@
-/** Reads one inventory, while the thread that started this one answers others. */
+/** Parses one inventory in a worker thread, so that the main thread can serve other requests. */
 import { parentPort, workerData } from 'node:worker_threads';
 
 import { assert } from '../../core/errors.ts';

@@ -12,12 +12,12 @@ import { pointerOf, UnfitFields } from '../problems.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Reads and checks the body itself, away from the thread that answers. */
+    /** Parses and validates the body itself, off the main thread. */
     readonly readBody?: (bytes: Buffer) => Promise<unknown>;
   }
 }
 
-/** What a route's own `readBody` made of it: no schema is held against it again. */
+/** The result of a route's own `readBody`. It is not validated against a schema again. */
 export class ReadBody<Value> {
   readonly value: Value;
 
@@ -56,14 +56,14 @@ function textOf(body: Buffer): string {
   }
 }
 
-/** @throws Error saying why the bytes are no JSON that is taken */
+/** @throws Error saying why the bytes are not acceptable JSON */
 export function bodyText(body: Buffer): string {
   const { text } = decodeText(body);
   if (!isDeeper(text, limits.jsonDepth)) return text;
   throw new Error(`the body is nested deeper than ${limits.jsonDepth} objects and arrays`);
 }
 
-/** Before parsing, which takes its stack from the process. */
+/** Checked before parsing, because the parser uses the process's stack. */
 function isDeeper(json: string, most: number): boolean {
   let depth = 0;
   let inText = false;

@@ -1,4 +1,4 @@
-/** The input of a replica's migration, from what the API was given and who gave it. */
+/** Builds the input of a replica's migration from the API request and its caller. */
 import { QuorumshiftError } from '../../core/errors.ts';
 import { contractVersion } from '../../core/ids.ts';
 import type { StartMigration } from '../../schemas/http/migration.ts';
@@ -9,7 +9,7 @@ import { controlPlaneFamilies as families } from '../../storage/families/registr
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
 import { fieldProblems, UnfitFields } from '../problems.ts';
 
-/** Letters of an id that is made from the operation's. */
+/** The length of an id that is derived from the operation id. */
 const idLetters = 12;
 
 /** @throws {@link UnfitFields}, also with a `uri.*` code */
@@ -21,7 +21,7 @@ export function migrationInput(
   const asked = {
     ...rest,
     contractVersion,
-    // The same for the same call, so that one that is repeated finds the migration that it started.
+    // The same call yields the same id, so that a retry finds the migration that it started.
     migrationId: migrationId ?? `m-${as.operationId.replaceAll('-', '').slice(0, idLetters)}`,
     source: instanceUris(given.source, '/source'),
     target: instanceUris(given.target, '/target'),

@@ -1,4 +1,4 @@
-/** Checks the inventory that a request gives, and fills it in. Takes seconds for a large one. */
+/** Validates the inventory in a request and fills in its defaults. A large one takes seconds. */
 import { checkInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -8,7 +8,7 @@ import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { pointerOf } from '../problems.ts';
 import { bodyText } from './json-body.ts';
 
-/** With everything filled in. */
+/** With all defaults filled in. */
 export interface GivenInventory {
   /** Canonical JSON. */
   readonly content: string;

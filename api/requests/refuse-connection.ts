@@ -1,4 +1,4 @@
-/** What is answered to bytes that are no HTTP request, or one whose headers are too large. */
+/** Responds to bytes that are not an HTTP request, or to a request whose headers are too large. */
 import type { Socket } from 'node:net';
 import { STATUS_CODES } from 'node:http';
 
@@ -6,7 +6,7 @@ import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { limits } from '../limits.ts';
 import { problemOf, problemType } from '../problems.ts';
 
-/** For the answer to be read: at once closed, unread bytes would take it away. */
+/** Time to read the response. Closing at once with unread bytes pending would discard it. */
 const lingerMs = 2_000;
 
 export function refuseConnection(error: NodeJS.ErrnoException, socket: Socket): void {
@@ -23,7 +23,7 @@ export function refuseConnection(error: NodeJS.ErrnoException, socket: Socket): 
     'connection: close',
   ];
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);
-  // Whoever does not close would keep the place of the request.
+  // A client that does not close the connection would keep its request slot.
   const timer = setTimeout(() => socket.destroy(), lingerMs);
   socket.once('close', () => clearTimeout(timer));
 }

@@ -1,12 +1,12 @@
-/** Which machine a replica lies on. */
+/** Finds the machine that stores a replica. */
 import { queryTimeoutMs } from '../../client/temporal/workflow-calls.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { reader, type ApiContext } from '../context.ts';
 
 /**
- * As its migration says, or else the inventory.
- * @throws `migration.not-found`; `control.no-worker` where there is one, and it does not answer
+ * Uses the replica's migration, or else the inventory.
+ * @throws `migration.not-found`; `control.no-worker` if a migration exists but does not respond
  */
 export async function hostOf(
   { clients, store }: Pick<ApiContext, 'clients' | 'store'>,

@@ -1,4 +1,4 @@
-/** What rollouts follow, made from the present inventory, and from what the API was given. */
+/** Builds the input of rollouts from the current inventory and the API request. */
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
@@ -8,7 +8,7 @@ import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ApiContext } from '../context.ts';
 import type { Asker } from './idempotent-changes.ts';
 
-/** Letters of an id that is made from the operation's. */
+/** The length of an id that is derived from the operation id. */
 const idLetters = 12;
 
 export interface RolloutGiven {
@@ -24,7 +24,7 @@ export async function rolloutsOf(
   { operationId, by }: Asker,
 ): Promise<ClusterRollout[]> {
   const inventory = await presentInventory(store);
-  // The same for the same call, so that one that is repeated finds the rollout that it started.
+  // The same call yields the same id, so that a retry finds the rollout that it started.
   const made = `r-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
   const name = { rolloutId: rolloutId ?? made, requestedBy: by };
   return clusterRollouts(controlPlaneFamilies, { inventory, policy, selection, name });

@@ -1,4 +1,4 @@
-/** A page of a list of workflows, as answers have it. */
+/** A page of a list of workflows, in the form that responses use. */
 import type { Page, RunPageRequest } from '../../client/temporal/run-page.ts';
 import { answer, type Mutable } from '../context.ts';
 import { cursorOf, placeOf } from './cursor.ts';

@@ -1,4 +1,4 @@
-/** The audit log: read, verified, exported; nothing here changes it. */
+/** Routes that read, verify and export the audit log. None of them changes it. */
 import { Readable } from 'node:stream';
 
 import type { FastifyReply } from 'fastify';

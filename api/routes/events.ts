@@ -14,10 +14,10 @@ const text =
   'A client that reconnects with Last-Event-ID gets the newest state, or waits for the next. ' +
   'A comment is sent every 10 s. The stream ends with the final state; a client that already has it gets 204.';
 
-/** Other parameters were always passed over here. */
+/** Other parameters have always been ignored here. */
 const querySchema = z.object({ patches: z.enum(['true', 'false']).default('false') });
 
-/** Of a run, as it is shown. */
+/** The displayed state of a run. */
 export function seenOf(
   { run, status }: { readonly run: RunState; readonly status?: unknown },
   state: unknown,
@@ -34,7 +34,7 @@ export function addEvents<Params extends z.ZodType>(
     readonly operationId: string;
     readonly tags: readonly string[];
     readonly params: Params;
-    /** The same for the same parameters. */
+    /** Equal parameters yield the same subject. */
     readonly subject: (params: z.output<Params>) => string;
     readonly read: (params: z.output<Params>) => Promise<Seen>;
   },

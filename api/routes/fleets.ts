@@ -126,7 +126,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
   function starting(given: StartFleet, as: Asker): Change {
     const { fleet, reason } = given;
     const { approval } = given.policy;
-    // By wave, the start is the approval of the first one.
+    // With approval by wave, the start approves the first wave.
     const asksNobody = ['none', 'per-wave'] as const;
     requireApprover(as, { action: `start a rollout of fleet ${fleet}`, approval, asksNobody });
     return {
@@ -137,7 +137,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
         const rollouts = await rolloutsOf(context, given, as);
         const [first] = rollouts;
         assert(first !== undefined, 'a selection that is not refused has a cluster');
-        // It stands for nothing before a rollout names it.
+        // The stored configuration has no effect until a rollout refers to it.
         const snapshot = await store.snapshots.put(rollouts);
         const { rolloutId, policy, requestedBy } = first;
         const hosts = rollouts.flatMap(({ members }) => members.map(({ host }) => host));

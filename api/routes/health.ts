@@ -1,11 +1,11 @@
-/** For those who run the API: is it alive, can it work, what does it measure. */
+/** Liveness, readiness and metrics, for the operators of the API. */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { z } from 'zod';
 
 import type { ApiApp, ApiContext } from '../context.ts';
 
-/** What does not answer within this counts as away. */
+/** A dependency that does not respond within this time counts as down. */
 const readyMs = 2_000;
 
 const checkSchema = z.enum(['ok', 'away']);

@@ -1,4 +1,4 @@
-/** Machines and their agents: what the inventory says of them, and what they say themselves. */
+/** Machines and their agents, as the inventory describes them and as they report themselves. */
 import { hostListSchema, hostParamsSchema, hostSchema } from '../../schemas/http/host.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 

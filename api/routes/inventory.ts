@@ -1,4 +1,4 @@
-/** What a platform team says there is: clusters, members, machines. */
+/** The inventory: the clusters, members and machines that a platform team declares. */
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 
@@ -90,12 +90,12 @@ function givenInventory(body: unknown): GivenInventory {
   return body.value as GivenInventory;
 }
 
-/** Of an `If-Match` header; null where there is none. */
+/** The tags of an `If-Match` header; null if the header is absent. */
 function tagsIn(header: string | undefined): string[] | null {
   return header === undefined ? null : (header.match(/(?:W\/)?"[^"]*"|\*/g) ?? []);
 }
 
-/** Differences that one answer holds. */
+/** The maximum number of differences in one response. */
 const mostDifferences = 1_000;
 
 function addComparison(app: ApiApp, { store, changes, clients }: ApiContext): void {
@@ -215,7 +215,7 @@ function addReads(app: ApiApp, { store }: ApiContext): void {
   );
 }
 
-/** As it is stored: a large one takes seconds to read and to write anew. */
+/** Sends the stored text, because a large inventory takes seconds to parse and serialize. */
 function sendStored(reply: FastifyReply, found: StoredInventoryText): FastifyReply {
   const { content, ...revision } = found;
   return reply

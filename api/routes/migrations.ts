@@ -32,7 +32,7 @@ import { steering } from './steering.ts';
 
 const tags = ['migrations'];
 
-/** What compares both states, and says by its result what it found. */
+/** The steps that compare both states and report the outcome in their result. */
 const comparing = new Set(['validate', 'soak-validate', 'rollback-validate', 'rollback-digest']);
 
 export function addMigrations(app: ApiApp, context: ApiContext): void {
@@ -113,7 +113,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
   });
 }
 
-/** A workflow of an earlier release may have been given less. */
+/** A workflow of an earlier release may have fewer input fields. */
 export function shownMigration(report: MigrationReport): MigrationReport {
   const { status } = report;
   if (status === null) return report;
@@ -183,8 +183,8 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
 }
 
 /**
- * What is asked of a migration that runs: a request, whose operation is done when the workflow has
- * accepted it.
+ * Adds the requests to a running migration. Each operation is done when the workflow has accepted
+ * the request.
  */
 function addSteering(app: ApiApp, context: ApiContext): void {
   const steer = steering(app, context, {

@@ -1,4 +1,4 @@
-/** What was asked of the API, and what came of it. */
+/** Operations: the changes that were requested through the API, and their outcomes. */
 import { z } from 'zod';
 
 import { operationSchema } from '../../schemas/http/operation.ts';

@@ -1,4 +1,4 @@
-/** What is under way in all, and who asks: what the web page begins with. */
+/** Everything in progress, and the caller's identity. The web page loads these first. */
 import { z } from 'zod';
 
 import { OverviewReader } from '../../client/temporal/overview.ts';

@@ -1,4 +1,4 @@
-/** Proofs, and what comparisons found that were none: files that a replica's machine keeps. */
+/** Proofs, and the reports of failed comparisons. A replica's machine keeps these files. */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { replicaParamsSchema } from '../../schemas/http/migration.ts';

@@ -1,4 +1,4 @@
-/** What a replica's machine says of it, asked of its agent at that moment. */
+/** Information about a replica, queried from its machine's agent for each request. */
 import { replicaParamsSchema } from '../../schemas/http/migration.ts';
 import {
   journalFilterSchema,

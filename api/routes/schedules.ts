@@ -102,7 +102,7 @@ function addCreation(app: ApiApp, context: ApiContext): void {
   }
 }
 
-/** A call that is repeated finds the schedule that it made: by its snapshot, which is its own. */
+/** A repeated call recognises the schedule that it created by its unique pinned configuration. */
 async function createOnce(schedules: ScheduleClient, given: FleetSchedule): Promise<void> {
   try {
     await schedules.create(given);

@@ -9,9 +9,9 @@ import { steeringSchema } from '../../schemas/http/operation.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
 
 interface Steered<Params extends z.ZodType> {
-  /** Of what is steered; each request is a resource below it. */
+  /** The URL of the steered resource. Each request is a resource below it. */
   readonly url: string;
-  /** `migration`: actions are called by it. */
+  /** The prefix of action names, such as `migration`. */
   readonly kind: string;
   readonly tags: string[];
   readonly params: Params;
@@ -26,7 +26,7 @@ interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
   readonly role: Role;
   readonly summary: string;
   readonly body: Body;
-  /** The reason as the audit log has it; absent: as it was given. */
+  /** The reason to write to the audit log. If absent, the reason is written as given. */
   readonly audited?: (body: z.output<Body>) => string;
   readonly digests?: (body: z.output<Body>) => string[];
   readonly run: (

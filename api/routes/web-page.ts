@@ -21,7 +21,7 @@ const types: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** Nothing runs but the page's own files, and they reach nobody but this server. */
+/** Only the page's own files may run, and they may connect only to this server. */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -55,13 +55,13 @@ export function addWebPage(app: ApiApp): void {
   const assets = readFiles(join(built, 'assets'));
   const config = { role: 'public', rateLimit: false } as const;
   app.get('/', { config, schema: { hide: true } }, async (request, reply) =>
-    // Its name stays, whatever it names.
+    // Its name stays the same when its content changes.
     send(request, reply.header('cache-control', 'no-cache'), page),
   );
   const params = z.strictObject({ file: z.string() });
   app.get('/assets/:file', { config, schema: { hide: true, params } }, async (request, reply) => {
     const file = assets.get(request.params.file);
-    // Its name has a digest of what is in it.
+    // Its name contains a digest of its content.
     if (file !== undefined) void reply.header('cache-control', 'max-age=31536000, immutable');
     return send(request, reply, file);
   });

@@ -49,7 +49,7 @@ interface ServedApi extends RunningApi {
   readonly store: ControlStore;
 }
 
-/** With a store of its own, which is closed with it. */
+/** Opens its own store, which is closed with the API. */
 export async function serveApi(
   target: TemporalTarget,
   { controlDir, api: config }: Pick<ControlConfig, 'controlDir' | 'api'>,

@@ -1,4 +1,4 @@
-/** `quorumshift cluster`: a group's members, one after the other, and how that is steered. */
+/** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 
 import type { Clusters } from '../../client/control-plane.ts';
 import { exitCodes } from '../../core/error-registry.ts';
@@ -28,7 +28,7 @@ interface SteerOptions extends ClusterOptions {
   readonly yes?: boolean;
 }
 
-/** A status that is watched is asked for again after this. */
+/** The polling interval of a watched status. */
 const watchIntervalMs = 1_000;
 
 function withClusters<T>(

@@ -1,6 +1,6 @@
 /**
  * `quorumshift completion`: scripts for shells, made from the declarations of the commands. They
- * hold every word, so that a shell starts no process for a completion.
+ * contain every word, so that completing starts no process.
  */
 import type { Command } from 'commander';
 
@@ -11,7 +11,9 @@ interface Word {
   readonly text: string;
 }
 
-/** What may follow a command: `cluster pause`; the empty one is the program itself. */
+/**
+ * The words that may follow a command such as `cluster pause`. The empty command is the program.
+ */
 interface Place {
   readonly path: string;
   readonly words: readonly Word[];
@@ -41,7 +43,9 @@ function placesOf(command: Command, path: string): Place[] {
   return [{ path, words }, ...below];
 }
 
-/** Finds which command the words before the cursor name; options and arguments lie between. */
+/**
+ * Finds which command the words before the cursor name; options and arguments may come in between.
+ */
 function pathLoop(places: readonly Place[], words: string): string {
   const known = places.map(({ path }) => `'${path}'`).filter((path) => path !== "''");
   return `  local at= word
@@ -52,7 +56,7 @@ function pathLoop(places: readonly Place[], words: string): string {
   done`;
 }
 
-/** Where nothing fits, files are completed. */
+/** If nothing matches, file names are completed. */
 function bashScript(places: readonly Place[]): string {
   const cases = places.map(
     ({ path, words }) => `    '${path}') words='${words.map(({ word }) => word).join(' ')}' ;;`,
@@ -113,7 +117,7 @@ ${lines.join('\n')}
 `;
 }
 
-/** For each of the three shells. */
+/** Quotes a word for any of the three shells. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", '’')}'`;
 }

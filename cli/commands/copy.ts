@@ -29,7 +29,7 @@ export async function copyCommand(
   const families = await familiesOf(options);
   const urisOf = (side: 'source' | 'target', short: string | undefined) =>
     instanceUris(families, short, { ...sideOptions(options, side), side });
-  // A source that its separate URIs name whole takes no argument.
+  // A source that is fully named by its separate URIs takes no argument.
   const isTargetFirst = second === undefined && areWhole(sideOptions(options, 'source'));
   const source = urisOf('source', isTargetFirst ? undefined : first);
   const uris = urisOf('target', isTargetFirst ? first : second);

@@ -1,4 +1,4 @@
-/** `quorumshift doctor`: whether all that a rollout needs is there, and what to do if not. */
+/** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
 import pc from 'picocolors';
 
 import {
@@ -42,7 +42,7 @@ function bulkWork(): string {
   return `Bulk work on this machine runs in TypeScript, which is slower: ${nativePartMissing}.`;
 }
 
-/** Where none is named: that of the `dev` that runs beside this command. */
+/** If no machine is named, uses the machine of the local `dev` process. */
 async function machinesOf({
   inventory,
   policy,

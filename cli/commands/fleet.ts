@@ -1,4 +1,4 @@
-/** `quorumshift fleet`: many clusters in waves, and how that is steered. */
+/** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 
 import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
@@ -28,10 +28,10 @@ interface SteerOptions extends FleetOptions {
 
 type InputOptions = FleetOptions & RolloutInputOptions & SelectionOptions;
 
-/** A status that is watched is asked for again after this. */
+/** The polling interval of a watched status. */
 const watchIntervalMs = 2_000;
 
-/** Clusters that a status shows member by member: each is some questions to the server. */
+/** How many clusters a status shows member by member. Each costs several calls to the server. */
 const shownClusters = 10;
 
 export async function plan(fleet: string, options: InputOptions & { readonly measure: number }) {
@@ -97,7 +97,7 @@ function watchFleet(plane: ControlPlane, fleet: string, options: WatchOptions): 
   );
 }
 
-/** With the first clusters' own words; one that has just gone is left out. */
+/** Includes the status of the first clusters. A cluster that has just gone is omitted. */
 async function treeOf({ fleets, clusters }: ControlPlane, fleet: string): Promise<FleetTree> {
   const report = await fleets.status(fleet);
   const shown = (report.status?.clusters ?? [])

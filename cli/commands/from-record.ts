@@ -33,8 +33,8 @@ export async function resumeFromRecord(text: string, options: FromRecordOptions)
 }
 
 /**
- * The run decides to go back before anything else, so that no step forward comes in between. One
- * that runs already is asked as by `rollback`.
+ * The run decides to roll back before anything else, so that no forward step can come first. A run
+ * that is already in progress gets an ordinary `rollback` request.
  */
 export async function rollbackFromRecord(text: string, options: FromRecordOptions): Promise<void> {
   const migration = await ownerOf(text, { action: 'roll back', stateDir: options.stateDir });

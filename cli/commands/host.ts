@@ -39,7 +39,7 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
   log(`storage host is ready at ${config.socket}`);
   onStop(async () => {
     const late = await running.stop();
-    // Replicas that were not closed, and connections, keep the process from ending by itself.
+    // Unclosed replicas and connections would keep the process from exiting.
     process.exit(late.length > 0 ? exitCodes.unexpected : exitCodes.ok);
   });
 }

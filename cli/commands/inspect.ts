@@ -63,7 +63,7 @@ async function* describeInstance(instance: Instance, entries: boolean): AsyncGen
   }
   const snapshot = await latestOrFault(instance);
   if (snapshot instanceof QuorumshiftError) {
-    // Without it there is no whole state, and so no digest.
+    // Without it the state is incomplete, so there is no digest.
     yield { t: 'snapshot', rc: -1, present: true, problem: snapshot.message };
     return;
   }
@@ -81,7 +81,7 @@ async function* describeInstance(instance: Instance, entries: boolean): AsyncGen
   yield { t: 'digest', root: digest.root, ...digest.parts };
 }
 
-/** What keeps a node from starting, and has not been said as a warning of the storage itself. */
+/** Problems that keep a node from starting, except those that the storage reported as warnings. */
 function* problems(instance: Instance, judge: StateJudge): Generator<Line> {
   for (const text of judge.problems) {
     if (!instance.hazards.includes(text)) {
@@ -90,7 +90,7 @@ function* problems(instance: Instance, judge: StateJudge): Generator<Line> {
   }
 }
 
-/** Log and metadata are there to be seen beside a snapshot that a node could not load. */
+/** The log and metadata are still shown if a node could not load the snapshot. */
 async function latestOrFault(
   instance: Instance,
 ): Promise<SnapshotReader | QuorumshiftError | null> {

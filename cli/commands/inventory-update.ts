@@ -1,4 +1,4 @@
-/** `quorumshift inventory update`: writes the places that members have now into the file. */
+/** `quorumshift inventory update`: writes the members' current locations into the file. */
 import pc from 'picocolors';
 
 import { presentSources, type PresentSources } from '../../client/present-sources.ts';

@@ -1,4 +1,4 @@
-/** `quorumshift inventory validate|show|diff|put`: what a rollout would follow. */
+/** `quorumshift inventory validate|show|diff|put`: the inventory that a rollout would follow. */
 import pc from 'picocolors';
 
 import type { HttpControlPlane } from '../../client/http/http-control-plane.ts';
@@ -137,7 +137,7 @@ export async function diff(
     new MachineClient(client).replicas(hosts),
   );
   const all = inventoryDifferences(families, inventory, asked);
-  // Of a part of the inventory, what else the machines have is no difference.
+  // For a part of the inventory, other replicas on the machines do not count as differences.
   const whole = options.label === undefined && options.clusters === undefined;
   const differences = whole ? all : all.filter(({ kind }) => kind !== 'undeclared');
   print(options.output, { t: 'inventory-diff', file, hosts, differences }, () =>
@@ -147,7 +147,9 @@ export async function diff(
   else if (asked.some(({ answer }) => answer === null)) process.exitCode = exitCodes.unreachable;
 }
 
-/** The API holds its own against the machines, which we may be unable to reach. */
+/**
+ * The API compares its own inventory with the machines, which this command may be unable to reach.
+ */
 async function diffByApi(
   plane: HttpControlPlane,
   file: string | undefined,

@@ -12,7 +12,7 @@ import { storeOf } from '../connection/machine-record.ts';
 import { oneLine, print, toJson, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 
-/** @throws `record.missing`; `data.corrupt`, naming the first line that does not follow */
+/** @throws `record.missing`; `data.corrupt`, naming the first line that breaks the chain */
 export async function showJournal(
   text: string,
   { output, stateDir }: { readonly output: OutputFormat; readonly stateDir: string },

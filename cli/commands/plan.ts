@@ -1,4 +1,4 @@
-/** `quorumshift plan`: what a start would do, with every check measured; changes nothing. */
+/** `quorumshift plan`: runs every check and shows what a start would do. Changes nothing. */
 import { exitCodes } from '../../core/error-registry.ts';
 import { phases } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';

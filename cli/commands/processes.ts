@@ -32,11 +32,11 @@ interface ProcessOptions extends TemporalOptions {
 }
 
 export async function dev(options: ProcessOptions): Promise<void> {
-  // While it starts there is nothing to drain.
+  // During startup there is nothing to drain.
   let stop = (): void => process.exit(interruptedCode);
   onStop(() => stop());
   const log = processLog('dev', options.logFormat);
-  // Not above: an agent on every machine would have the API in its memory.
+  // Not imported at the top, because every agent would then load the API into memory.
   const { apiText, overridden, serveApi } = await import('./api.ts');
   const { devControlConfig, startDev } = await import('../../worker/dev/dev.ts');
   const config = await readAgentConfig(options.config);

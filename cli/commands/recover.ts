@@ -1,4 +1,4 @@
-/** `quorumshift recover`: shows what it would do, and does it when the operator says so. */
+/** `quorumshift recover`: shows its plan, and carries it out when the operator confirms. */
 import type { StepProgress } from '../../activities/contract.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
@@ -139,7 +139,7 @@ async function carryOut(
   }
 }
 
-/** One line after the other: each step has its own rate. */
+/** Prints a separate line for each step, because each step has its own rate. */
 class StepProgressLine {
   #phase = '';
   #line = new ProgressLine();

@@ -153,7 +153,7 @@ export async function deleteReplica(
   );
 }
 
-/** Asked by an operator, beside any migration. */
+/** Marks a request that an operator makes outside any migration. */
 function byHand(replica: string): Asked {
   return { replica, caller: { by: identity(), claim: undefined } };
 }
@@ -172,7 +172,7 @@ async function withProgressLine<Result>(
   }
 }
 
-/** One line each, in columns; what is not served, and alarms, below them. */
+/** One row per replica. Replicas that are not served, and alarms, are listed below the table. */
 function tableOf(replicas: readonly ReplicaStatus[]): string {
   const served = replicas.filter(({ refusal }) => refusal === '');
   const rows = [columns.map(([title]) => title), ...served.map(cellsOf)];

@@ -1,4 +1,4 @@
-/** `quorumshift schedule`: fleets that are rolled out by themselves. */
+/** `quorumshift schedule`: fleet rollouts that start automatically. */
 
 import type { ScheduleGiven, Schedules } from '../../client/control-plane.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';

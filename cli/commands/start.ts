@@ -114,7 +114,7 @@ function sideOf(options: StartOptions, side: 'source' | 'target'): InstanceUris 
   });
 }
 
-/** Where the record of this machine says that the replica is. */
+/** The replica's location according to this machine's record. */
 async function recordedPrimary(
   replica: ReplicaName,
   { stateDir }: StartOptions,

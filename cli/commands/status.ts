@@ -1,4 +1,4 @@
-/** `quorumshift status`: where a replica's migration stands, once or until it ends. */
+/** `quorumshift status`: shows the status of a replica's migration, once or until it ends. */
 import type { MigrationReport, Migrations } from '../../client/migrations.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { readHolder, type Holder } from '../../storage/binding/record/holder-file.ts';
@@ -23,11 +23,11 @@ interface StatusOptions extends ConnectionOptions, WatchOptions, MachinePlaces {
   readonly output: OutputFormat;
   readonly watch?: boolean;
   readonly local?: boolean;
-  /** The agent's configuration, which names both places. */
+  /** The agent's configuration, which names both paths. */
   readonly config?: string;
 }
 
-/** A status that is watched is asked for again after this. */
+/** The polling interval of a watched status. */
 const watchIntervalMs = 1_000;
 
 export async function status(text: string, given: StatusOptions): Promise<void> {
@@ -53,7 +53,7 @@ async function localStatus(replica: ReplicaName, options: StatusOptions): Promis
   print(output, { ...record, served }, () => forOutput(recordText(record, served, config)));
 }
 
-/** One that only its process ever had: the storage host has written no record of it yet. */
+/** For a replica that only its process has ever owned. The storage host has no record of it yet. */
 async function withoutRecord(replica: ReplicaName, stateDir: string): Promise<Holder | null> {
   const store = storeOf(replica, stateDir);
   if ((await store.read()) !== null) return null;
@@ -88,7 +88,7 @@ export function watchReplica(
   );
 }
 
-/** With the machine's own record, where it lies on this machine. */
+/** Adds the binding record, if it is stored on this machine. */
 async function merged(report: MigrationReport, places: MachinePlaces): Promise<MergedReport> {
   return { ...report, machine: await lookAtMachine(report.replica, places) };
 }

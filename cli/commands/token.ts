@@ -19,7 +19,7 @@ interface TokenOptions extends ControlStoreOptions {
 
 interface CreateOptions extends TokenOptions {
   readonly role: Role;
-  /** In milliseconds; Infinity: never. */
+  /** In milliseconds; Infinity means never. */
   readonly expires: number;
   readonly reason?: string;
 }
@@ -87,8 +87,8 @@ export async function revoke(
 }
 
 /**
- * A token of a process that this user runs. One of the same name, which a killed process has left,
- * counts no more.
+ * Creates a token for a process that this user runs. It invalidates any token of the same name that
+ * a killed process left.
  */
 export async function processToken(
   store: ControlStore,
@@ -105,7 +105,7 @@ export async function processToken(
   return { secret, revoke: end };
 }
 
-/** Makes the change once its audit line is durable; a line of its own says how it ended. */
+/** Makes the change once its audit line is durable. A second line records the outcome. */
 async function audited<T>(
   store: ControlStore,
   change: { readonly action: string; readonly name: string; readonly reason: string },

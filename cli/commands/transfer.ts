@@ -64,7 +64,7 @@ export async function exportCommand(
       ...counts,
       ...(problems.length > 0 && { problems }),
     };
-    // Standard output is the image then.
+    // In that case, standard output carries the image.
     if (toStdout) return;
     print(options.output, value, () =>
       [
@@ -122,7 +122,7 @@ export async function importCommand(
   );
 }
 
-/** What an earlier, interrupted import had published must be of this very image. */
+/** Data that an earlier, interrupted import published must come from the same image. */
 async function requireSameState(
   families: FamilyRegistry,
   uris: InstanceUris,
@@ -197,7 +197,7 @@ export async function verifyCommand(
   }
 }
 
-/** The instances that are named; one that its separate URIs name whole takes no argument. */
+/** The named instances. An instance that is fully named by its separate URIs takes no argument. */
 function sides(
   families: FamilyRegistry,
   [first, second]: readonly [string | undefined, string | undefined],
@@ -213,7 +213,7 @@ function sides(
   return { one, other: instanceUris(families, otherShort, { ...others, side: 'other' }) };
 }
 
-/** An import mostly does without. */
+/** Loaded on demand, because most imports do not need it. */
 function comparing() {
   return import('../../storage/equivalence/compare.ts');
 }

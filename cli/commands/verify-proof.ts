@@ -1,4 +1,4 @@
-/** `quorumshift verify --proof`: compares an earlier proof with the present instances. */
+/** `quorumshift verify --proof`: compares an earlier proof with the current instances. */
 import { fail, hasCode } from '../../core/errors.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
@@ -25,7 +25,7 @@ const said: Readonly<Record<SideVerdict, string>> = {
 
 /**
  * @throws `state.different` when a side differs from what was proven, `usage.invalid` when the file
- *   is none, `data.corrupt`, `instance.locked` while a process holds an instance
+ *   is not a proof, `data.corrupt`, `instance.locked` while a process holds an instance
  */
 export async function verifyProof(
   file: string,

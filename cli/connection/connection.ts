@@ -34,7 +34,7 @@ export async function withControlPlane<T>(
   return withTemporalControlPlane(options, work);
 }
 
-/** Migrations alone: less is loaded for them. @throws as {@link withControlPlane} */
+/** Provides only migrations, and loads less code. @throws as {@link withControlPlane} */
 export async function withMigrations<T>(
   options: ConnectionOptions,
   work: (migrations: Migrations) => Promise<T>,
@@ -48,7 +48,7 @@ export async function withMigrations<T>(
   return withTemporal(options, (given) => work(new MigrationClient(given)));
 }
 
-/** One report. Mostly it needs no client of Temporal's. @throws as {@link withControlPlane} */
+/** Returns one report, usually without Temporal's client. @throws as {@link withControlPlane} */
 export async function migrationStatus(
   replica: ReplicaName,
   options: ConnectionOptions,

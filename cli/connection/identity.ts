@@ -1,2 +1,2 @@
-/** Who uses the command line: recorded with operations, unverified. */
+/** The user of the command line, who is recorded with operations but not verified. */
 export { ownIdentity as identity } from '../../client/own-identity.ts';

@@ -1,4 +1,4 @@
-/** The binding record of a replica, where the state directory of its agent is on this machine. */
+/** Reads a replica's binding record, if its agent's state directory is on this machine. */
 import { fail, messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
@@ -23,16 +23,16 @@ export async function localRecord(replica: ReplicaName, stateDir: string): Promi
   });
 }
 
-/** The record, if it can be read from here. It completes an answer that does not need it. */
+/** The record, if it is readable from here. It is an optional addition to the output. */
 export interface MachineLook {
   readonly record: BindingRecord | null;
   /** Why a record that is here cannot be read. */
   readonly problem: string | null;
-  /** As this machine's storage host shows it; null where none answers. */
+  /** The replica as this machine's storage host reports it; null if no storage host responds. */
   readonly served: ReplicaStatus | null;
 }
 
-/** A host that is busy for longer is not waited for. */
+/** How long to wait for a busy storage host. */
 const hostAnswersWithinMs = 1_000;
 
 /** Where to look. */
@@ -49,7 +49,7 @@ export async function lookAtMachine(
   const store = storeOf(replica, stateDir);
   try {
     const record = await store.read();
-    // Only a host makes this lock.
+    // Only a storage host creates this lock.
     const isServed = (await store.files.stat(store.directory.lock)) !== null;
     const served = record !== null && isServed ? await askHost(replica, socket) : null;
     return { record, problem: null, served };

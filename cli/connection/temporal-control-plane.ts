@@ -1,4 +1,4 @@
-/** The control plane by way of Temporal itself: its client takes most of a short command's time. */
+/** The control plane through Temporal directly. Its client takes most of a short command's time. */
 import type { ControlPlane } from '../../client/control-plane.ts';
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../client/temporal/fleet-client.ts';
@@ -19,7 +19,10 @@ export function withTemporalControlPlane<T>(
   return withTemporal(options, (given) => work(byTemporal(given, options)));
 }
 
-/** Snapshots are put into the store of the process that serves them, which is on this machine. */
+/**
+ * Pinned configurations are written to the store of the process that serves them, which is on this
+ * machine.
+ */
 function byTemporal(given: ClientOptions, options: ControlStoreOptions): ControlPlane {
   const fleets = new FleetClient(given);
   const schedules = new ScheduleClient(given);

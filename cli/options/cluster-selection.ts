@@ -1,4 +1,4 @@
-/** Which clusters of an inventory a command is about. */
+/** Selects the clusters of an inventory that a command applies to. */
 import { parseLabels, type Selection } from '../../control/rollouts/rollout-input.ts';
 
 export interface SelectionOptions {

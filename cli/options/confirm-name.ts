@@ -1,4 +1,4 @@
-/** Before what cannot be undone by another command, the operator types the name. */
+/** Has the operator type the name before an action that no other command can undo. */
 import { createInterface } from 'node:readline/promises';
 
 import { fail } from '../../core/errors.ts';
@@ -6,12 +6,12 @@ import { fail } from '../../core/errors.ts';
 interface Confirmed {
   /** The command that asks. */
   readonly command: string;
-  /** What the command does that cannot be undone. */
+  /** The irreversible action of the command. */
   readonly before: string;
   readonly without: string;
 }
 
-/** Finalize ends every rollback. */
+/** After finalize, no rollback is possible. */
 const finalizing: Confirmed = {
   command: 'finalize',
   before: 'You cannot roll back after finalize',
@@ -37,7 +37,7 @@ export async function askForName(
     .question(`${says.before}. Type the name (${name}): `)
     .catch((cause: unknown) => {
       if (!(cause instanceof Error) || cause.name !== 'AbortError') throw cause;
-      // By Ctrl-C or Ctrl-D; the prompt's line is not ended then.
+      // Closed by Ctrl-C or Ctrl-D, which leave the prompt's line unterminated.
       process.stderr.write('\n');
       const reason = `no name was typed, ${says.without}`;
       throw fail('usage.invalid', { reason }, { cause });

@@ -10,8 +10,9 @@ export interface ControlStoreOptions {
 }
 
 /**
- * As the options say, the directory first; else that of the `dev` that runs beside this command, or
- * the default. @throws `config.invalid`
+ * Uses the options, of which the directory takes precedence; otherwise the directory of the local
+ * `dev` process, or the default.
+ * @throws `config.invalid`
  */
 export async function controlDirOf(options: ControlStoreOptions): Promise<string> {
   if (options.controlDir !== undefined) return options.controlDir;
@@ -21,7 +22,7 @@ export async function controlDirOf(options: ControlStoreOptions): Promise<string
   return (await readControlConfig(options.controlConfig)).controlDir;
 }
 
-/** Makes no store where there is none, unless it is to. @throws `store.unusable` */
+/** Creates a missing store only on request. @throws `store.unusable` */
 export async function withControlStore<T>(
   options: ControlStoreOptions,
   { create }: { readonly create: boolean },

@@ -66,7 +66,7 @@ function pipeBytes(path: string): ImageBytes {
   };
 }
 
-/** A pipe whose reader has gone is no fault of a disk. */
+/** A pipe that has lost its reader is not a disk error. */
 function readerGone(image: string): (cause: unknown) => never {
   return (cause) => {
     throw isErrno(cause, 'EPIPE') ? fail('image.pipe-closed', { image }, { cause }) : cause;

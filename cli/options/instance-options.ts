@@ -31,7 +31,7 @@ export function addInstanceOptions(command: Command): Command {
     );
 }
 
-/** The same of one of two instances: `--<side>-log`, and so on. */
+/** Adds the same options for one of two instances: `--<side>-log`, and so on. */
 export function addSideOptions(command: Command, side: Side): Command {
   return command
     .option(`--${side}-log <uri>`, `log URI of the ${side}, if it differs from the short form`)
@@ -48,7 +48,7 @@ export function addSideOptions(command: Command, side: Side): Command {
 
 export type Side = 'source' | 'target' | 'other';
 
-/** As commander names the options of {@link addSideOptions}. */
+/** The names that commander gives the options of {@link addSideOptions}. */
 export type SideOptions = {
   readonly [Name in `${Side}${'Log' | 'Meta' | 'Snapshot' | 'Group'}`]?: string;
 };
@@ -73,8 +73,8 @@ export function areWhole({ log, meta, snapshot }: InstanceOptions): boolean {
 }
 
 /**
- * The instance that a short URI, changed by the separate ones, names; relative paths begin at the
- * working directory.
+ * The instance named by a short URI, with the separate URIs as overrides. Relative paths start at
+ * the working directory.
  * @throws `usage.invalid`, `uri.*`
  */
 export function instanceUris(

@@ -1,5 +1,5 @@
 /**
- * Makes the rollouts for a start, a plan or a schedule. It follows the API's present inventory or,
+ * Builds the rollouts for a start, a plan or a schedule. It follows the API's current inventory or,
  * without an API, the given file.
  */
 import { randomUUID } from 'node:crypto';
@@ -27,8 +27,8 @@ export interface RolloutInputOptions extends ConnectionOptions, ControlStoreOpti
 
 /**
  * Runs `work` with the rollouts of the clusters that are selected.
- * @throws what is wrong in the files; `rollout.invalid`, also where the inventory that was given is
- *   not the one that the control plane follows
+ * @throws errors in the files; `rollout.invalid`, also if the given inventory is not the one that
+ *   the control plane follows
  */
 export async function withRollouts<T>(
   options: RolloutInputOptions,

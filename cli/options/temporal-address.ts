@@ -3,19 +3,19 @@ import { availableParallelism, loadavg } from 'node:os';
 
 import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-target.ts';
 
-/** So long after its start a command says that nobody answers. */
+/** How long after its start a command reports that the server does not respond. */
 const reportAfterMs = 1_900;
 
-/** At least so long a server has that a command, once loaded, asks. */
+/** The minimum time that the server gets once the command has loaded. */
 const leastMs = 750;
 
-/** Of a command that took longer to load. */
+/** Applies to a command that took longer to load. */
 const lateMs = 1_500;
 
-/** Where more wants to run than there are processors, a server that is there answers late, too. */
+/** When there are more runnable processes than processors, a healthy server also responds late. */
 const busyMs = 10_000;
 
-/** What a server is left to answer in, `sinceStartMs` after the start of the command. */
+/** The time that the server has left to respond, `sinceStartMs` after the command started. */
 export function leftMs({
   sinceStartMs = performance.now(),
   load = loadavg()[0] ?? 0,

@@ -7,7 +7,7 @@ import { leftMs, targetOf, type TemporalOptions } from './temporal-address.ts';
 
 export type { TemporalOptions };
 
-/** Runs `work` with what clients are made of. @throws `temporal.unavailable` */
+/** Runs `work` with the connection settings for clients. @throws `temporal.unavailable` */
 export async function withTemporal<T>(
   options: TemporalOptions,
   work: (given: ClientOptions) => Promise<T>,

@@ -1,11 +1,13 @@
-/** Where `inventory update` writes, and what its exit codes say. */
+/** Where `inventory update` writes, and what its exit codes mean. */
 import { exitCodes } from '../../core/error-registry.ts';
 import type { OutputFormat } from '../text/output.ts';
 
-/** `--output` names both, as it is the format everywhere else. */
+/**
+ * `--output` names either a file or a format, because it means the format in all other commands.
+ */
 export interface UpdateOutput {
   readonly format: OutputFormat;
-  /** Null: the inventory itself. */
+  /** If null, the inventory file itself is written. */
   readonly file: string | null;
 }
 

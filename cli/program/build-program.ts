@@ -6,7 +6,7 @@ import { commandSections, otherNames } from './command-list.ts';
 
 export const purpose = "Migrates a Raft node's durable state from one backend family to another.";
 
-/** All commands by name and summary; the one that `args` ask for with its options, too. */
+/** Declares all commands by name and summary, and the options of the command that `args` name. */
 export async function buildProgram(args: readonly string[]): Promise<Command> {
   const program = new Command('quorumshift')
     .description(purpose)
@@ -16,7 +16,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
     .configureOutput({ outputError: () => {} })
     .configureHelp({
       subcommandTerm: (command) => command.name(),
-      // Without "help", which the last line of the overview makes needless.
+      // Omits "help", which the last line of the overview replaces.
       visibleCommands: ({ commands }) => [...commands],
     })
     .addHelpText('after', '\nFor options and examples, run: quorumshift <command> --help');

@@ -1,4 +1,4 @@
-/** `quorumshift cluster`: a group's members, one after the other, and how that is steered. */
+/** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 import type { Command } from 'commander';
 
 import { outputOption, parseListLimit, parseLimit } from '../text/output.ts';

@@ -1,7 +1,9 @@
-/** Every command, by what one wants to do; a command's module is loaded where it is asked for. */
+/** All commands, grouped by task. A command's module is loaded on demand. */
 import type { Command } from 'commander';
 
-/** Its name; what the overview says of it, its own help says more; what adds it to the program. */
+/**
+ * The name, the summary for the overview, and the function that adds the command to the program.
+ */
 type ListedCommand = readonly [
   name: string,
   summary: string,

@@ -1,4 +1,4 @@
-/** `quorumshift doctor`: whether all that a rollout needs is there, and what to do if not. */
+/** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
 import type { Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';

@@ -1,4 +1,4 @@
-/** `quorumshift fleet`: many clusters in waves, and how that is steered. */
+/** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 import type { Command } from 'commander';
 
 import { outputOption, parseCount, parseListLimit, parseLimit } from '../text/output.ts';
@@ -14,7 +14,7 @@ import {
 
 const run = onDemand(() => import('../commands/fleet.ts'));
 
-/** Clusters that a plan asks the agents about, if nothing else is said. */
+/** The default number of clusters whose agents a plan queries. */
 const measuredClusters = 5;
 
 export function addCommands(program: Command): void {

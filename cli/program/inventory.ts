@@ -1,4 +1,4 @@
-/** `quorumshift inventory validate|show|diff|update|put`: what a rollout would follow. */
+/** `quorumshift inventory validate|show|diff|update|put`: the inventory for rollouts. */
 import type { Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';

@@ -1,6 +1,6 @@
 /**
- * A command's code is loaded when it is run: help, and arguments that are wrong, need none of it.
- * `onDemand(() => import(…))` gives what makes an action of one of the module's functions.
+ * Loads a command's code only when the command runs, because help and usage errors do not need it.
+ * `onDemand(() => import(…))` returns a function that turns an export of the module into an action.
  */
 export function onDemand<Module>(load: () => Promise<Module>) {
   return <Given extends readonly unknown[]>(

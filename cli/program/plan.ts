@@ -1,4 +1,4 @@
-/** `quorumshift plan`: what a start would do, with every check measured; changes nothing. */
+/** `quorumshift plan`: runs every check and shows what a start would do. Changes nothing. */
 import type { Command } from 'commander';
 
 import { onDemand } from './on-demand.ts';

@@ -1,4 +1,4 @@
-/** `quorumshift recover`: finishes on its machine what a migration left in transition. */
+/** `quorumshift recover`: finishes an interrupted migration on the replica's own machine. */
 import { Option, type Command } from 'commander';
 
 import { defaultConfigFile } from '../../core/agent-config-file.ts';

@@ -1,4 +1,4 @@
-/** `quorumshift schedule`: fleets that are rolled out by themselves. */
+/** `quorumshift schedule`: fleet rollouts that start automatically. */
 import { Option, type Command } from 'commander';
 
 import { outputOption, parseListLimit, parseDuration } from '../text/output.ts';

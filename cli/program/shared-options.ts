@@ -1,4 +1,4 @@
-/** Options that several commands have: where the control plane is, and what a rollout follows. */
+/** Options that several commands share: the control plane's address, and the input of a rollout. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { parseDuration } from '../text/output.ts';
@@ -56,7 +56,7 @@ export function addSelection(command: Command): Command {
     .option('--label <name=value...>', 'only clusters with all of these labels');
 }
 
-/** `--watch` of a status, `--wait` of a start: both go on until an end that the exit code names. */
+/** Adds `--watch` to a status or `--wait` to a start. The exit code then reports the outcome. */
 export function addWatchOptions(
   command: Command,
   {

@@ -88,7 +88,7 @@ function waitingLines({ kind, reason, remedy, sinceMs }: RolloutWaiting, indent:
   ];
 }
 
-/** @param limit of each member's bulk work, in bytes per second; null is none */
+/** @param limit the throttle of each member's bulk work in bytes per second, or null for none */
 export function clusterPlanText(
   { order, refusals, members, warnings = [] }: ClusterPlan,
   limit: number | null,

@@ -1,4 +1,4 @@
-/** A fleet's rollout as a tree: waves, clusters under way, their members; why each waits. */
+/** A fleet rollout as a tree: waves, running clusters and their members, and why each waits. */
 import pc from 'picocolors';
 
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
@@ -56,7 +56,7 @@ function countsLine({ counts }: FleetStatus): string {
   return `clusters ${parts.join(', ')}`;
 }
 
-/** What it did so far, per time, waits and soaks included. */
+/** The rate of progress so far, including waits and soaks. */
 function paceLines({ counts, startedMs, outcome }: FleetStatus): string[] {
   const { total, finalized, soaking, rolledBack, skipped } = counts;
   const done = finalized + soaking + rolledBack + skipped;
@@ -106,7 +106,7 @@ function clusterLines({ members }: FleetTree, report: ClusterReport, isLast: boo
   ];
 }
 
-/** Of a cluster's own text, its members: what stands above and below them is said here already. */
+/** Only the member lines of a cluster's text. The fleet's text already covers the other lines. */
 function memberTree(lines: readonly string[]): readonly string[] {
   const first = lines.findIndex((line) => /^[├└]─/.test(line));
   return first === -1 ? [] : lines.slice(first).filter((line) => /^[├└│ ]/.test(line));
@@ -119,7 +119,7 @@ export interface FleetPlan {
     readonly wave: string;
     readonly hosts: readonly string[];
     readonly members: number;
-    /** Null where it was not asked, or its agents gave no answer. */
+    /** Null if the cluster was not measured, or its agents did not respond. */
     readonly bytes: number | null;
     readonly refusals: readonly string[];
     readonly warnings?: readonly string[];
@@ -127,7 +127,7 @@ export interface FleetPlan {
   readonly waves: readonly (PlannedWave & { readonly estimateMs: number })[];
   readonly machines: number;
   readonly bytes: number;
-  /** What the figures rest on. */
+  /** The assumptions behind the figures. */
   readonly assumptions: readonly string[];
 }
 
@@ -156,7 +156,7 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
   return [...lines, ...assumptions.map((text) => pc.dim(text))].join('\n');
 }
 
-/** Of a wave, in text, besides those that are refused; JSON has them all. */
+/** How many clusters of a wave the text shows, besides the refused ones. JSON lists them all. */
 const shownClusters = 10;
 
 export function scheduleText(report: ScheduleReport): string {
@@ -179,7 +179,7 @@ export function scheduleText(report: ScheduleReport): string {
   return lines.join('\n');
 }
 
-/** Where it runs otherwise than its cron expressions say. */
+/** Notes on where the schedule deviates from its cron expressions. */
 export function scheduleNotes({ notes = [], paused, next }: ScheduleReport): readonly string[] {
   return next.length === 0 && !paused ? [] : notes;
 }

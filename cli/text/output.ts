@@ -1,4 +1,4 @@
-/** What commands print: people get text, programs get JSON; int64 are strings in JSON. */
+/** Command output: text for people and JSON for programs. In JSON, int64 values are strings. */
 import { InvalidArgumentError, Option } from 'commander';
 import pc from 'picocolors';
 
@@ -37,7 +37,7 @@ export function hostSocketOption(): Option {
   return new Option('--socket <path>', described).default(defaultHostSocket);
 }
 
-/** Without it: that of the `dev` that runs beside the command, else an agent's default. */
+/** Defaults to the directory of the local `dev` process, or else to an agent's default. */
 export function stateDirOption(): Option {
   return new Option('--state-dir <dir>', 'state directory that holds the binding records')
     .default(devBeside()?.stateDir ?? '/var/lib/quorumshift')
@@ -76,8 +76,8 @@ export function printError(format: OutputFormat, thrown: unknown): number {
 }
 
 /**
- * What somebody else wrote, on one line and without what a terminal obeys: it must not look like a
- * line of ours.
+ * Puts untrusted text on one line and removes terminal control characters, so that it cannot
+ * imitate a line of the command's own output.
  */
 export function oneLine(text: string): string {
   return text.replaceAll(/\s+/g, ' ').replaceAll(/\p{Cc}/gu, '\u{fffd}');
@@ -104,7 +104,7 @@ export function parseDuration(text: string): number {
   throw new InvalidArgumentError('must be a time such as 90s, 30m, 12h or 7d');
 }
 
-/** Of a list: with none asked for there is nothing to show. */
+/** Parses the limit of a list. Zero is refused, because it would show nothing. */
 export function parseListLimit(text: string): number {
   const limit = parseCount(text);
   if (limit < 1) throw new InvalidArgumentError('must be 1 or more');
@@ -132,7 +132,7 @@ function bytesOf(text: string): number | null {
   return Math.round(Number(match[1]) * 1024 ** power);
 }
 
-/** @throws `usage.invalid` for 0: to stop altogether is to pause */
+/** @throws `usage.invalid` for 0, because stopping altogether is a pause */
 export function parseLimit(text: string): number | null {
   if (text === 'none') return null;
   const bytesPerSecond = bytesOf(text);

@@ -1,4 +1,4 @@
-/** How a plan ends: how long the migration is thought to take, and what to do next. */
+/** The end of a plan: the estimated duration of the migration, and what to do next. */
 import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
@@ -8,15 +8,18 @@ import { durationText } from './output.ts';
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
 const passes = 5;
 
-/** Of these a limit counts so many: what a copy reads it does not count again as it is written. */
+/**
+ * How many of these passes a throttle counts. A copy's bytes count when read, not again when
+ * written.
+ */
 const limitedPasses = 4;
 
 /**
- * A cautious rate of one pass on one busy core; docs/internals/benchmarks.md has what was measured.
+ * A cautious rate of one pass on one busy core; docs/internals/benchmarks.md has the measurements.
  */
 const assumedBytesPerSecond = 150 * 1024 * 1024;
 
-/** @param limit of bulk work in bytes per second; null is none */
+/** @param limit the throttle of bulk work in bytes per second, or null for none */
 export function planEstimateMs(bytes: number, limit: number | null): number {
   const freeMs = (bytes * passes * 1000) / assumedBytesPerSecond;
   return limit === null ? freeMs : Math.max(freeMs, (bytes * limitedPasses * 1000) / limit);

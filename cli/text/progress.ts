@@ -5,7 +5,7 @@ import { bytesText, durationText } from './output.ts';
 /** Redrawing faster than this only flickers. */
 const terminalIntervalMs = 200;
 
-/** A log file wants few lines. */
+/** A log file should get few lines. */
 const plainIntervalMs = 5_000;
 
 export interface ProgressState {
@@ -54,7 +54,7 @@ export function progressText(state: ProgressState, elapsedMs: number): string {
   return `${label}: ${percent} % of ${bytesText(bytesTotal)}, ${rateText}, ${left} left`;
 }
 
-/** Runs `work`, and shows how far it is. */
+/** Runs `work`, and shows its progress. */
 export async function withProgress<T>(
   label: string,
   work: (options: TransferOptions) => Promise<T>,

@@ -1,4 +1,4 @@
-/** What `quorumshift recover` says before it does anything, and at its end. */
+/** The text that `quorumshift recover` prints before it acts, and when it ends. */
 import pc from 'picocolors';
 
 import type { QuorumshiftError } from '../../core/errors.ts';
@@ -43,7 +43,7 @@ export function recoveryPlanText(plan: ShownPlan): string {
   return lines.join('\n');
 }
 
-/** What else is safe while it stands here. */
+/** The other actions that are safe in this state. */
 function otherWays({ record: { replica, migration }, steps, config }: ShownPlan): string[] {
   const lines = ['Or restart Temporal and the agent, and the migration continues from here.'];
   const back = migration === null ? null : rollbackStart(migration);

@@ -9,7 +9,7 @@ export function pausedText(replica: string): string {
   return `it is paused: "quorumshift resume ${replica}" continues it`;
 }
 
-/** Of an answer to `rollback`. */
+/** The response text for `rollback`. */
 export function rollbackText(
   replica: string,
   { paused, goes }: Accepted & { readonly goes: 'back' | 'forward again' },

@@ -6,9 +6,9 @@ export function printRuns<Run extends { readonly run: string; readonly startedAt
   format: OutputFormat,
   runs: readonly Run[],
   text: {
-    /** What is listed: `migrations`. */
+    /** The kind of items, such as `migrations`. */
     readonly what: string;
-    /** Whose it is, and its id. */
+    /** The name of a run's subject, and its id. */
     readonly names: (run: Run) => readonly [string, string | null];
   },
 ): void {

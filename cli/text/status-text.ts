@@ -13,12 +13,12 @@ import type { MachineLook } from '../connection/machine-record.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { actionsLine, recoverCommand } from './request-text.ts';
 
-/** What Temporal knows, and what the machine's record says where it can be read from here. */
+/** Temporal's report, and the machine's record if it is readable from here. */
 export interface MergedReport extends MigrationReport {
   readonly machine: MachineLook;
 }
 
-/** A step that no agent has taken by then: the agent does not answer. */
+/** If no agent has picked up a step within this time, the agent counts as unresponsive. */
 const takenWithinMs = 5_000;
 
 export function reportText(report: MergedReport): string {
@@ -52,7 +52,7 @@ export function reportText(report: MergedReport): string {
   }
   lines.push(...servedLines(machine.served), ...pauseLines(status.results));
   lines.push(...machineLines(report), ...attemptLines(report), ...progressLines(report));
-  // Of a run that is over, the workflow's last words no longer hold.
+  // Once a run is over, the workflow's last status no longer applies.
   const runs = report.run === 'running';
   if (runs && status.waiting !== null) {
     const { kind, reason, remedy, sinceMs } = status.waiting;
@@ -75,7 +75,10 @@ export function reportText(report: MergedReport): string {
   return lines.join('\n');
 }
 
-/** What its storage host measures: in the soak of a live migration, how the target does. */
+/**
+ * The storage host's measurements. In the soak of a live migration, they show how the target
+ * performs.
+ */
 function servedLines(served: ReplicaStatus | null): string[] {
   if (served === null) return [];
   const { refusal, withProcess, mirror, stage, former, firstIndex, lastIndex, term } = served;
@@ -114,7 +117,7 @@ function runText(report: MigrationReport): string {
   return `${colour(report.run)}  ${report.closedAt ? `ended ${report.closedAt}` : since}`;
 }
 
-/** Its name, and what it does; that of some is the name, or begins with it. */
+/** The phase's name and description. Some descriptions equal the name, or begin with it. */
 export function phaseText(phase: Phase): string {
   const { says } = phases[phase];
   return says === phase || says.startsWith(`${phase}: `) ? says : `${phase}: ${says}`;
@@ -138,11 +141,14 @@ export function progressLines(report: MigrationReport): string[] {
   return lines;
 }
 
-/** The record on the machine, which counts: the workflow may not have seen its newest state. */
+/**
+ * The record on the machine. It is authoritative, because the workflow may not have seen its newest
+ * state.
+ */
 function machineLines({ machine, status, migrationId }: MergedReport): string[] {
   const { record } = machine;
   if (record === null) return problemLines(machine);
-  // The replica may be moved on another machine, of which this record knows nothing.
+  // The replica may be being migrated on another machine, of which this record knows nothing.
   const known = record.migration ?? record.lastEnded;
   if (known?.id !== migrationId) return [];
   const { lease, step, attempt } = record.token;
@@ -189,7 +195,7 @@ export function isAgentAway({ attempt, run }: MigrationReport): boolean {
   return run === 'running' && attempt !== null && untakenMs(attempt) > takenWithinMs;
 }
 
-/** How long a step has waited for an agent to take it; 0 once one has. */
+/** How long a step has waited for an agent to pick it up; 0 once one has. */
 function untakenMs({ taken, scheduledAt }: AttemptReport): number {
   return taken || scheduledAt === null ? 0 : Date.now() - Date.parse(scheduledAt);
 }
@@ -224,7 +230,7 @@ const whileItStands = {
   },
 } as const satisfies Record<MigrationMode, object>;
 
-/** @param config the agent's configuration, if one was named: a command has to name it again */
+/** @param config the agent's configuration, if one was named, so that commands repeat it */
 export function recordText(
   record: BindingRecord,
   served: ReplicaStatus | null = null,
@@ -261,7 +267,9 @@ export function recordLines(record: BindingRecord, served: ReplicaStatus | null)
   return [...lines, ...asideLines(migration.leftAside)];
 }
 
-/** Of a replica that its process gave to the storage host: it cannot open it by itself. */
+/**
+ * For a replica that its process has handed over to the storage host, and cannot open by itself.
+ */
 function heldLines(name: string, served: ReplicaStatus | null): string[] {
   const away = served === null ? ', which does not answer' : '';
   return [

@@ -1,4 +1,4 @@
-/** Rows in columns, as wide as their widest cell; the first row is the head. */
+/** Rows in columns, as wide as their widest cell; the first row is the header. */
 export function textTable(rows: readonly (readonly string[])[]): string {
   const widths: number[] = [];
   for (const row of rows) {

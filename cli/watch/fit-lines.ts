@@ -1,4 +1,7 @@
-/** Lines that fit a terminal: wrapped below their text, or cut where there is no room for that. */
+/**
+ * Fits lines to a terminal: wraps them with a hanging indent, or truncates them if there is no
+ * room.
+ */
 import { stripVTControlCharacters } from 'node:util';
 
 const escape = '\u001b';
@@ -10,10 +13,10 @@ const piece = new RegExp(`${escape}\\[[0-9;]*m|.`, 'gsu');
 const wide =
   /\p{Emoji_Presentation}|[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff00-\uff60]/u;
 
-/** Characters that stand on the one before them. */
+/** Characters that combine with the preceding character. */
 const combining = /^[\p{Mn}\p{Me}\p{Cf}]$/u;
 
-/** Below this, what is left of a continued line beside its indentation is no text any more. */
+/** The minimum width of text on a continuation line, after its indentation. */
 const minTextColumns = 20;
 
 /** A tree's branches, and the label before a text: a word and spaces up to the tenth column. */
@@ -31,23 +34,23 @@ function columnsOf(character: string): number {
   return wide.test(character) ? 2 : 1;
 }
 
-/** At most `columns` wide, the last of them an ellipsis where something is left out. */
+/** Truncates to `columns`, ending with an ellipsis if anything is omitted. */
 export function cutLine(line: string, columns: number): string {
   return widthOf(line) <= columns ? line : `${headOf(line, columns - 1)}…${escape}[0m`;
 }
 
-/** Of a terminal that does not say how wide it is. */
+/** The width of a terminal that does not report its size. */
 const usualColumns = 80;
 
 /**
- * The last column stays free: a terminal may wrap a line that ends there. Two are the least that
- * hold every character.
+ * The last column stays free, because a terminal may wrap a line that ends there. At least two
+ * columns are needed to hold every character.
  */
 export function usableWidth(columns: number | undefined): number {
   return Math.max(2, (columns || usualColumns) - 1);
 }
 
-/** For a terminal of so many columns. */
+/** Wraps for a terminal of the given width. */
 export function wrapText(text: string, columns: number | undefined): string {
   const width = usableWidth(columns);
   return text
@@ -56,13 +59,13 @@ export function wrapText(text: string, columns: number | undefined): string {
     .join('\n');
 }
 
-/** As standard output takes it: wrapped on a terminal, as it is elsewhere. */
+/** Wraps the text if standard output is a terminal, and otherwise leaves it unchanged. */
 export function forOutput(text: string): string {
   const { isTTY, columns } = process.stdout;
   return isTTY ? wrapText(text, columns) : text;
 }
 
-/** In several lines of at most `columns`, continued below the text that follows its label. */
+/** Wraps to at most `columns`. Continuation lines align with the text that follows the label. */
 function wrapLine(line: string, columns: number): string[] {
   const plain = stripVTControlCharacters(line);
   const [label = ''] = labelled.exec(plain) ?? [];
@@ -72,7 +75,7 @@ function wrapLine(line: string, columns: number): string[] {
   let rest = line;
   while (widthOf(rest) > columns) {
     const head = headOf(rest, columns);
-    // At the last space, unless that stands in the label.
+    // Break at the last space, unless that is inside the label.
     const space = head.lastIndexOf(' ');
     const isText = widthOf(head.slice(0, space)) > widthOf(lines.length === 0 ? label : indent);
     const end = isText ? space : head.length;
@@ -82,7 +85,7 @@ function wrapLine(line: string, columns: number): string[] {
   return [...lines, rest];
 }
 
-/** As much of the line as `columns` hold, its colours included. */
+/** As much of the line as fits in `columns`, including its colours. */
 function headOf(line: string, columns: number): string {
   let width = 0;
   let head = '';

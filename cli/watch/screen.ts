@@ -1,6 +1,6 @@
 /**
- * Redraws a text in its place, on the terminal's alternate screen. So it leaves no copies in the
- * scrollback, also if the terminal is resized. The last text goes to the ordinary screen and stays.
+ * Redraws a text in place, on the terminal's alternate screen. It therefore leaves no copies in the
+ * scrollback, even if the terminal is resized. The last text goes to the ordinary screen and stays.
  */
 import { constants } from 'node:os';
 
@@ -14,7 +14,7 @@ export interface Terminal {
   off(event: 'resize', listener: () => void): unknown;
 }
 
-/** Of a terminal that does not say how high it is. */
+/** The height of a terminal that does not report its size. */
 const usualRows = 24;
 
 const alternate = { enter: '\u001b[?1049h', leave: '\u001b[?1049l' } as const;
@@ -42,7 +42,7 @@ export class Screen {
     this.#redraw();
   }
 
-  /** Whole, whatever its height. Does nothing where nothing was drawn. */
+  /** Prints the last text in full, whatever its height. Does nothing if nothing was drawn. */
   end(): void {
     if (this.#text === null) return;
     this.#terminal.off('resize', this.#redraw);
@@ -63,7 +63,10 @@ export class Screen {
   };
 }
 
-/** Wrapped where there is room for it, else cut; the last line says how many are missing. */
+/**
+ * Wraps the text if there is room, and otherwise truncates it. The last line counts the omitted
+ * lines.
+ */
 function fitted(text: string, { columns, rows }: Pick<Terminal, 'columns' | 'rows'>): string[] {
   const whole = wrapText(text, columns).split('\n');
   const height = rows || usualRows;

@@ -1,5 +1,5 @@
 /**
- * Watches something until it ends; the exit code says how it went (docs/reference/command-line.md).
+ * Watches a run until it ends. The exit code reports the outcome (docs/reference/command-line.md).
  */
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
@@ -9,21 +9,21 @@ import type { Watched } from './watched.ts';
 
 export interface WatchOptions {
   readonly output: OutputFormat;
-  /** A phase or state: it is enough that it is reached. */
+  /** The watch ends when this phase or state is reached. */
   readonly until?: string;
   /** In milliseconds. */
   readonly timeout?: number;
-  /** After a start: it is enough that nothing is left but what `finalize` orders. */
+  /** After a start, the watch ends when only `finalize` remains. */
   readonly sinceStart?: boolean;
 }
 
-/** Node's timers take no more: some 24 days. */
+/** The maximum of Node's timers, about 24 days. */
 const longestTimerMs = 2 ** 31 - 1;
 
 export interface Subject<Report> {
   /** `kv/n1`, `cluster kv`. */
   readonly name: string;
-  /** Until it has ended, or `signal` is given. */
+  /** Yields reports until the run has ended or `signal` is aborted. */
   readonly reports: (signal: AbortSignal) => AsyncIterable<Report>;
   readonly look: (report: Report) => Watched;
   readonly toText: (report: Report) => string;
@@ -48,7 +48,7 @@ export async function watchToEnd<Report>(
   const interrupted = () => {
     shown.end();
     process.stderr.write(`stopped watching; ${name} continues\n`);
-    // Whoever started this command sees that it was interrupted.
+    // Lets the caller of this command see that it was interrupted.
     process.kill(process.pid, 'SIGINT');
   };
   process.once('SIGINT', interrupted);
@@ -74,7 +74,7 @@ export async function watchToEnd<Report>(
   process.exitCode = exitCodes.unreachable;
 }
 
-/** Null while there is something to wait for, and where it has ended without what was meant. */
+/** Null while there is something to wait for, or if the run ended without reaching the goal. */
 function endOf(seen: Watched, { until, sinceStart = false }: WatchOptions): number | null {
   if (until !== undefined && seen.hasReached(until)) return exitCodes.ok;
   if (seen.run === 'running') {
@@ -101,7 +101,7 @@ async function* inTime<Report>(
     const late = () => reject(fail('watch.timed-out', { subject: name, waited }));
     timer = setTimeout(late, Math.min(timeout, longestTimerMs));
   });
-  // Time may be up while a report is shown. The next race shows it.
+  // The time may run out while a report is shown. The next race detects that.
   timedOut.catch(() => {});
   try {
     for (;;) {
@@ -138,7 +138,7 @@ function textPrinter<Report>({ name, toText }: Subject<Report>): Printer<Report>
   };
 }
 
-/** Each report that differs from the one before, a line each. */
+/** Prints one line for each report that differs from the previous one. */
 function jsonPrinter(): Printer<unknown> {
   let before = '';
   return {

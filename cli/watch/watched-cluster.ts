@@ -1,10 +1,10 @@
-/** A cluster's rollout, as it is watched. */
+/** Adapts a cluster rollout for watching. */
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import type { ClusterStage, RolloutOutcome, RolloutWaiting } from '../../workflows/messages.ts';
 import { oneLine } from '../text/output.ts';
 import { endingNews, tenthsText, type Watched } from './watched.ts';
 
-/** Those that a rollout without trouble comes by. */
+/** The states that a rollout passes through if nothing fails. */
 const way: readonly ClusterStage[] = ['preflight', 'moving', 'soaking', 'finalizing'];
 
 export const rolloutOutcomes: readonly RolloutOutcome[] = [
@@ -15,7 +15,7 @@ export const rolloutOutcomes: readonly RolloutOutcome[] = [
 ];
 const waits: readonly RolloutWaiting['kind'][] = ['approval', 'finalize', 'paused', 'window'];
 
-/** What `--until` takes; the usual ones first. */
+/** The values of `--until`, the usual ones first. */
 export const clusterStates: readonly string[] = [
   ...waits,
   ...rolloutOutcomes,
@@ -49,7 +49,7 @@ export function watchedCluster({ run, status, failure, migrations }: ClusterRepo
   return {
     run,
     outcome,
-    // One that takes its members back by itself goes on.
+    // A rollout that rolls its members back automatically is still running.
     needsOperator: waiting?.kind === 'failed' || waiting?.kind === 'stopped',
     awaitsComplete: waiting?.kind === 'finalize',
     news,
@@ -65,7 +65,7 @@ export function waitingText({ kind, reason, remedy }: RolloutWaiting): string {
   return `waiting, ${kind}: ${oneLine(reason)}; what to do: ${remedy}`;
 }
 
-/** Of a workflow that does not answer. */
+/** The status of a workflow that does not respond. */
 export function silent(run: Watched['run'], failure: string | null): Watched {
   const text = 'the workflow does not answer: is a control worker running?';
   return {

@@ -1,4 +1,4 @@
-/** A fleet's rollout, as it is watched. */
+/** Adapts a fleet rollout for watching. */
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
 import { rolloutOutcomes, silent, waitingText } from './watched-cluster.ts';
@@ -12,7 +12,7 @@ const stages: readonly FleetStatus['stage'][] = [
 ];
 const waits: readonly RolloutWaiting['kind'][] = ['wave-approval', 'finalize', 'paused', 'window'];
 
-/** What `--until` takes; the usual ones first. */
+/** The values of `--until`, the usual ones first. */
 export const fleetStates: readonly string[] = [...waits, 'soaking', ...rolloutOutcomes, ...stages];
 
 export function watchedFleet({ run, status, failure }: FleetReport): Watched {

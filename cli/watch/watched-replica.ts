@@ -1,4 +1,4 @@
-/** A replica's migration, as it is watched. */
+/** Adapts a replica's migration for watching. */
 import type { MigrationReport } from '../../client/migrations.ts';
 import { hasReached, isPhase, phaseNames } from '../../core/phases.ts';
 import type { MigrationOutcome, Waiting } from '../../workflows/messages.ts';
@@ -9,12 +9,12 @@ import { endingNews, tenthsText, type Watched } from './watched.ts';
 const outcomes: readonly MigrationOutcome[] = ['finalized', 'rolled-back', 'abandoned'];
 const waits: readonly Waiting['kind'][] = ['approval', 'finalize', 'paused', 'lease'];
 
-/** What `--until` takes; the usual ones first. */
+/** The values of `--until`, the usual ones first. */
 export const replicaStates: readonly string[] = [
   ...new Set([...waits, 'soak', ...outcomes, ...phaseNames]),
 ];
 
-/** Waits that only an operator ends, because something is wrong. */
+/** The reasons to wait that mean something is wrong, and that only an operator can resolve. */
 const troubles: readonly Waiting['kind'][] = ['failed', 'held', 'cancelled'];
 
 export function watchedReplica(report: MigrationReport): Watched {
@@ -37,7 +37,7 @@ function isAt({ status }: MigrationReport, phase: Parameters<typeof hasReached>[
   const { view, outcome, results } = status;
   if (results.some(({ did }) => did === phase)) return true;
   const { direction = 'forward', mode = 'stopped' } = view ?? {};
-  // Whatever has been finalized has come by all that leads there.
+  // A finalized migration has passed every phase that leads there.
   const at = outcome === 'finalized' ? 'finalize' : status.phase;
   if (at === null || (at === 'ended' && phase !== 'ended')) return false;
   return hasReached(phase, { phase: at, direction, mode });

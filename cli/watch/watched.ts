@@ -1,27 +1,27 @@
-/** What a watch asks of a report, whether it is of a replica, a cluster or a fleet. */
+/** The interface that a watch needs from the report of a replica, a cluster or a fleet. */
 import type { RunState } from '../../client/temporal/workflow-calls.ts';
 
 export interface Watched {
   readonly run: RunState;
-  /** Null until it has ended, and where nobody answers for its workflow. */
+  /** Null until the run has ended, or if its workflow does not respond. */
   readonly outcome: string | null;
   /** Nothing continues before an operator has repaired something. */
   readonly needsOperator: boolean;
-  /** All is done but what `finalize` orders. */
+  /** Only `finalize` remains. */
   readonly awaitsComplete: boolean;
-  /** One line for each thing that may change; those that are new are printed into a pipe. */
+  /** One line for each thing that may change. If the output is a pipe, new lines are printed. */
   readonly news: readonly string[];
-  /** Whether it has come to this phase or state, or gone by it. */
+  /** Whether the run has reached or passed this phase or state. */
   hasReached(state: string): boolean;
 }
 
-/** Of a bulk step's progress only each tenth is news. */
+/** A bulk step's progress is reported only in steps of a tenth. */
 export function tenthsText(what: string, done: number, total: number): string[] {
   const tenths = total > 0 ? Math.min(10, Math.floor((done * 10) / total)) : 0;
   return tenths === 0 ? [] : [`${what} ${tenths * 10} %`];
 }
 
-/** What a run that is over, or waits for someone, has to say: alike for all. */
+/** The lines for a run that is over or waits for an operator; the same for all kinds of run. */
 export function endingNews(
   { run, outcome }: Pick<Watched, 'run' | 'outcome'>,
   failure: string | null,

@@ -1,4 +1,4 @@
-/** Calls of the HTTP API, typed by its document; what it refuses is thrown as the same error. */
+/** Calls to the HTTP API, typed by its OpenAPI document. A refusal is thrown as the same error. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -13,24 +13,24 @@ import type { components, paths } from './gen/paths.ts';
 
 type Problem = components['schemas']['Problem'];
 
-/** Most items of one page. */
+/** The maximum number of items in a page. */
 const pageItems = 200;
 
-/** An operation that is under way is asked for again after this. */
+/** The polling interval of an operation in progress. */
 const pollMs = 300;
 
-/** A server that is away is reported within two seconds; answers themselves may take longer. */
+/** An unreachable server is reported within two seconds. Responses themselves may take longer. */
 const reachWithinMs = 1_500;
 
 export interface ApiPlace {
   /** `http://127.0.0.1:8240` */
   readonly url: string;
-  /** Absent: the server must take requests without. */
+  /** If absent, the server must accept requests without a token. */
   readonly token?: string;
 }
 
 export class ApiConnection {
-  /** Typed calls; give what they answer to {@link answered}. */
+  /** Typed calls. Pass their results to {@link answered}. */
   readonly calls: Client<paths>;
   readonly #place: ApiPlace;
   #reached: Promise<void> | null = null;
@@ -48,8 +48,8 @@ export class ApiConnection {
   }
 
   /**
-   * The answer of a call. @throws what the server says, as the error that it is there;
-   * `api.unreachable`
+   * Returns the response of a call.
+   * @throws the error that the server reports; `api.unreachable`
    */
   async answered<Data>(
     call: Promise<{ readonly data?: Data; readonly error?: unknown; readonly response: Response }>,
@@ -63,7 +63,9 @@ export class ApiConnection {
       : this.#unreachable(new Error(`it responded with status ${response.status}`));
   }
 
-  /** What the change led to, once it has ended. @throws as {@link answered}, and why it failed */
+  /**
+   * Waits for the change, and returns its result. @throws as {@link answered}, and why it failed
+   */
   async done<Result>(
     call: Parameters<typeof this.answered<RunningOperation<Result>>>[0],
   ): Promise<Result> {
@@ -81,7 +83,7 @@ export class ApiConnection {
 
   /** Steers a running migration or rollout. @throws as {@link done} */
   steer<Path extends SteeringPath>(path: Path, request: SteeringRequest<Path>): Promise<Accepted> {
-    // Typed as one path's for all: that each has its own subject and body the call has shown.
+    // One path's type stands in for all. The caller's types have already checked subject and body.
     const {
       path: subject,
       body = {},
@@ -113,7 +115,7 @@ export class ApiConnection {
     return found;
   }
 
-  /** Whole states, newest each time, until the last one. @throws as {@link answered} */
+  /** Yields the newest complete state each time, until the last. @throws as {@link answered} */
   async *events<State>(path: string, signal?: AbortSignal): AsyncGenerator<State> {
     await this.#reach().catch((cause: unknown) => {
       throw this.#unreachable(cause);
@@ -130,7 +132,7 @@ export class ApiConnection {
     }
   }
 
-  /** Before the first call: resolves when somebody answers there, whatever it is. */
+  /** Runs before the first call, and resolves on any response from the address. */
   async #reach(): Promise<void> {
     const signal = AbortSignal.timeout(reachWithinMs);
     this.#reached ??= fetch(`${this.#place.url}/healthz`, { signal }).then((response) =>
@@ -172,7 +174,7 @@ const anyPath = '/v1/clusters/{cluster}/pause';
 type BodyOf<Path extends SteeringPath> =
   paths[Path]['post']['requestBody']['content']['application/json'];
 
-/** `body` may be left out where everything in it may be. */
+/** `body` may be omitted if all its fields are optional. */
 type SteeringRequest<Path extends SteeringPath> = {
   readonly path: paths[Path]['post']['parameters']['path'];
   readonly options?: OperationOptions | undefined;
@@ -187,7 +189,7 @@ interface RunningOperation<Result> {
   readonly problem: Problem | null;
 }
 
-/** New for each change, unless the caller repeats one. */
+/** Each change gets a new key, unless the caller repeats one. */
 export function keyHeader(options?: OperationOptions): { 'idempotency-key': string } {
   return { 'idempotency-key': options?.operationId ?? randomUUID() };
 }
@@ -200,7 +202,7 @@ function isProblem(error: unknown): error is Problem {
   return typeof error === 'object' && error !== null && 'code' in error && 'detail' in error;
 }
 
-/** The error that the server met; one of a later release by what it says of itself. */
+/** Rebuilds the server's error. An error from a later release is built from its own description. */
 function errorOf({ code, detail, details, errors }: Problem): Error {
   if (!isCode(code)) return fail('request.invalid', { reason: `${detail} (${code})` });
   const fields = (errors ?? []).map((field) => `${field.pointer} ${field.detail}`);

@@ -1,17 +1,17 @@
 /**
- * Reads server-sent events, and comes back after a connection that was lost with the id of the last
- * event: the server then answers with the newest state.
+ * Reads server-sent events. After a lost connection it reconnects with the id of the last event,
+ * and the server responds with the newest state.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { serverSentEvents } from './server-sent-events.ts';
 
-/** Before another connection, as long as the server says no other. */
+/** The delay before reconnecting, unless the server sets another. */
 const retryMs = 2_000;
 
 export type StreamEvent =
   | { readonly data: string }
-  /** The server takes no such stream: what it says, when it is JSON. */
+  /** The server refused the stream. This is its response, if that is JSON. */
   | { readonly status: number; readonly refused: unknown };
 
 interface Source {
@@ -20,7 +20,7 @@ interface Source {
   readonly signal?: AbortSignal;
 }
 
-/** Ends when the server says that nothing will come any more, and when `signal` is given. */
+/** Ends when the server reports that no more events will come, or when `signal` is aborted. */
 export async function* eventsOf(source: Source): AsyncGenerator<StreamEvent> {
   let last: string | null = null;
   while (source.signal?.aborted !== true) {
@@ -43,7 +43,7 @@ export async function* eventsOf(source: Source): AsyncGenerator<StreamEvent> {
   }
 }
 
-/** Null: nobody answers now. */
+/** Returns null if the server is currently unreachable. */
 async function connect({ url, headers, signal }: Source, last: string | null) {
   return fetch(url, {
     headers: { ...headers, ...(last !== null && { 'last-event-id': last }) },

@@ -13,7 +13,7 @@ import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 
-/** Its members are those of the present inventory, whatever is given. */
+/** The members always come from the current inventory, whatever is passed. */
 export type PresentClusterRollout = Omit<ClusterRolloutRequest, 'members'> &
   Partial<Pick<ClusterRolloutRequest, 'members'>>;
 
@@ -45,11 +45,11 @@ export class HttpClusterClient implements Clusters {
   async status(cluster: string): Promise<ClusterReportSeen> {
     const params = { path: { cluster } };
     const asked = this.#api.calls.GET('/v1/clusters/{cluster}', { params });
-    // What a workflow of an earlier release leaves out may be missing, as in the one that it asks.
+    // Fields that a workflow of an earlier release omits may be missing, as with a direct query.
     return (await this.#api.answered(asked)) as ClusterReportSeen;
   }
 
-  /** As often as the server sees a change, whatever `intervalMs`. */
+  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
   watch(cluster: string, { signal }: WatchOptions = {}): AsyncGenerator<ClusterReportSeen> {
     return this.#api.events(`/v1/clusters/${cluster}/events`, signal);
   }
@@ -111,7 +111,7 @@ export class HttpClusterClient implements Clusters {
   }
 }
 
-/** The server fills in what is left out of the policy. */
+/** The server fills in the policy's defaults. */
 function bodyOf({ cluster, rolloutId, policy }: PresentClusterRollout): StartCluster {
   return { cluster, ...(rolloutId !== undefined && { rolloutId }), policy } as StartCluster;
 }

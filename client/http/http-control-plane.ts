@@ -1,4 +1,6 @@
-/** The control plane behind the HTTP API. Who asks, and for which machines, it knows itself. */
+/**
+ * The control plane behind the HTTP API. The server determines the caller and the machines itself.
+ */
 import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
@@ -44,8 +46,8 @@ export class HttpControlPlane implements ControlPlane {
   }
 
   /**
-   * Makes it the present one; takes a token of role `admin`.
-   * @throws `inventory.changed` when `ifMatch` is given and another one is present
+   * Makes this the current inventory. Requires a token of role `admin`.
+   * @throws `inventory.changed` when `ifMatch` is given and another inventory is current
    */
   async putInventory(
     inventory: Inventory,
@@ -57,7 +59,9 @@ export class HttpControlPlane implements ControlPlane {
     return this.#api.done(this.#api.calls.PUT('/v1/inventory', given));
   }
 
-  /** The present inventory against what the machines report; takes a token of role `operate`. */
+  /**
+   * Compares the current inventory with the machines' reports. Requires a token of role `operate`.
+   */
   async compareInventory(): Promise<CompareInventory> {
     const given = { params: { header: keyHeader() }, body: {} };
     return this.#api.done(this.#api.calls.POST('/v1/inventory/comparisons', given));
@@ -100,7 +104,7 @@ type PutInventory = NonNullable<components['schemas']['PutInventoryOperation']['
 function startOf(fleet: string, rollouts: readonly PresentClusterRollout[]): StartFleet {
   const { rolloutId, policy } = firstOf(rollouts);
   const id = rolloutId !== undefined && { rolloutId };
-  // The server fills in what is left out of the policy.
+  // The server fills in the policy's defaults.
   return { fleet, ...id, policy, selection: selectionOf(rollouts) } as StartFleet;
 }
 

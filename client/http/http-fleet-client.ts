@@ -16,11 +16,11 @@ export class HttpFleetClient implements Fleets {
   async status(fleet: string): Promise<FleetReport> {
     const params = { path: { fleet } };
     const asked = this.#api.calls.GET('/v1/fleets/{fleet}', { params });
-    // What a workflow of an earlier release leaves out may be missing, as in the one that it asks.
+    // Fields that a workflow of an earlier release omits may be missing, as with a direct query.
     return (await this.#api.answered(asked)) as FleetReport;
   }
 
-  /** As often as the server sees a change, whatever `intervalMs`. */
+  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
   watch(fleet: string, { signal }: WatchOptions = {}): AsyncGenerator<FleetReport> {
     return this.#api.events(`/v1/fleets/${fleet}/events`, signal);
   }

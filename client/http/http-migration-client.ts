@@ -44,7 +44,7 @@ export class HttpMigrationClient implements Migrations {
     return this.#api.answered(calls.GET('/v1/migrations/{cluster}/{member}', { params }));
   }
 
-  /** As often as the server sees a change, whatever `intervalMs`. */
+  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
   watch(replica: ReplicaName, { signal }: WatchOptions = {}): AsyncGenerator<MigrationReport> {
     return this.#api.events(`/v1/migrations/${replicaText(replica)}/events`, signal);
   }
@@ -109,8 +109,8 @@ export class HttpMigrationClient implements Migrations {
 }
 
 /**
- * Who asks, and by which release, the server says itself. It fills in what is left out, though the
- * document's types name only what there is afterwards.
+ * The server sets the requester and the release itself. It also fills in defaults, although the
+ * document's types describe only the completed body.
  */
 function bodyOf({
   standalone = null,

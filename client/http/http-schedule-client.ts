@@ -3,7 +3,7 @@ import type { Schedules } from '../control-plane.ts';
 import type { ScheduleReport } from '../temporal/schedule-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 
-/** Most that one answer has. */
+/** The maximum number of schedules in one response. */
 const mostSchedules = 1000;
 
 export class HttpScheduleClient implements Schedules {
@@ -49,7 +49,7 @@ function paramsOf(schedule: string) {
   return { path: { schedule }, header: keyHeader() };
 }
 
-/** Without one the server notes who asked. */
+/** Without a note, the server records the caller. */
 function noteOf(note: string): { reason?: string } {
   return note === '' ? {} : { reason: note };
 }

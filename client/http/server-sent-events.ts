@@ -1,4 +1,4 @@
-/** Reads the text of server-sent events. Uses the web's own streams: browsers run it too. */
+/** Parses server-sent events. Uses web streams, because browsers also run this code. */
 
 export interface ServerSentEvent {
   readonly id: string | null;
@@ -8,7 +8,7 @@ export interface ServerSentEvent {
   readonly data: string;
 }
 
-/** Of one connection; one that breaks ends. */
+/** The events of one connection. The sequence ends if the connection breaks. */
 export async function* serverSentEvents(
   body: ReadableStream<Uint8Array>,
 ): AsyncGenerator<ServerSentEvent> {
@@ -24,7 +24,7 @@ export async function* serverSentEvents(
       for (const block of blocks) yield eventOf(block);
     }
   } catch {
-    // Lost: the caller connects again.
+    // The connection was lost, and the caller reconnects.
   } finally {
     await reader.cancel().catch(() => {});
   }

@@ -3,12 +3,12 @@ import type { WorkflowExecutionDescription } from '@temporalio/client';
 import { optionalTsToDate } from '@temporalio/common/time';
 
 export interface AttemptReport {
-  /** The activity: a phase, or a question to the agent. */
+  /** The activity: a phase, or a query to the agent. */
   readonly step: string;
   readonly number: number;
   /** Whether an agent has taken it. */
   readonly taken: boolean;
-  /** When it was there to be taken; for an attempt that waits for its time, in the future. */
+  /** When the attempt became available to agents. It is in the future if the attempt is delayed. */
   readonly scheduledAt: string | null;
   /** Null before the first heartbeat. Steps that are short send none. */
   readonly heartbeatAt: string | null;

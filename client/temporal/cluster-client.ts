@@ -33,10 +33,10 @@ import {
 
 const workflowIdPrefix = clusterWorkflowId('');
 
-/** An abandoned run waits for an agent at most, which has answered by then. */
+/** An abandoned run waits at most for one agent call, which has returned within this time. */
 const endsWithinMs = 15_000;
 
-/** What can be said of a rollout from outside, even when its workflow does not answer. */
+/** A rollout's externally visible state, available even if its workflow does not respond. */
 export interface ClusterReportSeen {
   readonly cluster: string;
   readonly rolloutId: string | null;
@@ -45,7 +45,7 @@ export interface ClusterReportSeen {
   readonly closedAt: string | null;
   /** Null when no worker answered within 2 s, or the history is gone. */
   readonly status: ClusterStatus | null;
-  /** The migrations of the members that are open, as they say themselves. */
+  /** The members' open migrations, as they report themselves. */
   readonly migrations: readonly MigrationReport[];
   /** Why the run failed. */
   readonly failure: string | null;
@@ -55,7 +55,7 @@ export interface StartedRollout {
   readonly cluster: string;
   readonly rolloutId: string;
   readonly workflowId: string;
-  /** False when a rollout with this id runs, or has ended, already. */
+  /** False if a rollout with this id is already running or has ended. */
   readonly fresh: boolean;
 }
 
@@ -114,8 +114,8 @@ export class ClusterClient {
   }
 
   /**
-   * A run that was abandoned or has its outcome ends when that is recorded. A start in this moment
-   * means another run, so it waits for the end, unless the store is away.
+   * A run that was abandoned or has its outcome ends once that is recorded. A start at that moment
+   * needs a new run, so it waits for the end, unless the store is down.
    */
   async #untilEnded(cluster: string): Promise<void> {
     const { workflowId } = subjectOf(cluster);
@@ -127,19 +127,19 @@ export class ClusterClient {
     await this.#client.withDeadline(atMs, () => this.result(cluster)).catch(() => {});
   }
 
-  /** Whether a run, open or over for good, is this very rollout. */
+  /** Whether a run, open or finished for good, is this same rollout. */
   async #isSame(run: WorkflowExecutionDescription, input: ClusterRollout): Promise<boolean> {
     const { rolloutId } = input;
     const digest = { name: 'inputDigest', value: rolloutDigest(input) };
     const standing = rolloutStanding(run, { ...subjectOf(input.cluster), rolloutId, digest });
     if (standing !== 'closed') return standing === 'open';
-    // One that was left, terminated or failed goes on when it is started again.
+    // A rollout that was abandoned, terminated or failed continues when it is started again.
     if (run.status.name !== 'COMPLETED') return false;
     return (await this.result(input.cluster)).outcome === 'finalized';
   }
 
   /**
-   * What a start with this input would find; changes nothing.
+   * Runs the checks of a start with this input, and changes nothing.
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: ClusterRolloutRequest): Promise<ClusterPlan> {
@@ -180,7 +180,7 @@ export class ClusterClient {
     };
   }
 
-  /** Of the members that move, soak or failed. */
+  /** The migrations of the members that are migrating, soaking or failed. */
   async #migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
     const open = members.filter(
       ({ stage, report }) =>
@@ -200,7 +200,7 @@ export class ClusterClient {
     return known.flat();
   }
 
-  /** Reports until the rollout has ended, one after each `intervalMs`. */
+  /** Reports until the rollout has ended, once every `intervalMs`. */
   watch(cluster: string, options?: WatchOptions): AsyncGenerator<ClusterReportSeen> {
     return watchRuns(() => this.status(cluster), options);
   }
@@ -216,7 +216,7 @@ export class ClusterClient {
     return this.#update(cluster, 'pause', { options });
   }
 
-  /** Ends a pause, and tries again what failed. */
+  /** Ends a pause, and retries what failed. */
   resume(cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'resume', { options });
   }
@@ -226,7 +226,7 @@ export class ClusterClient {
     return this.#update(cluster, 'approve', { options });
   }
 
-  /** Limits copies and comparisons; null removes the limit. */
+  /** Throttles copies and comparisons; null removes the limit. */
   throttle(
     cluster: string,
     bytesPerSecond: number | null,
@@ -235,7 +235,7 @@ export class ClusterClient {
     return this.#update(cluster, 'throttle', { options, extra: { bytesPerSecond } });
   }
 
-  /** Leaves the member out. @throws `rollout.illegal-action` while it is under way */
+  /** Skips the member. @throws `rollout.illegal-action` while its migration is in progress */
   skip(cluster: string, member: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'skip', { options, extra: { member } });
   }
@@ -252,7 +252,7 @@ export class ClusterClient {
     return this.#update(cluster, 'rollback', { options, extra: given });
   }
 
-  /** Finalizes all that soak. @throws `rollout.illegal-action` when none does */
+  /** Finalizes all members in their soak. @throws `rollout.illegal-action` if there are none */
   finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'complete', { options });
   }
@@ -262,7 +262,7 @@ export class ClusterClient {
     return this.finalize(cluster, options);
   }
 
-  /** Ends the rollout; its members' migrations go on by themselves. */
+  /** Ends the rollout; its members' migrations continue independently. */
   abandon(cluster: string, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'abandon', { options, extra: { reason } });
   }
@@ -272,7 +272,7 @@ export class ClusterClient {
     return allOf(options.limit, (request) => this.page(request));
   }
 
-  /** One page of them; `next` is Temporal's own token, null at the end. */
+  /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<ClusterListing>> {
     const of = { type: 'migrateCluster', prefix: workflowIdPrefix, ...request };
     const { items, next } = await runPage(this.#client, of);

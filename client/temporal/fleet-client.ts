@@ -30,11 +30,11 @@ export interface StartedFleet {
   readonly fleet: string;
   readonly rolloutId: string;
   readonly workflowId: string;
-  /** False when this rollout had been started before, and goes on or has ended. */
+  /** False when this rollout had been started before, and is running or has ended. */
   readonly fresh: boolean;
 }
 
-/** What can be said of a fleet's rollout from outside, even when its workflow does not answer. */
+/** A fleet rollout's externally visible state, available even if its workflow does not respond. */
 export interface FleetReport {
   readonly fleet: string;
   readonly rolloutId: string | null;
@@ -61,12 +61,12 @@ export class FleetClient {
   }
 
   /**
-   * Starts the rollout, or finds the one with the same id and snapshot.
-   * @throws `usage.invalid`; `rollout.conflict` when the id was used with another snapshot;
+   * Starts the rollout, or finds the one with the same id and pinned configuration.
+   * @throws `usage.invalid`; `rollout.conflict` when the id was used with another configuration;
    *   `rollout.illegal-action` when another rollout of the fleet runs; `agent.duplicate`
    */
   async start(request: FleetStart): Promise<StartedFleet> {
-    // Loaded by who starts a fleet alone: schemas and storage families.
+    // Only starting a fleet needs the schemas and storage families, so they are loaded here.
     const { fleetRollout } = await import('../rollout-request.ts');
     const given = fleetRollout(request, this.#calls.identity);
     const { fleet, rolloutId, snapshot } = given;
@@ -84,7 +84,7 @@ export class FleetClient {
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: async (run) => {
         const standing = rolloutStanding(run, { ...subjectOf(fleet), rolloutId, digest });
-        // One that failed or was terminated goes on in a new run, with what its clusters have done.
+        // A failed or terminated rollout continues in a new run, and keeps its clusters' progress.
         return standing === 'open' || (standing === 'closed' && run.status.name === 'COMPLETED');
       },
       start: async () => {
@@ -117,7 +117,7 @@ export class FleetClient {
     };
   }
 
-  /** Reports until the rollout has ended, one after each `intervalMs`. */
+  /** Reports until the rollout has ended, once every `intervalMs`. */
   watch(fleet: string, options?: WatchOptions): AsyncGenerator<FleetReport> {
     return watchRuns(() => this.status(fleet), options);
   }
@@ -131,7 +131,7 @@ export class FleetClient {
     return this.#update(fleet, 'pause', options, {});
   }
 
-  /** Ends a pause or a stop, and tries again what failed. */
+  /** Ends a pause or a stop, and retries what failed. */
   resume(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'resume', options, {});
   }
@@ -141,7 +141,7 @@ export class FleetClient {
     return this.#update(fleet, 'approve', options, {});
   }
 
-  /** Limits copies and comparisons of each member; null removes the limit. */
+  /** Throttles copies and comparisons of each member; null removes the limit. */
   throttle(
     fleet: string,
     bytesPerSecond: number | null,
@@ -150,12 +150,12 @@ export class FleetClient {
     return this.#update(fleet, 'throttle', options, { bytesPerSecond });
   }
 
-  /** Emergency stop: nothing begins, everything under way pauses. `resume` ends it. */
+  /** Emergency stop: nothing starts, and everything in progress pauses. `resume` ends it. */
   stop(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'stop', options, { reason });
   }
 
-  /** Leaves a cluster out that has not begun or has failed. @throws `rollout.illegal-action` */
+  /** Skips a cluster that has not begun or has failed. @throws `rollout.illegal-action` */
   skip(fleet: string, cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'skip', options, { cluster });
   }
@@ -165,7 +165,7 @@ export class FleetClient {
     return this.#update(fleet, 'rollback', options, { reason });
   }
 
-  /** Finalizes all clusters that soak. @throws `rollout.illegal-action` when none does */
+  /** Finalizes all clusters in their soak. @throws `rollout.illegal-action` if there are none */
   finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'complete', options, {});
   }
@@ -180,7 +180,7 @@ export class FleetClient {
     return allOf(options.limit, (request) => this.page(request));
   }
 
-  /** One page of them; `next` is Temporal's own token, null at the end. */
+  /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<FleetListing>> {
     const of = { type: 'migrateFleet', prefix: workflowIdPrefix, ...request };
     const { items, next } = await runPage(this.#client, of);

@@ -31,7 +31,7 @@ export interface HealthCheck {
 /** A machine that an inventory names. */
 export interface ExpectedMachine {
   readonly host: string;
-  /** Null: whichever agent answers. */
+  /** If null, any agent that responds is accepted. */
   readonly agentId: string | null;
   /** URI schemes beyond the built-in ones that its agent must have loaded. */
   readonly schemes?: readonly string[];
@@ -48,15 +48,15 @@ export class HealthChecks {
   readonly #client: Client;
   readonly #version: string;
 
-  /** `version` is this release's: agents are held against it. */
+  /** `version` is this release's version, with which the agents' versions are compared. */
   constructor(options: { readonly client: Client; readonly version: string }) {
     this.#client = options.client;
     this.#version = options.version;
   }
 
   /**
-   * In the order in which they have to be repaired. Checks that depend on a failed one are left
-   * out.
+   * Returns the checks in the order in which to fix them. Checks that depend on a failed one are
+   * skipped.
    */
   async run(machines: readonly ExpectedMachine[]): Promise<HealthCheck[]> {
     const server = await this.#server();
@@ -136,7 +136,10 @@ export class HealthChecks {
     return good(check, `${seen.length} at "${taskQueue}": ${seen.join(', ')}`);
   }
 
-  /** Their number is no problem: it says how long the code of earlier releases is needed. */
+  /**
+   * These runs are not a problem. Their count shows whether the code of earlier releases is still
+   * needed.
+   */
   async #earlierRuns(): Promise<HealthCheck> {
     const check = 'runs of earlier releases';
     const query = `TaskQueue = "${releasedTaskQueue}" AND ExecutionStatus = "Running"`;
@@ -210,7 +213,7 @@ export class HealthChecks {
     return [...checks, ...found];
   }
 
-  /** What the server answers, or what it refused, in words. */
+  /** The server's response, or a description of its refusal. */
   async #ask<Answer>(call: () => Promise<Answer>): Promise<Answer | string> {
     try {
       return await this.#client.withDeadline(Date.now() + askTimeoutMs, call);
@@ -221,7 +224,7 @@ export class HealthChecks {
   }
 }
 
-/** The agent's clock was read between two readings of this one. */
+/** The agent's clock was read between two readings of the local clock. */
 function clockCheck(
   host: string,
   nowMs: number,
@@ -258,7 +261,7 @@ function bad(check: string, measured: string, remedy: string): HealthCheck {
   return { check, ok: false, measured, remedy };
 }
 
-/** Each of a machine's steps reaches one agent or the other, if two use its name. */
+/** If two agents use one machine name, each step may reach either of them. */
 function namesakesCheck({ host, agents }: DuplicateAgents): HealthCheck {
   const measured = `${agents.length} answer: ${agentsText(agents)}`;
   return bad(`one agent of the name ${host}`, measured, errorRegistry['agent.duplicate'].remedy);

@@ -1,4 +1,4 @@
-/** Asks the agents of many machines, a bounded number at once. Changes nothing. */
+/** Queries the agents of many machines, a bounded number at once. Changes nothing. */
 import { randomUUID } from 'node:crypto';
 
 import { status } from '@grpc/grpc-js';
@@ -47,19 +47,19 @@ import type {
 import { inParallel } from '../in-parallel.ts';
 import { recentPollers } from './recent-pollers.ts';
 
-/** Machines that one workflow asks at once. */
+/** How many machines one workflow queries at once. */
 const atOnce = 16;
 
-/** Workflows at once. */
+/** How many workflows run at once. */
 const groupsAtOnce = 32;
 
 /**
- * Calls to the server at once. It has the queue of an agent that is there in memory; one of a
- * machine that was never there it makes first, which takes it some 40 ms, others meanwhile waiting.
+ * Concurrent calls to the server. It has the queue of a running agent in memory. For a machine that
+ * has never connected, it first creates the queue, which takes about 40 ms and delays other calls.
  */
 const callsAtOnce = 2_000;
 
-/** Longer than the server takes for a queue in memory, among so many others. */
+/** Longer than the server needs for a queue that is in memory, even among this many other calls. */
 const knownWithinMs = 10_000;
 
 /** Each agent has 5 s; the rest is the control worker's. */
@@ -90,7 +90,7 @@ export class MachineClient {
   }
 
   /**
-   * Refuses while two agents answer for one of the machines. A machine without an agent passes.
+   * Refuses while two agents respond for one of the machines. A machine without an agent passes.
    * @param action for the message: `start the rollout of cluster kv`
    * @throws `agent.duplicate`
    */
@@ -102,7 +102,7 @@ export class MachineClient {
 
   /**
    * The machines for which several agents answer. Temporal's list of pollers also has agents that
-   * are gone, so it only selects the machines whose agents are asked.
+   * are gone, so it only selects the machines whose agents are queried.
    */
   async duplicateAgents(hosts: readonly string[]): Promise<DuplicateAgents[]> {
     const distinct = [...new Set(hosts)];
@@ -115,7 +115,7 @@ export class MachineClient {
     return found.filter(({ agents }) => agents.length > 1);
   }
 
-  /** 0 if the server does not say. A migration that meets a second agent notices it itself. */
+  /** 0 if the server does not report them. A migration detects a second agent by itself. */
   async #listedAgents(host: string): Promise<number> {
     const pollers = await this.#pollers(host).catch(() => []);
     return new Set(pollers.map(polledBy).filter((agent) => agent !== null)).size;
@@ -158,7 +158,7 @@ export class MachineClient {
   }
 
   /**
-   * The bytes of one of them.
+   * The bytes of a proof or report.
    * @throws `control.no-worker`, `agent.unreachable`, `proof.not-found`
    */
   async proof(host: string, replica: ReplicaName, file: string): Promise<Buffer> {
@@ -185,7 +185,7 @@ export class MachineClient {
   }
 
   /**
-   * What its storage host measured in the last minute; null where none serves it.
+   * The storage host's measurements of the last minute; null if no storage host serves the replica.
    * @throws `control.no-worker`, `agent.unreachable`
    */
   async latency(host: string, replica: ReplicaName): Promise<ReplicaLatency | null> {
@@ -199,7 +199,7 @@ export class MachineClient {
     return answerOf(asked, given.host).part;
   }
 
-  /** In the order of `hosts`. Of many machines those are not waited for that no agent serves. */
+  /** In the order of `hosts`. With many machines, does not wait for those that have no agent. */
   async #inGroups<Answer>(
     hosts: readonly string[],
     ask: (some: readonly string[]) => Promise<readonly Asked<Answer>[]>,
@@ -217,7 +217,7 @@ export class MachineClient {
     });
   }
 
-  /** Of each machine why its agent need not be asked; null where it may answer. */
+  /** For each machine, why its agent need not be queried; null if the agent may respond. */
   #absences(hosts: readonly string[]): Promise<(string | null)[]> {
     return inParallel(hosts, callsAtOnce, async (host) => {
       try {
@@ -226,7 +226,7 @@ export class MachineClient {
       } catch (error) {
         const isLate = isGrpcServiceError(error) && error.code === status.DEADLINE_EXCEEDED;
         const seconds = knownWithinMs / 1000;
-        // Where the server refuses to say it, the agent itself is asked.
+        // If the server refuses the call, the agent itself is queried.
         return isLate ? `Temporal did not find its agent within ${seconds} s` : null;
       }
     });

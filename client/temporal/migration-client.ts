@@ -47,7 +47,7 @@ import {
 const workflowIdPrefix = 'replica/';
 
 export interface StartOptions {
-  /** Why it is to go back at once: the run decides that before it does anything else. */
+  /** The reason for an immediate rollback, which the run decides before it does anything else. */
   readonly rollback?: string;
 }
 
@@ -97,7 +97,7 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * Whether a run, open or completed, is this very migration.
+   * Whether a run, open or completed, is this same migration.
    * @throws `migration.conflict`, `migration.illegal-action`
    */
   async #isSame(
@@ -131,7 +131,7 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * What a start with this input would find; changes nothing.
+   * Runs the checks of a start with this input, and changes nothing.
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
@@ -176,7 +176,7 @@ export class MigrationClient implements Migrations {
     };
   }
 
-  /** Reports until the migration has ended, one after each `intervalMs`. */
+  /** Reports until the migration has ended, once every `intervalMs`. */
   watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport> {
     return watchRuns(() => this.status(replica), options);
   }
@@ -200,7 +200,7 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'approveCutover', options, { ...proof });
   }
 
-  /** Limits copies and comparisons; null removes the limit. */
+  /** Throttles copies and comparisons; null removes the limit. */
   throttle(
     replica: ReplicaName,
     bytesPerSecond: number | null,
@@ -263,7 +263,7 @@ export class MigrationClient implements Migrations {
     return allOf(options.limit, (request) => this.page(request));
   }
 
-  /** One page of them; `next` is Temporal's own token, null at the end. */
+  /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<MigrationListing>> {
     const of = { type: 'migrateReplica', prefix: workflowIdPrefix, ...request };
     const { items, next } = await runPage(this.#client, of);
@@ -305,7 +305,7 @@ export class MigrationClient implements Migrations {
   }
 }
 
-/** Null, too, where the attempt has only shown that it lives. */
+/** Also null if the attempt has sent only heartbeats without progress. */
 function progressOf(details: Payload | undefined): StepProgress | null {
   if (details === undefined) return null;
   return defaultPayloadConverter.fromPayload<StepProgress | null | undefined>(details) ?? null;

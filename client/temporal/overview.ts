@@ -1,6 +1,6 @@
 /**
- * What is under way, from Temporal's visibility, which is behind by some seconds. Only workflows
- * that wait for a person are asked themselves, for their reason.
+ * Lists the runs in progress from Temporal's visibility, which lags by a few seconds. Only
+ * workflows that wait for an operator are queried directly, for their reason.
  */
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
@@ -10,13 +10,13 @@ import { inParallel } from '../in-parallel.ts';
 import { runPage, type Page, type Run } from './run-page.ts';
 import { WorkflowCalls } from './workflow-calls.ts';
 
-/** Of each kind; visibility gives no more at once. */
+/** The limit for each kind of run. Visibility returns no more in one page. */
 const mostRuns = 1_000;
 
-/** Of each kind, that ended last. */
+/** How many recently ended runs of each kind are listed. */
 const mostEnded = 10;
 
-/** Workflows whose reason is read. The others are listed by what they wait for. */
+/** How many workflows are queried for their reason. The others show only what they wait for. */
 const mostAsked = 60;
 const askedAtOnce = 8;
 
@@ -35,7 +35,7 @@ export const runKinds: readonly RunKind[] = ['fleet', 'cluster', 'replica'];
 
 type WaitingKind = RolloutWaiting['kind'] | Waiting['kind'];
 
-/** Waits that only a person ends, the most urgent first. */
+/** The reasons to wait that only an operator can resolve, the most urgent first. */
 export const forPersons = [
   'failed',
   'budget',
@@ -53,14 +53,14 @@ export interface OverviewRun {
   readonly kind: RunKind;
   /** `prod`, `kv`, `kv/n1`. */
   readonly name: string;
-  /** Of its rollout, or migration. */
+  /** The id of the rollout or migration. */
   readonly id: string | null;
   readonly startedAt: string;
   /** `waiting-<kind>`, or its stage; null where the namespace lacks the search attribute. */
   readonly state: string | null;
-  /** Of a replica. */
+  /** Set for a replica. */
   readonly phase: string | null;
-  /** That a cluster belongs to. */
+  /** The fleet that a cluster belongs to. */
   readonly fleet: string | null;
 }
 
@@ -68,23 +68,23 @@ export interface OverviewWaiting {
   readonly kind: RunKind;
   readonly name: string;
   readonly waits: string;
-  /** Null where the workflow was not asked, or did not answer. */
+  /** Null if the workflow was not queried, or did not respond. */
   readonly reason: string | null;
   readonly remedy: string | null;
   readonly sinceMs: number | null;
 }
 
 export interface Overview {
-  /** For a person, the most urgent first. */
+  /** The runs that wait for an operator, the most urgent first. */
   readonly waiting: readonly OverviewWaiting[];
-  /** Members of a cluster that is rolled out are not listed besides it. */
+  /** The members of a cluster rollout are not listed separately. */
   readonly runs: readonly OverviewRun[];
   /** False if there are more than are listed. */
   readonly isWhole: boolean;
   readonly ended: readonly (Omit<OverviewRun, 'state' | 'phase' | 'fleet'> & {
     readonly run: Run['run'];
     readonly closedAt: string | null;
-    /** Such as `rolled-back`; null where the run has none, or did not say. */
+    /** Such as `rolled-back`; null where the run has none, or did not report it. */
     readonly outcome: string | null;
   })[];
 }
@@ -101,7 +101,7 @@ export class OverviewReader {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
   #reasons = new Map<string, Reason>();
-  /** Of the runs that ended last, by their run ids. */
+  /** The outcomes of the recently ended runs, by run id. */
   #outcomes = new Map<string, string>();
 
   constructor(client: Client) {
@@ -182,7 +182,7 @@ export class OverviewReader {
     }));
   }
 
-  /** Without the members of these clusters: of ten thousand, they would fill the page. */
+  /** Omits the members of these clusters, because ten thousand of them would fill the page. */
   async #page(
     kind: RunKind,
     state: 'running' | 'closed',
@@ -202,7 +202,7 @@ export class OverviewReader {
     const held = new Set(runs.filter(isHeldFleet).map(({ name }) => name));
     const candidates = runs
       .filter(({ state }) => state === null || urgency(waitsOf(state)) !== -1)
-      // A fleet that is held says so once for all its clusters.
+      // A fleet that is on hold is reported once for all its clusters.
       .filter(({ state, fleet }) => !(state === 'waiting-paused' && held.has(fleet ?? '')))
       .toSorted((a, b) => urgency(waitsOf(a.state)) - urgency(waitsOf(b.state)));
     const asked = candidates.slice(0, mostAsked);
@@ -213,7 +213,7 @@ export class OverviewReader {
       reasons.set(key, reason);
       return waitingOf(run, reason.waiting);
     });
-    // Of what no longer waits nothing is kept.
+    // Forget the runs that no longer wait.
     this.#reasons = reasons;
     const others = candidates.slice(mostAsked).map((run) => waitingOf(run, null));
     return [...answers, ...others]
@@ -244,7 +244,7 @@ function waitingOf({ kind, name, state }: OverviewRun, waiting: RolloutWaiting |
   return {
     kind,
     name,
-    // The workflow knows better than visibility.
+    // The workflow's own status is more current than visibility.
     waits: waiting?.kind ?? waitsOf(state),
     reason: waiting?.reason ?? null,
     remedy: waiting?.remedy ?? null,

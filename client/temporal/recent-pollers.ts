@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
-/** A worker polls again after a minute at the latest; one that is gone stays listed for five. */
+/** A worker polls at least once a minute. A worker that is gone stays listed for five minutes. */
 const freshMs = 90_000;
 
 const { TaskQueueType } = proto.temporal.api.enums.v1;

@@ -5,8 +5,8 @@ import { fail } from '../../core/errors.ts';
 import { runState, type RunState, type Subject } from './workflow-calls.ts';
 
 /**
- * How a run stands to the rollout that is to be started: it is that one, open or closed, or a
- * closed one of another.
+ * How a run relates to the rollout that is being started: it is the same rollout, open or closed,
+ * or a closed run of another rollout.
  * @throws `rollout.conflict` when its id was used with other content; `rollout.illegal-action` when
  *   another one is open
  */
@@ -14,7 +14,7 @@ export function rolloutStanding(
   run: WorkflowExecutionDescription,
   meant: Subject & {
     readonly rolloutId: string;
-    /** Of what it follows: kept in the run's memo under this name. */
+    /** The digest of the rollout's input, which the run's memo stores under this name. */
     readonly digest: { readonly name: string; readonly value: string };
   },
 ): 'open' | 'closed' | 'another' {

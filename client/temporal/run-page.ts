@@ -1,4 +1,4 @@
-/** Pages of the workflows that Temporal knows: newest first, as its visibility has them. */
+/** Pages of the workflows that Temporal knows: newest first, from its visibility store. */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { rethrowKnownErrorTypes } from '@temporalio/client/lib/helpers';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
@@ -11,12 +11,12 @@ type RunFilter = Exclude<RunState, 'other'> | 'closed';
 
 export interface RunPageRequest {
   readonly limit: number;
-  /** Token of the page before, from the same filters; null: the first. */
+  /** The token of the previous page, with the same filters; null for the first page. */
   readonly cursor: Uint8Array | null;
-  /** What the workflow id begins with, after its kind. */
+  /** The prefix of the workflow id, after its kind. */
   readonly under?: string;
   readonly state?: RunFilter;
-  /** Not of these clusters; needs the search attribute `QuorumshiftCluster`. */
+  /** Excludes these clusters. Requires the search attribute `QuorumshiftCluster`. */
   readonly notOf?: readonly string[];
 }
 
@@ -24,7 +24,7 @@ export interface Run {
   readonly workflowId: string;
   readonly runId: string;
   readonly memo: (name: string) => string | null;
-  /** Null, too, where the namespace does not have it. */
+  /** Also null if the namespace does not have the attribute. */
   readonly attribute: (name: SearchAttributeName) => string | null;
   readonly run: RunState;
   readonly startedAt: string;
@@ -37,7 +37,7 @@ export interface Page<Item> {
 }
 
 const stateTerms: Readonly<Record<RunFilter, string>> = {
-  // One that is paused, too; older servers do not know that name.
+  // Includes paused workflows. Older servers do not know that status name.
   running: 'CloseTime IS NULL',
   closed: 'CloseTime IS NOT NULL',
   completed: "ExecutionStatus = 'Completed'",
@@ -46,7 +46,7 @@ const stateTerms: Readonly<Record<RunFilter, string>> = {
   terminated: "ExecutionStatus = 'Terminated'",
 };
 
-/** Of one type; every workflow id of it begins with `prefix`. */
+/** Lists one workflow type, all of whose ids begin with `prefix`. */
 export async function runPage(
   client: Client,
   request: RunPageRequest & { readonly type: string; readonly prefix: string },
@@ -58,7 +58,7 @@ export async function runPage(
     ...(request.cursor !== null && { nextPageToken: request.cursor }),
   });
   const { executions, nextPageToken } = await asked.catch((error: unknown) => {
-    // A namespace that is not there, as the client's other calls say it.
+    // Report a missing namespace as the client's other calls do.
     if (isGrpcServiceError(error)) rethrowKnownErrorTypes(error);
     throw error;
   });
@@ -91,7 +91,7 @@ export async function allOf<Item>(
   return found;
 }
 
-/** Names hold no quote, nor anything that a query would read otherwise (core/ids.ts). */
+/** Names contain no quotes or other characters that are special in a query (core/ids.ts). */
 function queryOf(request: Parameters<typeof runPage>[1]): string {
   const { type, prefix, under, state, notOf = [] } = request;
   const terms = [`WorkflowType = '${type}'`, `ExecutionStatus != 'ContinuedAsNew'`];
@@ -99,7 +99,7 @@ function queryOf(request: Parameters<typeof runPage>[1]): string {
   if (state !== undefined) terms.push(stateTerms[state]);
   if (notOf.length > 0) {
     const names = notOf.map((name) => `'${name}'`).join(', ');
-    // A run without the attribute may be of any.
+    // A run without the attribute may belong to any cluster.
     terms.push(`(QuorumshiftCluster IS NULL OR QuorumshiftCluster NOT IN (${names}))`);
   }
   return terms.join(' AND ');

@@ -8,13 +8,13 @@ import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts
 import { controlTaskQueue } from '../../core/ids.ts';
 import { controlTimeoutMs, controlUnreachable, type Subject } from './workflow-calls.ts';
 
-/** A preflight reads the whole log once: as long as a copy of it may take. */
+/** A preflight reads the whole log once, which may take as long as a copy. */
 const planTimeoutMs = 24 * 60 * 60_000;
 
-/** Started, and its first task scheduled. */
+/** The events of a workflow that has only been started and had its first task scheduled. */
 const untakenEvents = 2;
 
-/** As its handle sees it. */
+/** The workflow, as seen through its handle. */
 type Answering<Plan extends (input: never) => Promise<unknown>> = () => Promise<
   Awaited<ReturnType<Plan>>
 >;
@@ -26,7 +26,7 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     readonly workflow: string;
     readonly input: Parameters<Plan>[0];
     readonly subject: Subject;
-    /** Whose machines are asked. */
+    /** Names the machines that are queried. */
     readonly host: string;
   },
 ): Promise<Awaited<ReturnType<Plan>>> {
@@ -41,7 +41,7 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
   try {
     return await Promise.race([handle.result(), untaken(handle, subject, given.signal)]);
   } catch (error) {
-    // Ended only now: its end would be the answer otherwise.
+    // End it only now, because its end would otherwise become the result.
     if (hasCode(error, 'control.unreachable')) await handle.terminate('no control worker');
     if (error instanceof QuorumshiftError) throw error;
     const cause = error instanceof WorkflowFailedError ? error.cause : error;

@@ -1,6 +1,6 @@
 /**
  * Schedules of fleets' rollouts, once or recurring. The Temporal server keeps them. A rollout that
- * a schedule has started goes on by itself, also if the schedule is deleted.
+ * a schedule has started continues independently, even if the schedule is deleted.
  */
 import {
   ScheduleAlreadyRunning,
@@ -31,10 +31,12 @@ import { asSent, unfit } from '../request-fields.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
-/** A run that cannot begin for so long is missed, and reported. Temporal's default is a year. */
+/**
+ * A run that cannot begin within this time is missed, and reported. Temporal's default is a year.
+ */
 const catchupWindow = '1 minute';
 
-/** Of what comes next. */
+/** How many upcoming run times are shown. */
 const shownTimes = 5;
 
 const idPrefix = scheduleId('');
@@ -55,28 +57,29 @@ export interface ScheduleReport {
   readonly paused: boolean;
   readonly note: string;
   readonly requestedBy: string;
-  /** ISO 8601, UTC, the nearest first; empty for one that is over, or paused. */
+  /** ISO 8601, UTC, the nearest first; empty for a schedule that is over or paused. */
   readonly next: readonly string[];
   /** The newest first. */
   readonly recent: readonly ScheduledRun[];
   readonly running: number;
-  /** Runs that could not begin within a minute of their time: the server was away. */
+  /** Runs that could not begin within a minute of their time, because the server was down. */
   readonly missed: number;
-  /** Runs that were left out because the one before was under way. */
+  /** Runs that were skipped because the previous run was still in progress. */
   readonly skipped: number;
   /**
-   * Where it runs otherwise than its cron expressions say: one that an earlier release made, and
-   * times that clocks leave out or show twice. Absent from an API of an earlier release.
+   * Notes on where the schedule deviates from its cron expressions: if an earlier release created
+   * it, and at times that a clock change skips or repeats. The API of an earlier release omits
+   * this.
    */
   readonly notes?: readonly string[];
 }
 
-/** A {@link FleetSchedule} is one with nothing left out. */
+/** A {@link FleetSchedule} is a request with every field filled in. */
 export interface FleetScheduleRequest extends Omit<
   z.input<typeof fleetScheduleSchema>,
   'requestedBy'
 > {
-  /** Absent: the client's identity. */
+  /** Defaults to the client's identity. */
   readonly requestedBy?: string;
 }
 
@@ -91,7 +94,9 @@ export class ScheduleClient {
     this.#searchAttributes = new SearchAttributes(client);
   }
 
-  /** @throws `schedule.exists`, `usage.invalid` for times that are no cron's, or past */
+  /**
+   * @throws `schedule.exists`, `usage.invalid` for times that are not valid cron or are in the past
+   */
   async create(request: FleetScheduleRequest): Promise<void> {
     const given = this.#scheduleOf(request);
     const { schedule, fleet, snapshot, policy, overlap, when } = given;
@@ -126,7 +131,7 @@ export class ScheduleClient {
       });
     } catch (error) {
       if (error instanceof ScheduleAlreadyRunning) throw fail('schedule.exists', { schedule });
-      // What the SDK makes of times that the server does not understand.
+      // The SDK throws this for times that the server does not understand.
       if (!(error instanceof TypeError)) throw error;
       throw refusedTimes(schedule, error.message, error);
     }
@@ -134,7 +139,7 @@ export class ScheduleClient {
       workflowId: scheduleWatchWorkflowId(schedule),
       taskQueue: controlTaskQueue,
       args: [{ schedule }],
-      // One of an earlier schedule of this name would count its missed runs.
+      // A watcher left by an earlier schedule of this name would count that schedule's missed runs.
       workflowIdConflictPolicy: 'TERMINATE_EXISTING',
     });
   }
@@ -152,7 +157,7 @@ export class ScheduleClient {
     return reportOf(await this.#found(schedule, (handle) => handle.describe()));
   }
 
-  /** By name; describes each, which takes the server a moment. */
+  /** Lists by name. Describes each schedule, which takes the server a moment. */
   async list(options: { readonly limit: number }): Promise<ScheduleReport[]> {
     const names: string[] = [];
     for await (const { scheduleId: id } of this.#client.schedule.list()) {
@@ -171,7 +176,7 @@ export class ScheduleClient {
     return reports;
   }
 
-  /** No run begins; one that is under way goes on. @throws `schedule.not-found` */
+  /** No new run starts, but a run in progress continues. @throws `schedule.not-found` */
   async pause(schedule: string, note: string): Promise<void> {
     await this.#found(schedule, (handle) => handle.pause(note));
   }
@@ -181,16 +186,16 @@ export class ScheduleClient {
     await this.#found(schedule, (handle) => handle.unpause(note));
   }
 
-  /** One run now, within its overlap policy. @throws `schedule.not-found` */
+  /** Starts a run now, subject to the overlap policy. @throws `schedule.not-found` */
   async trigger(schedule: string): Promise<void> {
     await this.#found(schedule, async (handle) => {
       const { policies } = await handle.describe();
-      // Otherwise it would begin beside one that is under way.
+      // Otherwise the run would start alongside a run in progress.
       await handle.trigger(policies.overlap);
     });
   }
 
-  /** What it has started goes on. @throws `schedule.not-found` */
+  /** Rollouts that the schedule has started continue. @throws `schedule.not-found` */
   async delete(schedule: string): Promise<void> {
     await this.#found(schedule, (handle) => handle.delete());
   }
@@ -258,7 +263,7 @@ const monthNames = [
   'DECEMBER',
 ] as const;
 
-/** The server gives its own form of the times back: ours goes beside it. */
+/** The server returns the times in its own form, so the memo stores the original form. */
 const memoSchema = fleetScheduleSchema
   .pick({
     fleet: true,
@@ -269,7 +274,7 @@ const memoSchema = fleetScheduleSchema
     requestedBy: true,
   })
   .extend({
-    /** Whether the server runs when cron would: earlier releases gave it the expressions alone. */
+    /** Whether the server runs when cron would. Earlier releases gave it only the expressions. */
     asCron: z.boolean().default(false),
   });
 
@@ -290,7 +295,7 @@ function notesOf({ when, timeZone, asCron }: z.infer<typeof memoSchema>): string
   return [...differences, ...clockChangeNotes(crons, { timeZone, nowMs: Date.now() })];
 }
 
-/** @throws `schedule.not-found` for one under our prefix that we did not make */
+/** @throws `schedule.not-found` for a foreign schedule that has Quorumshift's prefix */
 function reportOf({ scheduleId: id, memo, state, info }: ScheduleDescription): ScheduleReport {
   const schedule = id.slice(idPrefix.length);
   const parsed = memoSchema.safeParse(memo ?? {});

@@ -11,10 +11,10 @@ import {
 } from '../../core/temporal/search-attributes.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 
-/** A server that does not say what is registered within this gets no attributes. */
+/** If the server does not list its attributes within this time, none are set. */
 const describeTimeoutMs = 2_000;
 
-/** Asks one namespace, once. */
+/** Queries one namespace, once. */
 export class SearchAttributes {
   readonly #client: Client;
   #registered: Promise<ReadonlySet<string>> | null = null;
@@ -23,7 +23,7 @@ export class SearchAttributes {
     this.#client = client;
   }
 
-  /** Those of `input` that are registered; none where the server does not say. */
+  /** The attributes of `input` that are registered; none if the server does not list them. */
   async of({ replica, host }: MigrationInput): Promise<SearchAttributePair[]> {
     return this.pairs({
       QuorumshiftCluster: replica.cluster,
@@ -32,7 +32,7 @@ export class SearchAttributes {
     });
   }
 
-  /** Ours that are registered, for workflows to set. */
+  /** Quorumshift's attributes that are registered, for workflows to set. */
   async ours(): Promise<SearchAttributeName[]> {
     const registered = await this.#known();
     return searchAttributeNames.filter((name) => registered.has(name));
@@ -54,7 +54,7 @@ export class SearchAttributes {
   }
 }
 
-/** Needs no right beyond those of a reader; a service that hides its operator's API rejects. */
+/** Needs only read permission. Rejects on a service that hides its operator API. */
 async function registeredKeywords(client: Client): Promise<ReadonlySet<string>> {
   const { namespace } = client.options;
   const { customAttributes } = await client.withDeadline(Date.now() + describeTimeoutMs, () =>

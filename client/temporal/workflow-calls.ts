@@ -36,7 +36,7 @@ export const controlTimeoutMs = 15_000;
 
 export interface ClientOptions {
   readonly client: Client;
-  /** Recorded with every operation; unverified. Absent: `<user>@<machine>`. */
+  /** Recorded with every operation; unverified. Defaults to `<user>@<machine>`. */
   readonly identity?: string;
 }
 
@@ -72,8 +72,8 @@ export class WorkflowCalls {
   }
 
   /**
-   * Starts a workflow, unless the same has been started: then false.
-   * @param isSame of a run, open or closed; throws where it forbids this start
+   * Starts a workflow, or returns false if the same one has already been started.
+   * @param isSame checks an open or closed run, and throws if that run forbids this start
    */
   async startOnce(
     workflowId: string,
@@ -125,7 +125,7 @@ export class WorkflowCalls {
       await this.client.workflow.getHandle(workflowId).result();
       return null;
     } catch (error) {
-      // Around what the agent said lie the failures of the run and of the activity.
+      // The agent's error is wrapped in the failures of the run and of the activity.
       let cause = error;
       while (cause instanceof Error && cause.cause instanceof Error) cause = cause.cause;
       return messageOf(cause);
@@ -142,7 +142,7 @@ export class WorkflowCalls {
       readonly name: string;
       readonly options: OperationOptions | undefined;
       readonly extra: Readonly<Record<string, unknown>>;
-      /** What is thrown where no run is open. */
+      /** The error to throw if no run is open. */
       readonly notRunning: () => Promise<Error>;
     },
   ): Promise<Accepted> {
@@ -172,7 +172,7 @@ export function controlUnreachable(action: string, subject: string, cause?: unkn
   return fail('control.unreachable', details, { cause });
 }
 
-/** What the workflow said of an update that it refused. */
+/** The error with which the workflow refused an update. */
 function updateError(error: unknown): unknown {
   const cause = error instanceof WorkflowUpdateFailedError ? error.cause : undefined;
   if (!(cause instanceof ApplicationFailure) || !isCode(cause.type)) return error;

@@ -1,8 +1,8 @@
 /**
- * The chain of audit lines. Each line carries `seq`, counted from 1, the hash of the line before
+ * The chain of audit lines. Each line carries `seq`, counted from 1, the hash of the previous line
  * (64 zeros in the first) and its own: SHA-256, hexadecimal, over the canonical JSON of all its
- * fields but the hash. So a line that was changed, removed, added or moved is found. If the chain
- * was cut off or written anew as a whole, only a hash that was kept elsewhere shows it.
+ * fields but the hash. This detects a line that was changed, removed, added or moved. If the chain
+ * was truncated or completely rewritten, only a hash that was kept elsewhere reveals that.
  */
 import { createHash } from 'node:crypto';
 
@@ -17,13 +17,13 @@ const auditLineSchema = z.strictObject({
   /** When it was written, by the clock of the process that wrote it: ISO 8601, UTC. */
   at: z.string(),
   by: z.string(),
-  /** Of the token that was used; null for workflows and for the command line. */
+  /** The role of the token that was used; null for workflows and for the command line. */
   role: z.string().nullable(),
   action: z.string(),
   subject: z.string(),
   reason: z.string(),
   digests: z.array(z.string()),
-  /** Of a line that says how an operation ended. */
+  /** Set on a line that records how an operation ended. */
   outcome: z.string().nullable(),
   previous: z.string(),
   hash: z.string(),
@@ -31,7 +31,7 @@ const auditLineSchema = z.strictObject({
 
 export type AuditLine = z.infer<typeof auditLineSchema>;
 
-/** The content of a line, without its place in the chain. */
+/** The content of a line, without its position in the chain. */
 export type AuditFact = Omit<AuditLine, 'seq' | 'at' | 'previous' | 'hash'>;
 
 export interface AuditHead {
@@ -39,12 +39,13 @@ export interface AuditHead {
   readonly hash: string;
 }
 
-/** Of an empty chain. */
+/** The head of an empty chain. */
 export const emptyHead: AuditHead = { seq: 0, hash: '0'.repeat(64) };
 
 /**
- * As every store and every reader keeps it: what UTF-8 cannot hold (half an emoji, where a text was
- * cut) and NUL, which ends a text for SQLite's own functions, become U+FFFD before they are hashed.
+ * Replaces the characters that a store or reader would alter with U+FFFD before hashing: lone
+ * surrogates (from text that was cut inside an emoji), which UTF-8 cannot encode, and NUL, which
+ * ends a string for SQLite's own functions.
  */
 export function storable(fact: AuditFact): AuditFact {
   const whole = (text: string) => Buffer.from(text).toString().replaceAll('\0', '\u{fffd}');
@@ -76,16 +77,16 @@ export interface AuditFault {
   readonly reason: string;
 }
 
-/** Checks a chain line by line. After a line that does not follow, it goes on behind it. */
+/** Checks a chain line by line. After a line that breaks the chain, it continues with the next. */
 export class AuditChain {
-  /** Of the line before; null behind one that cannot be read. */
+  /** The hash of the previous line; null after an unreadable line. */
   #before: AuditHead | null = emptyHead;
   #line = 0;
   #head = emptyHead;
   readonly #faults: AuditFault[] = [];
   readonly #explained: AuditFault[] = [];
 
-  /** The last line that follows from the first. */
+  /** The last line of the unbroken chain from the first line. */
   get head(): AuditHead {
     return this.#head;
   }
@@ -94,7 +95,7 @@ export class AuditChain {
     return this.#faults;
   }
 
-  /** Lines whose hash an earlier release made of a text that it could not store. */
+  /** Lines that an earlier release hashed with a text that it could not store. */
   get explained(): readonly AuditFault[] {
     return this.#explained;
   }
@@ -105,7 +106,7 @@ export class AuditChain {
     const reason = parsed.success ? this.#faultOf(parsed.data) : 'it is not an audit line';
     if (reason !== null) this.#faults.push({ line, reason });
     this.#before = parsed.success ? parsed.data : null;
-    // Behind lines that are missing those that follow keep their numbers.
+    // After missing lines, the following lines keep their numbers.
     this.#line = parsed.success ? parsed.data.seq : line;
     const { seq, hash } = this.#before ?? emptyHead;
     if (this.#faults.length === 0) this.#head = { seq, hash };

@@ -1,12 +1,12 @@
 /**
- * The end of the audit chain in a second place: `audit.head` beside the database, written durably
- * after each append. A database that lost its end (a restored backup, a lost write-ahead log,
- * lines cut off) does not reach it any more, and then no line is appended: it would take the number
- * of a lost one.
+ * A second copy of the end of the audit chain: `audit.head` beside the database, written durably
+ * after each append. If the database has lost its end (a restored backup, a lost write-ahead log,
+ * deleted lines), it no longer reaches this head. No line is then appended, because it would take
+ * the number of a lost line.
  *
- * Two slots of one line each, used in turn, so that a write that a power loss tore leaves the slot
- * before it. The higher one that is whole counts. It may be behind by what was under way in a
- * crash; never ahead.
+ * The file has two slots of one line each, used alternately, so that a write torn by a power loss
+ * leaves the previous slot intact. The higher intact slot counts. It may lag by the appends that
+ * were in progress during a crash, but is never ahead.
  */
 import {
   closeSync,
@@ -46,7 +46,7 @@ export function readAuditHead(path: string): AuditHead {
   return slots.reduce((last, slot) => (slot.seq > last.seq ? slot : last), emptyHead);
 }
 
-/** Durable when it returns. Of two writers the later line counts, whichever writes last. */
+/** Durable when it returns. With two writers, the later line counts, whichever writes last. */
 export function writeAuditHead(path: string, head: AuditHead): void {
   const text = `${head.seq} ${head.hash}`;
   const slot = Buffer.from(`${`${text} ${checksum(text)}`.padEnd(slotBytes - 1)}\n`);

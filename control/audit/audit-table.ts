@@ -13,16 +13,16 @@ import {
 } from './audit-chain.ts';
 import { readAuditHead, writeAuditHead } from './audit-head.ts';
 
-/** What is not known of a line may be left out: `role` and `outcome` are null then. */
+/** Unknown fields may be omitted. `role` and `outcome` are then null. */
 export type AuditAppend = Omit<AuditFact, 'role' | 'outcome' | 'digests'> &
   Partial<Pick<AuditFact, 'role' | 'outcome'>> & { readonly digests: readonly string[] };
 
 export interface AuditFilter {
   readonly by?: string;
   readonly action?: string;
-  /** Of this subject, and of what lies below it: `cluster/kv`, `replica/kv` has its members. */
+  /** Matches this subject and those below it: `cluster/kv`; `replica/kv` includes its members. */
   readonly subject?: string;
-  /** ISO 8601: written then or later; before then. */
+  /** ISO 8601. The start of the range is inclusive, and its end is exclusive. */
   readonly since?: string;
   readonly until?: string;
 }
@@ -37,7 +37,9 @@ export interface AuditPageRequest extends AuditFilter {
 
 const mostLines = 1000;
 
-/** As bytes: libsql ends a text at a NUL, which lines of earlier releases may hold. */
+/**
+ * Read as bytes, because libsql ends a string at a NUL, which lines of earlier releases may hold.
+ */
 const columns = ['id', 'at', 'by', 'role', 'action', 'subject', 'reason', 'digests', 'outcome']
   .map((name) => `CAST(${name} AS BLOB) AS ${name}`)
   .join(', ');
@@ -64,7 +66,7 @@ export class AuditTable {
       const written = this.#written(fact);
       return { line: written ?? this.#write(fact), found: written !== null };
     });
-    // Where another process wrote it, that one may have died before it, or the head, was durable.
+    // If another process wrote the line, it may have died before the line or the head was durable.
     if (found) this.#tables.syncLog();
     if (readAuditHead(this.#headFile).seq < line.seq) writeAuditHead(this.#headFile, line);
     return line;
@@ -132,9 +134,9 @@ export class AuditTable {
     return `its line ${kept.seq} differs from the one that ${this.#headFile} records`;
   }
 
-  /** Compares its end with the second place. Only reads. */
+  /** Compares the end of the table with `audit.head`. Read-only. */
   ends(): { readonly head: AuditHead; readonly kept: AuditHead; readonly loss: string | null } {
-    // The file first: what is appended between the two reads is no loss.
+    // Read the file first, so that a line appended between the two reads does not look like a loss.
     const kept = readAuditHead(this.#headFile);
     const head = this.#head();
     return { head, kept, loss: this.#lossOf(head, kept) };
@@ -162,7 +164,8 @@ function filters({ by, action, subject, since, until }: AuditFilter): [string, V
   if (by !== undefined) found.push(['by = ?', [by]]);
   if (action !== undefined) found.push(['action = ?', [action]]);
   if (subject !== undefined) {
-    // "0" follows "/": the range holds what begins with the subject and a slash.
+    // "0" sorts right after "/", so the range holds the subjects that start with this one and a
+    // slash.
     const below = '(subject = ? OR (subject >= ? AND subject < ?))';
     found.push([below, [subject, `${subject}/`, `${subject}0`]]);
   }
@@ -194,7 +197,9 @@ function bytesText(row: Row, column: string): string {
   return Buffer.from(value).toString('utf8');
 }
 
-/** Altered by hand it may be anything: then the line is shown with that, and its hash is wrong. */
+/**
+ * A manually edited value may be anything. The line is then shown with it, and its hash is wrong.
+ */
 function digestsOf(stored: string): string[] {
   try {
     const parsed: unknown = JSON.parse(stored);

@@ -8,20 +8,20 @@ const pageLines = 1000;
 
 export interface AuditVerdict {
   readonly ok: boolean;
-  /** Lines that follow each other from the first. */
+  /** The number of lines that form an unbroken chain from the first. */
   readonly lines: number;
-  /** Of the last of them. Kept elsewhere, it shows later whether all was written anew. */
+  /** The head of that chain. If kept elsewhere, it later reveals whether the log was rewritten. */
   readonly head: AuditHead;
   /** Null when nothing is wrong. */
   readonly problem: string | null;
-  /** Lines that are whole though their hash is not that of what they say, and why. */
+  /** Lines that are intact although their hash does not match their content, and why. */
   readonly explained: readonly AuditFault[];
 }
 
-/** Named in a problem; the others are counted. */
+/** How many lines a problem names. The others are only counted. */
 const mostNamed = 10;
 
-/** All lines, oldest first, without holding them. */
+/** Streams all lines, oldest first. */
 export async function* auditLines(
   store: ControlStore,
   filter: AuditFilter = {},
@@ -53,7 +53,10 @@ export async function verifyStore(
   return verdict;
 }
 
-/** The same of an export, JSON lines. @throws Error with the file system's own reason */
+/**
+ * Runs the same check on an export in JSON lines.
+ * @throws Error with the file system's own reason
+ */
 export async function verifyExport(
   file: string,
   expected: AuditHead | null = null,

@@ -9,10 +9,10 @@ import { createHash } from 'node:crypto';
 
 const replacement = '\u{fffd}';
 
-/** Some tenths of a second; lines with one half need 2,049. */
+/** This takes a few tenths of a second. A line with one lone surrogate needs 2,049 hashes. */
 const mostHashes = 65_536;
 
-/** Those of most emoji first, for lines with several. */
+/** The surrogates of most emoji come first, which matters for lines that have several. */
 const likely = ['\\ud83d', '\\ud83c', '\\ud83e'];
 const escapes = Array.from({ length: 0x800 }, (_, i) => `\\u${(0xd800 + i).toString(16)}`);
 const candidates = [replacement, ...new Set([...likely, ...escapes])];

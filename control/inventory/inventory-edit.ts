@@ -1,6 +1,6 @@
 /**
- * Writes new places into an inventory's text. It rewrites only the sources that change, in their
- * form and quotes. Every other byte stays: comments, order, anchors, line ends.
+ * Writes new locations into an inventory's text. It rewrites only the sources that change, and
+ * keeps their form and quoting. Every other byte stays: comments, order, anchors, line ends.
  */
 import { isAlias, isMap, isNode, isScalar, type Pair, type YAMLMap } from 'yaml';
 
@@ -17,7 +17,7 @@ export interface SourceChanges {
   readonly text: string;
   /** For messages. */
   readonly file: string;
-  /** New ones, by `<cluster>/<member>`. */
+  /** The new sources, by `<cluster>/<member>`. */
   readonly sources: ReadonlyMap<string, InstanceUris>;
 }
 
@@ -30,13 +30,13 @@ interface Splice {
 
 /**
  * The text with these sources, and all others as they were.
- * @throws `inventory.invalid` when the result would be refused, as where two members of a machine
- * would lie at one place
+ * @throws `inventory.invalid` when the result would be refused, for example if two members on a
+ *   machine would share a location
  */
 export function withSources(families: FamilyRegistry, changes: SourceChanges): string {
   const { text, file } = changes;
   const wanted = wantedInventory(parseInventory(families, text, file), changes);
-  // An alias changes with its anchor: those that are wrong after that are written out.
+  // An alias changes with its anchor. Aliases that are then wrong are expanded.
   const anchored = new Pass(families, text, { aliases: false }).edited(wanted);
   const edited = new Pass(families, anchored, { aliases: true }).edited(wanted);
   const written = parseInventory(families, edited, `${file}, as it would be written`);
@@ -74,7 +74,7 @@ class Pass {
 
   edited(wanted: DeclaredInventory): string {
     const checked = checkYaml(this.#text, inventorySchema);
-    // An alias lost its anchor. Reading the result names it.
+    // An alias lost its anchor. Reading the result reports that.
     if (!checked.ok) return this.#text;
     const splices: Splice[] = [];
     for (const { cluster, members } of wanted.clusters) {
@@ -98,7 +98,7 @@ class Pass {
     return this.#splice(value, sourceText(this.#families, source, quotes));
   }
 
-  /** Each by itself: comments between them stay. */
+  /** Edits each field separately, so that comments between them stay. */
   #fields(map: YAMLMap, now: InstanceUris, source: InstanceUris): Splice[] {
     const before = new Map(sourceFields(now));
     const after = new Map(sourceFields(source));
@@ -112,7 +112,7 @@ class Pass {
   #splice(node: unknown, text: string): Splice[] {
     if (isAlias(node) && !this.#aliases) return [];
     const [from, to] = rangeOf(node);
-    // A block's range goes on to the next line.
+    // A block's range extends to the next line.
     return [{ from, to: from + this.#text.slice(from, to).trimEnd().length, text }];
   }
 }
@@ -121,7 +121,7 @@ function quotesOf(node: unknown) {
   return isScalar(node) ? node.type : undefined;
 }
 
-/** Without what follows the node: a block map's own range has the comments behind it. */
+/** Excludes what follows the node, because a block map's own range includes trailing comments. */
 function rangeOf(node: unknown): readonly [number, number] {
   assert(isNode(node) && node.range != null, 'what was parsed has a place');
   const [from, to] = node.range;

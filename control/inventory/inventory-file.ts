@@ -1,6 +1,6 @@
 /**
- * Reads inventory and policy files, and checks them whole: by their schemas, and for conflicts
- * between clusters and machines. The families expand short URIs.
+ * Reads inventory and policy files, and validates them completely: against their schemas, and for
+ * conflicts between clusters and machines. The families expand short URIs.
  */
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
 import { inventorySchema, type Inventory, type InventoryCluster } from '../../schemas/inventory.ts';
@@ -21,11 +21,11 @@ import { MachinePlaces } from './overlapping-paths.ts';
 export interface DeclaredMember {
   readonly member: string;
   readonly host: string;
-  /** Null: whichever agent answers under the host's name. */
+  /** If null, any agent that responds under the machine's name is accepted. */
   readonly agentId: string | null;
   readonly raftId: string;
   readonly source: InstanceUris;
-  /** Members of one machine with the same one stop together. */
+  /** Members on one machine that share a process stop together. */
   readonly process: string | null;
 }
 
@@ -35,7 +35,7 @@ export interface DeclaredCluster {
   readonly members: readonly DeclaredMember[];
 }
 
-/** An inventory with everything filled in; clusters and members in the order of the file. */
+/** An inventory with all defaults filled in. Clusters and members are in file order. */
 export interface DeclaredInventory {
   readonly version: 1;
   readonly clusters: readonly DeclaredCluster[];
@@ -45,7 +45,7 @@ export type CheckedInventory =
   | {
       readonly ok: true;
       readonly inventory: DeclaredInventory;
-      /** As it says itself, nothing filled in. */
+      /** The inventory as written, without defaults. */
       readonly given: Inventory;
     }
   | { readonly ok: false; readonly problems: readonly FileProblem[] };
@@ -54,7 +54,7 @@ export type CheckedPolicy =
   | { readonly ok: true; readonly policy: RolloutPolicy }
   | { readonly ok: false; readonly problems: readonly FileProblem[] };
 
-/** Never throws for what the text holds. */
+/** Never throws for invalid content. */
 export function checkInventory(families: FamilyRegistry, text: string): CheckedInventory {
   const checked = checkYaml(text, inventorySchema);
   if (!checked.ok) return checked;
@@ -87,7 +87,7 @@ export async function readInventory(
   return (await readChecked(families, path)).inventory;
 }
 
-/** With what the file says itself. @throws `inventory.invalid` */
+/** Also returns the inventory as written. @throws `inventory.invalid` */
 export async function readChecked(
   families: FamilyRegistry,
   path: string,
@@ -95,12 +95,15 @@ export async function readChecked(
   return parseChecked(families, (await readInventoryText(path)).text, path);
 }
 
-/** Nothing of it is checked yet. @throws `file.unreadable`; `inventory.invalid`: it is no text */
+/**
+ * Reads the file without validating it.
+ * @throws `file.unreadable`; `inventory.invalid` if it is not text
+ */
 export function readInventoryText(path: string): Promise<TextFile> {
   return textOf(path, 'inventory.invalid');
 }
 
-/** Never throws for what the text holds. */
+/** Never throws for invalid content. */
 export function checkPolicy(families: FamilyRegistry, text: string): CheckedPolicy {
   const checked = checkYaml(text, rolloutPolicySchema);
   if (!checked.ok) return checked;
@@ -152,7 +155,7 @@ function targetFault(families: FamilyRegistry, { shape, target }: RolloutPolicy)
   return faultOf(() => expandTemplate(families, target, names));
 }
 
-/** The message of what the families refuse. */
+/** The message of the error that the families raise. */
 function faultOf(work: () => unknown): string | null {
   try {
     work();
@@ -211,7 +214,7 @@ class InventoryReading {
     return members;
   }
 
-  /** Machines need not be listed; once some are, one that is not is a typing error. */
+  /** Listing machines is optional. Once some are listed, an unlisted machine is a typo. */
   #agentOf(host: string, path: readonly string[]): string | null {
     const { machines } = this.#declared;
     const machine = Object.hasOwn(machines, host) ? machines[host] : undefined;
@@ -243,9 +246,7 @@ class InventoryReading {
     );
   }
 
-  /**
-   * As the file has them. A name that JavaScript's objects cannot hold is refused, not lost.
-   */
+  /** In file order. A name that JavaScript objects cannot hold is refused rather than lost. */
   *#inOrder<Value>(
     path: readonly string[],
     record: Readonly<Record<string, Value>>,

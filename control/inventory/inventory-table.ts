@@ -1,4 +1,4 @@
-/** The present inventory and the earlier ones, each with who gave it, and when. */
+/** The current inventory and its earlier revisions, each with its author and time. */
 
 import { assert, fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
@@ -30,9 +30,9 @@ export interface InventoryReplacement {
   readonly content: string;
   readonly digest: string;
   readonly by: string;
-  /** Tags, of which the present one must have one; null: whatever it is. */
+  /** The current inventory must match one of these tags. Null matches any inventory. */
   readonly expected: readonly string[] | null;
-  /** True: only the changes are answered. */
+  /** If true, only returns the changes. */
   readonly dryRun: boolean;
 }
 
@@ -46,7 +46,7 @@ export class InventoryTable {
     this.#tables = tables;
   }
 
-  /** Makes it the present one, durably; the same as the present one makes no new revision. */
+  /** Durably makes this the current inventory. An unchanged inventory creates no new revision. */
   put(inventory: DeclaredInventory, by: string): InventoryRevision {
     const content = canonicalJson(inventory);
     const given = { content, digest: inventoryDigest(content), by };
@@ -56,8 +56,8 @@ export class InventoryTable {
   }
 
   /**
-   * The same, with what it changes. A present one that is the given one already is never refused:
-   * the caller's first attempt may have made it so.
+   * Also returns the changes. Never refuses if the given inventory is already current, because the
+   * caller's first attempt may have stored it.
    * @throws `inventory.changed`, with nothing changed
    */
   replace(replacement: InventoryReplacement): {
@@ -97,7 +97,7 @@ export class InventoryTable {
     return { revision, digest, at, by };
   }
 
-  /** Null before the first. */
+  /** Null until the first inventory is stored. */
   current(): StoredInventory | null {
     return stored(this.#tables.one('SELECT * FROM inventory ORDER BY revision DESC LIMIT 1'));
   }
@@ -112,7 +112,7 @@ export class InventoryTable {
     return stored(this.#tables.one('SELECT * FROM inventory WHERE revision = ?', revision));
   }
 
-  /** Newest first, below `before` where it is given. */
+  /** Newest first, below `before` if that is given. */
   history(request: { readonly limit: number; readonly before?: number }): InventoryRevision[] {
     const { limit, before = Number.MAX_SAFE_INTEGER } = request;
     assert(limit >= 1 && limit <= mostRevisions, `a page has 1 to ${mostRevisions} revisions`);
@@ -125,17 +125,19 @@ export class InventoryTable {
   }
 }
 
-/** Of an inventory's canonical JSON, as a revision is known by. */
+/** The digest of an inventory's canonical JSON, which identifies a revision. */
 export function inventoryDigest(content: string): string {
   return new Blake3Hasher().update(Buffer.from(content)).digest('hex');
 }
 
-/** An entity tag (RFC 9110, section 8.8.3): another store's revision has another one. */
+/**
+ * An entity tag (RFC 9110, section 8.8.3). The same revision of another store has a different tag.
+ */
 export function revisionTag({ revision, digest }: InventoryRevision): string {
   return `"${revision}-${digest.slice(0, 16)}"`;
 }
 
-/** `*` stands for any that there is. */
+/** `*` matches any existing revision. */
 function isOneOf(expected: readonly string[], tag: string | null): boolean {
   return tag !== null && (expected.includes('*') || expected.includes(tag));
 }

@@ -1,4 +1,4 @@
-/** Finds instances that lie at the same place of a machine, or one inside the other. */
+/** Finds instances that share a path on a machine, or that are nested in each other. */
 import { dirname } from 'node:path';
 
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -7,7 +7,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 export interface PlacedInstance {
   readonly host: string;
   readonly uris: InstanceUris;
-  /** Who it is, for messages; one owner may take several that overlap. */
+  /** The owner's name, for messages. One owner may claim several overlapping paths. */
   readonly owner: string;
 }
 
@@ -16,13 +16,13 @@ export interface TakenPlace {
   readonly place: string;
 }
 
-/** Whose a path is, and whether it is a place or holds one. */
+/** The owner of a path, and whether the path is an instance's location or contains one. */
 interface Taken {
   readonly owner: string;
   readonly isPlace: boolean;
 }
 
-/** Paths are compared as they are written: what links make of them only the machine knows. */
+/** Paths are compared as written, because only the machine can resolve links. */
 export class MachinePlaces {
   readonly #families: FamilyRegistry;
   /** By machine, then path. */
@@ -33,7 +33,8 @@ export class MachinePlaces {
   }
 
   /**
-   * Takes the instance's places for it; null, or whose they are already, with nothing taken.
+   * Claims the instance's locations. Returns null on success, or else their owner, and claims
+   * nothing.
    * @throws `uri.*`
    */
   take({ host, uris, owner }: PlacedInstance): TakenPlace | null {
@@ -41,7 +42,8 @@ export class MachinePlaces {
     this.#machines.set(host, known);
     const places = this.#keysOf(uris).map((path) => ({ path, outer: ancestors(path) }));
     for (const { path, outer } of places) {
-      // Same path, or one that holds somebody's place; then a place that holds this one.
+      // First the same path or one that contains a claimed location, then a location that contains
+      // this one.
       const around = outer.map((one) => known.get(one)).filter((one) => one?.isPlace === true);
       const other = [known.get(path), ...around].find((one) => one && one.owner !== owner);
       if (other !== undefined) return { owner: other.owner, place: path };
@@ -53,7 +55,9 @@ export class MachinePlaces {
     return null;
   }
 
-  /** Directories of its own; else what tells it from others: its URI, its group in a store. */
+  /**
+   * The instance's own directories, or else what identifies it: its URI, or its group in a store.
+   */
   #keysOf(uris: InstanceUris): string[] {
     const places = this.#families.familyOf(uris).places(uris);
     const own = places.filter(({ shared }) => !shared).map(({ path }) => path);

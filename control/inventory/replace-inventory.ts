@@ -1,4 +1,4 @@
-/** Puts an inventory's new text in place of the file, which keeps its mode and its owner. */
+/** Replaces an inventory file with new text, and keeps the file's mode and owner. */
 import { randomUUID } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
@@ -11,16 +11,16 @@ import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
 export interface InventoryReplacement {
   readonly file: string;
-  /** As the file was read: it must be so still. */
+  /** The text as it was read. The file must still contain it. */
   readonly before: TextFile;
   readonly text: string;
-  /** Another file to write; null: the same. */
+  /** Another file to write; null writes the same file. */
   readonly output: string | null;
 }
 
 /**
- * Atomic, and durable when resolved. A link stays, and what it names is replaced; a new file is
- * made with the mode and the owner of `file`.
+ * Atomic, and durable when resolved. A symbolic link stays, and its target is replaced. A new file
+ * gets the mode and the owner of `file`.
  * @throws `inventory.not-written`, with nothing changed
  */
 export async function replaceInventory(replacement: InventoryReplacement): Promise<void> {
@@ -34,7 +34,7 @@ export async function replaceInventory(replacement: InventoryReplacement): Promi
     const temporary = join(dirname(path), `.${basename(path)}.${randomUUID()}`);
     try {
       await writeLike(like, temporary, encodeText({ ...before, text }));
-      // Somebody may have edited it while the machines were asked.
+      // Somebody may have edited the file while the machines were queried.
       const now = await readTextFile(file);
       if (now.text !== before.text) throw new Error(`${file} was changed meanwhile: try again`);
       await rename(temporary, path);
@@ -47,7 +47,7 @@ export async function replaceInventory(replacement: InventoryReplacement): Promi
   }
 }
 
-/** Behind all links; null where nothing is there yet. */
+/** The file after resolving all links; null if it does not exist yet. */
 async function linkedFile(path: string): Promise<string | null> {
   try {
     return await realpath(path);
@@ -60,7 +60,7 @@ async function linkedFile(path: string): Promise<string | null> {
 }
 
 async function writeLike({ mode, uid, gid }: Stats, path: string, bytes: Buffer): Promise<void> {
-  // For its owner alone until it has the right one.
+  // Only the owner may access the file until it has its final owner.
   const file = await open(path, 'wx', 0o600);
   try {
     await file.writeFile(bytes);

@@ -8,7 +8,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 
-/** Quotes, as the text around has them. */
+/** The quoting style of the surrounding text. */
 export interface Quotes {
   readonly ofKeys: Scalar.Type | undefined;
   readonly ofValues: Scalar.Type | undefined;
@@ -32,7 +32,7 @@ export function sourceFields(uris: InstanceUris): (readonly [string, string])[] 
 
 /** On one line, and safe inside `{ }`; quoted in another way only where it must be. */
 export function scalarText(value: string, type: Scalar.Type | undefined): string {
-  // JSON's escapes are YAML's too; the package has some of its own.
+  // JSON's escapes are also valid YAML, whereas the package uses some of its own.
   if (type === 'QUOTE_DOUBLE') return JSON.stringify(value);
   const style = type === 'PLAIN' && value !== '' ? type : 'QUOTE_SINGLE';
   const token = CST.createScalarToken(value, { indent: 0, inFlow: true, type: style });

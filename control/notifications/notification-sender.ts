@@ -1,6 +1,6 @@
 /**
- * Sends notices by the configured hook or webhook, one after the other. Whoever has something to
- * report only waits until the notice is stored, so no receiver can hold up a rollout.
+ * Sends notifications through the configured hook or webhook, one at a time. A caller waits only
+ * until its notification is stored, so no receiver can delay a rollout.
  */
 import { spawn } from 'node:child_process';
 
@@ -10,10 +10,12 @@ import type { NotifyConfig } from '../../schemas/control-config.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { StoredNotice } from './notification-table.ts';
 
-/** How often it is looked for notices that another process has put, or whose time has come. */
+/**
+ * The polling interval for notifications that another process has stored, or that have become due.
+ */
 const lookMs = 1_000;
 
-/** Of what a hook says, for the log. */
+/** How much of a hook's output is logged. */
 const maxOutputBytes = 1000;
 
 export class NoticeSender {
@@ -40,7 +42,7 @@ export class NoticeSender {
     });
   }
 
-  /** What is being sent is ended first: its time-out is short. */
+  /** Finishes the current delivery first, which has a short time-out. */
   async stop(): Promise<void> {
     this.#stopped = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
@@ -55,7 +57,7 @@ export class NoticeSender {
         await this.#sendOne(notice);
       }
     } catch (error) {
-      // Of the store: asked again in a moment, for as long as it is away.
+      // A store error. Retry shortly, for as long as the store is unavailable.
       this.#log(`notifications are delayed: ${messageOf(error)}`, {}, 'warn');
     }
   }
@@ -90,7 +92,7 @@ async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
   if (!response.ok) throw new Error(`the webhook responded with status ${response.status}`);
 }
 
-/** Ends it, and what it has started, when its time is over. */
+/** Kills the hook and its child processes when it times out. */
 function runHook(
   [program = '', ...args]: readonly string[],
   input: string,
@@ -129,6 +131,6 @@ function endGroup(pid: number | undefined): void {
   try {
     process.kill(-pid, 'SIGKILL');
   } catch {
-    // All of it has ended.
+    // All of its processes have already exited.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Notices to be sent. Each is stored once, and tried a limited number of times. If a process dies
- * after it has sent a notice and before it has recorded that, the notice is sent again. Receivers
+ * Notifications to be sent. Each is stored once, and tried a limited number of times. If a process
+ * dies between sending a notification and recording that, the notification is sent again. Receivers
  * recognise it by its id.
  */
 import { count, text, type ControlTables, type Row } from '../store/control-tables.ts';
@@ -14,13 +14,13 @@ export interface StoredNotice {
   readonly at: string;
 }
 
-/** After a day of failures a notice is no longer news. */
+/** The retry delays. After a day of failures, a notification is out of date. */
 const waitsMs = [1_000, 5_000, 30_000, 120_000, 600_000, 1_800_000, 3_600_000, 21_600_000] as const;
 
-/** While one process sends it, no other does, unless that one has died. */
+/** While one process sends a notification, no other does, unless the first has died. */
 const sendingMs = 120_000;
 
-/** Sent ones are known again for so long. */
+/** How long sent notifications are remembered for deduplication. */
 const keptMs = 30 * 24 * 60 * 60 * 1000;
 
 export class NoticeTable {
@@ -30,7 +30,7 @@ export class NoticeTable {
     this.#tables = tables;
   }
 
-  /** Durable when it returns; the same id is put once. */
+  /** Durable when it returns; an id is stored only once. */
   put(notice: Omit<StoredNotice, 'at'>): void {
     const { id, kind, subject } = notice;
     const now = Date.now();
@@ -49,11 +49,11 @@ export class NoticeTable {
     });
   }
 
-  /** The next one that is due, which is this caller's to send; null when there is none. */
+  /** Claims the next due notification for this caller; null if there is none. */
   take(): StoredNotice | null {
     const now = Date.now();
     const due = 'SELECT * FROM notice WHERE due_at <= ? ORDER BY due_at, id LIMIT 1';
-    // Asked again and again: without a change while nothing is due.
+    // This is polled constantly, so it writes nothing while nothing is due.
     if (this.#tables.one(due, now) === null) return null;
     return this.#tables.change(() => {
       const row = this.#tables.one(due, now);
@@ -71,7 +71,7 @@ export class NoticeTable {
     this.#tables.run('UPDATE notice SET due_at = NULL, failure = NULL WHERE id = ?', id);
   }
 
-  /** Schedules the next attempt. @returns in how many milliseconds; null: it is dropped */
+  /** Schedules the next attempt. @returns its delay in milliseconds, or null if it is dropped */
   failed(id: string, failure: string): number | null {
     return this.#tables.change(() => {
       const row = this.#tables.one('SELECT attempts FROM notice WHERE id = ?', id);

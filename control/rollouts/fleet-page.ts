@@ -8,6 +8,6 @@ export interface FleetPage {
   readonly clusters: readonly FleetCluster[];
   /** Where the next page begins; null at the end. */
   readonly next: number | null;
-  /** Of the whole fleet. */
+  /** The number of clusters in the whole fleet. */
   readonly total: number;
 }

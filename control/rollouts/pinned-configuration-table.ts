@@ -1,6 +1,7 @@
 /**
- * Rollout snapshots: what a fleet's rollout follows, never changed, under the BLAKE3 of its
- * canonical JSON. A row for each cluster, so that a page or one cluster is read without the rest.
+ * Pinned configurations, which fleet rollouts follow. Each is immutable, and stored under the
+ * BLAKE3 of its canonical JSON. There is one row per cluster, so that a page or a single cluster
+ * can be read without the rest.
  */
 
 import { assert, fail } from '../../core/errors.ts';
@@ -61,7 +62,7 @@ export class SnapshotTable {
         );
       }
     });
-    // It may have been another process that stored it, just now.
+    // Another process may have stored it just now.
     this.#tables.syncLog();
     return digest;
   }

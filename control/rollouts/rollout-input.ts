@@ -1,4 +1,4 @@
-/** Makes the input of rollouts from inventory and policy: the clusters, with their targets. */
+/** Builds the input of rollouts from inventory and policy: the clusters, with their targets. */
 import { isDeepStrictEqual } from 'node:util';
 
 import { fail, QuorumshiftError } from '../../core/errors.ts';
@@ -16,11 +16,11 @@ import type { DeclaredCluster, DeclaredInventory } from '../inventory/inventory-
 import { MachinePlaces } from '../inventory/overlapping-paths.ts';
 import { expandTemplate, unknownPlaceholder, type TemplateNames } from './target-template.ts';
 
-/** Which clusters of an inventory; all when nothing is said. */
+/** Selects clusters of an inventory; by default all of them. */
 export interface Selection {
-  /** In this order; else in that of the inventory. */
+  /** These clusters, in this order. The default is the inventory's order. */
   readonly clusters?: readonly string[];
-  /** Those that have all of these. */
+  /** Only clusters that have all of these labels. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -29,7 +29,9 @@ export interface RolloutName {
   readonly requestedBy: string;
 }
 
-/** `env=prod`, `tier=1`: as commands and the API's filters give labels. @throws `usage.invalid` */
+/**
+ * Parses labels such as `env=prod`, as commands and API filters give them. @throws `usage.invalid`
+ */
 export function parseLabels(texts: readonly string[]): Record<string, string> {
   const labels: Record<string, string> = {};
   for (const text of texts.flatMap((part) => part.split(','))) {
@@ -73,8 +75,8 @@ export function selectClusters(
 }
 
 /**
- * The rollouts of these clusters, in the inventory's order; targets may collide with nothing that
- * the whole inventory names.
+ * The rollouts of these clusters, in the inventory's order. Their targets must not collide with any
+ * location in the whole inventory.
  * @throws `rollout.invalid`
  */
 export function clusterRollouts(
@@ -82,7 +84,7 @@ export function clusterRollouts(
   given: {
     readonly inventory: DeclaredInventory;
     readonly policy: RolloutPolicy;
-    /** Absent: all. */
+    /** Defaults to all clusters. */
     readonly selection?: Selection;
     readonly name: RolloutName;
   },
@@ -99,7 +101,8 @@ export function clusterRollouts(
   return clusters.map((cluster) => {
     const members = membersOf(families, cluster, policy);
     for (const { member, host, source, target: uris } of members) {
-      // One that is there already is passed over: its inventory was updated after a rollout.
+      // Skip a member that is already on its target, because the inventory was updated after a
+      // rollout.
       if (uris === null || isDeepStrictEqual(uris, source)) continue;
       const owner = `the target of ${cluster.cluster}/${member}`;
       const taken = places.take({ host, uris, owner });
@@ -143,7 +146,7 @@ function membersOf(
 }
 
 /**
- * Where the policy moves a member; null where its storage stays.
+ * A member's target under the policy; null if its storage does not move.
  * @throws `rollout.invalid`
  */
 export function memberTarget(
@@ -165,7 +168,7 @@ export function memberTarget(
   }
 }
 
-/** A name that no cluster has is a typing error; one that only some have is not. */
+/** A name that no cluster has is a typo. A name that only some clusters have is valid. */
 function checkOrder({ order }: RolloutPolicy, clusters: readonly DeclaredCluster[]): void {
   const names = new Set(clusters.flatMap(({ members }) => members.map(({ member }) => member)));
   const unknown = order.find((name) => !names.has(name));

@@ -24,12 +24,12 @@ export class RolloutTable {
   }
 
   /**
-   * Notes that it has begun, durably; `fresh` the first time.
-   * @throws `rollout.conflict` when the id was used with another snapshot
+   * Durably records that the rollout has begun, and returns `fresh` the first time.
+   * @throws `rollout.conflict` when the id was used with another pinned configuration
    */
   open({ fleet, rolloutId, snapshot }: FleetRollout & { readonly snapshot: string }): {
     readonly fresh: boolean;
-    /** When it began first. */
+    /** When the rollout first began. */
     readonly startedMs: number;
   } {
     const opened = this.#tables.change(() => {

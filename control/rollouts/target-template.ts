@@ -12,7 +12,7 @@ export interface TemplateNames {
 const placeholder = /\{([^{}]*)\}/g;
 const known: readonly string[] = ['cluster', 'member', 'host'];
 
-/** The first placeholder that means nothing, with its braces; null when all do. */
+/** The first unknown placeholder, with its braces; null if all are known. */
 export function unknownPlaceholder(target: string | InstanceUris): string | null {
   for (const text of textsOf(target)) {
     for (const [whole, name = ''] of text.matchAll(placeholder)) {

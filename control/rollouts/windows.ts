@@ -7,9 +7,9 @@ import { dayMs, hourMs, minuteMs, zoneOf } from '../../core/time/time-zone.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 export type WindowState =
-  /** Null: it never closes. */
+  /** Null if it never closes. */
   | { readonly open: true; readonly closesInMs: number | null }
-  /** Null: none opens within a year. */
+  /** Null if no window opens within a year. */
   | { readonly open: false; readonly opensInMs: number | null };
 
 interface Interval {
@@ -18,19 +18,19 @@ interface Interval {
   readonly toMs: number;
 }
 
-/** Windows repeat by the week. */
+/** Windows repeat weekly. */
 const nearDays = 9;
-/** Rules of summer time repeat by the year. */
+/** Daylight saving rules repeat yearly. */
 const farDays = 400;
 
-/** Adjacent and overlapping windows count as one. None at all: it is always open. */
+/** Adjacent and overlapping windows count as one. Without any windows, the state is always open. */
 export function windowAt(windows: readonly MaintenanceWindow[], atMs: number): WindowState {
   if (windows.length === 0) return { open: true, closesInMs: null };
   const near = stateWithin(windows, atMs, nearDays);
   return near ?? stateWithin(windows, atMs, farDays) ?? never(windows, atMs);
 }
 
-/** Null when nothing changes within so many days. */
+/** Null when nothing changes within this many days. */
 function stateWithin(
   windows: readonly MaintenanceWindow[],
   atMs: number,
@@ -38,7 +38,7 @@ function stateWithin(
 ): WindowState | null {
   const intervals = merged(windows.flatMap((window) => intervalsOf(window, atMs, days)));
   const next = intervals.find(({ toMs }) => toMs > atMs);
-  // What begins or ends in the last days may go on beyond them.
+  // A window that begins or ends in the last days may extend beyond them.
   const knownMs = atMs + (days - 2) * dayMs;
   if (next === undefined) return null;
   if (next.fromMs > atMs) {
@@ -63,7 +63,7 @@ function merged(intervals: readonly Interval[]): Interval[] {
   return union;
 }
 
-/** Those that open on the local days from two before `atMs` to so many after it. */
+/** The windows that open on the local days from two before `atMs` to the given number after it. */
 function intervalsOf(window: MaintenanceWindow, atMs: number, days: number): Interval[] {
   const zone = zoneOf(window.timeZone);
   const today = Math.floor((atMs + zone.offsetAt(atMs)) / dayMs);

@@ -1,10 +1,10 @@
 /**
- * The control plane's own store: snapshots that rollouts follow, the inventory, the audit log, API
- * tokens, results of idempotent requests, and notices. It is one SQLite database in a thread of its
+ * The control plane's own store: pinned configurations, the inventory, the audit log, API tokens,
+ * results of idempotent requests, and notifications. It is one SQLite database in a thread of its
  * own, so the caller waits neither for a commit nor for the lock of another process.
  *
- * Every change is durable when its promise resolves. Calls are done in the order in which they are
- * made. Several processes may have the store open.
+ * Every change is durable when its promise resolves. Calls run in the order in which they are made.
+ * Several processes may have the store open.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -27,7 +27,7 @@ type Asynchronous<Table> = {
     : never;
 };
 
-/** The table groups by name, each as its class says, asynchronous. */
+/** The table groups by name. Each has the methods of its class, made asynchronous. */
 export type ControlStore = {
   readonly [Name in keyof Tables]: Asynchronous<Tables[Name]>;
 } & {
@@ -40,9 +40,9 @@ export async function openControlStore({
   controlDir,
   create = true,
 }: {
-  /** Absolute; made for its owner alone. */
+  /** An absolute path. The directory is created with access for its owner only. */
   readonly controlDir: string;
-  /** False: a store that is not there is refused, not made. */
+  /** If false, a missing store is refused instead of created. */
   readonly create?: boolean;
 }): Promise<ControlStore> {
   const file = join(controlDir, 'control.db');
@@ -87,7 +87,7 @@ class StoreCalls {
       {},
       {
         get: (_target, call) =>
-          // An object with a `then` would be taken for a promise.
+          // An object with a `then` would be mistaken for a promise.
           call === 'then'
             ? undefined
             : (...args: unknown[]) => this.call(table, String(call), args),
@@ -104,7 +104,7 @@ class StoreCalls {
     return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
   }
 
-  /** Waits for what was called before. */
+  /** Waits for earlier calls to finish. */
   async close(): Promise<void> {
     if (this.#ended !== null) return;
     await this.call('store', 'close', []);

@@ -1,9 +1,9 @@
 /**
  * The control plane's own database, `<controlDir>/control.db`: SQLite in WAL mode with
- * synchronous=FULL, so that a commit is durable. Several processes may have it open: a change waits
- * for that of another one, up to {@link busyMs}. Checkpoints are in log-checkpoints.ts.
+ * synchronous=FULL, so that a commit is durable. Several processes may have it open. A change waits
+ * for another process's change, up to {@link busyMs}. Checkpoints are in log-checkpoints.ts.
  *
- * Lives in the store's thread (store-thread.ts), where a call may block. By libsql 0.5.29, which
+ * Runs in the store's thread (store-thread.ts), where a call may block. Uses libsql 0.5.29, which
  * has better-sqlite3's API.
  */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
@@ -16,12 +16,12 @@ import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { LogCheckpoints } from './log-checkpoints.ts';
 import { prepareStoreFiles } from './store-files.ts';
 
-/** A change takes a millisecond, and some more where its disk is slow. */
+/** A change takes a millisecond, or a few more on a slow disk. */
 const busyMs = 10_000;
 
 /**
- * One entry a version, in order, never changed once released. `PRAGMA user_version` counts those
- * that a database has.
+ * One entry per version, in order, never changed once released. `PRAGMA user_version` counts the
+ * entries that have been applied to a database.
  */
 const migrations: readonly string[] = [
   `
@@ -86,7 +86,9 @@ const migrations: readonly string[] = [
   `,
 ];
 
-/** No bytes: libsql takes a lone buffer for named parameters, and ends the process. */
+/**
+ * No buffers, because libsql mistakes a lone buffer for named parameters and aborts the process.
+ */
 export type Value = string | number | null;
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -97,7 +99,7 @@ export class ControlTables {
   readonly #checkpoints: LogCheckpoints;
   readonly #statements = new Map<string, Database.Statement>();
 
-  /** Makes the directory and the database where they are missing. @throws `store.unusable` */
+  /** Creates the directory and the database if they are missing. @throws `store.unusable` */
   static open(controlDir: string): ControlTables {
     const file = join(controlDir, 'control.db');
     try {
@@ -118,7 +120,8 @@ export class ControlTables {
     this.#checkpoints = new LogCheckpoints(file, db);
     try {
       this.#migrate();
-      // What another process committed and had not synced yet may be read, and acted on, here.
+      // This process may read, and act on, data that another process has committed but not yet
+      // synced.
       this.syncLog();
       syncPath(dirname(file));
       syncPath(dirname(dirname(file)));
@@ -136,7 +139,7 @@ export class ControlTables {
     syncPath(`${this.file}-wal`);
   }
 
-  /** Runs `work` as one durable change, alone among all processes. */
+  /** Runs `work` as one durable change, exclusive of all other processes. */
   change<Result>(work: () => Result): Result {
     this.#checkpoints.runIfDue();
     this.#db.exec('BEGIN IMMEDIATE');

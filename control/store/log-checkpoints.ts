@@ -19,7 +19,7 @@ import type Database from 'libsql';
 
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 
-/** A longer log is checkpointed. SQLite's own limit is the same: 1,000 pages of 4 KiB. */
+/** A log larger than this is checkpointed. SQLite's own limit is the same: 1,000 pages of 4 KiB. */
 const maxLogBytes = 4 * 1024 * 1024;
 
 export class LogCheckpoints {

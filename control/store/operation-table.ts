@@ -5,7 +5,7 @@
 import { count, countOrNull, text, textOrNull, type ControlTables } from './control-tables.ts';
 
 export type OperationState =
-  /** It is the caller's to run, and to `finish`. */
+  /** The caller must run the operation and call `finish`. */
   | { readonly kind: 'fresh' }
   | { readonly kind: 'in-progress' }
   | { readonly kind: 'other-payload' }
@@ -15,7 +15,7 @@ export interface FoundOperation {
   readonly payload: string;
   /** Milliseconds since 1970. */
   readonly begunAt: number;
-  /** Null: it has not ended. */
+  /** Null until the operation has ended. */
   readonly body: string | null;
 }
 
@@ -25,17 +25,20 @@ export interface OperationName {
   readonly key: string;
 }
 
-/** Answers with this status or a higher one do not stand for ever. */
+/** Responses with this status or a higher one are not final. */
 const firstRetried = 500;
 
 const keptMs = 24 * 60 * 60 * 1000;
 
-/** A request that is this old without an end has none: its process was killed, or has given up. */
+/**
+ * A request that is unfinished at this age never finishes, because its process was killed or gave
+ * up.
+ */
 const longestMs = 5 * 60 * 1000;
 
 export class OperationTable {
   readonly #tables: ControlTables;
-  /** Tells this process's operations from those of one that is gone. */
+  /** Distinguishes this process's operations from those of a process that is gone. */
   readonly #runner: string;
 
   constructor(tables: ControlTables, runner: string) {
@@ -43,7 +46,7 @@ export class OperationTable {
     this.#runner = runner;
   }
 
-  /** Durable before it answers `fresh`. */
+  /** Durable before it returns `fresh`. */
   begin({ principal, key, payload }: OperationName & { readonly payload: string }): OperationState {
     return this.#tables.change(() => {
       const now = Date.now();
@@ -55,7 +58,8 @@ export class OperationTable {
       );
       if (row !== null && text(row, 'payload') !== payload) return { kind: 'other-payload' };
       const status = row === null ? null : countOrNull(row, 'status');
-      // How far it came that failed for want of a server or an agent nobody knows: it is run again.
+      // It failed because a server or agent was unavailable. Its progress is unknown, so it is run
+      // again.
       if (row !== null && status !== null && status < firstRetried) {
         return { kind: 'recorded', status, body: textOrNull(row, 'body') ?? '' };
       }
@@ -74,7 +78,7 @@ export class OperationTable {
     });
   }
 
-  /** What is known of one; null where it was never begun, or is forgotten. */
+  /** Returns the operation; null if it was never begun, or has been forgotten. */
   find({ principal, key }: OperationName): FoundOperation | null {
     const row = this.#tables.one(
       'SELECT * FROM operation WHERE principal = ? AND key = ?',
@@ -89,7 +93,7 @@ export class OperationTable {
     };
   }
 
-  /** The answer that the same request gets from now on. */
+  /** Stores the response that the same request gets from now on. */
   finish(
     { principal, key }: OperationName,
     { status, body }: { readonly status: number; readonly body: string },
@@ -104,7 +108,7 @@ export class OperationTable {
     );
   }
 
-  /** Of a request that led to nothing and may be sent again with its key. */
+  /** Forgets a request that had no effect, so that it can be sent again with its key. */
   forget({ principal, key }: OperationName): void {
     this.#tables.run(
       'DELETE FROM operation WHERE principal = ? AND key = ? AND runner = ? AND status IS NULL',
@@ -115,8 +119,8 @@ export class OperationTable {
   }
 
   /**
-   * Lets those be sent again that a process before this one left in the middle. For whoever serves
-   * requests alone over this store, at its start: what was begun is found by its ids again.
+   * Allows the requests that an earlier process left unfinished to be sent again. A process that is
+   * the only server on this store calls this at startup. Work that had begun is found by its ids.
    * @returns how many there were
    */
   resolveLeft(): number {

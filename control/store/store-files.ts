@@ -1,7 +1,7 @@
 /**
- * The directory and files of the control store. They belong to the owner of the directory, also
- * where root makes them with a command such as `token create`, and nobody else can read them: they
- * hold the hashes of API tokens and who did what.
+ * The directory and files of the control store. They belong to the owner of the directory, even if
+ * root creates them with a command such as `token create`, and nobody else can read them, because
+ * they hold the hashes of API tokens and the audit log.
  */
 import { randomUUID } from 'node:crypto';
 import {
@@ -24,17 +24,17 @@ const ownerOnlyFile = 0o600;
 
 const fileNames = ['control.db', 'control.db-wal', 'control.db-shm', 'audit.head'];
 
-/** Makes the directory and an empty database where they are missing. */
+/** Creates the directory and an empty database if they are missing. */
 export function prepareStoreFiles(file: string): void {
   const directory = dirname(file);
   makeDirectory(directory);
   makeFile(file);
   chmodSync(file, ownerOnlyFile);
-  // Earlier releases left them to root.
+  // Earlier releases left these files owned by root.
   for (const name of fileNames) giveToDirectoryOwner(join(directory, name));
 }
 
-/** Gives what root has made at `path` to the owner of the directory around it. */
+/** Gives a file that root has created at `path` to the owner of its directory. */
 export function giveToDirectoryOwner(path: string): void {
   const { owner } = inheritedAccess(path, ownerOnlyFile);
   if (owner === null || lstatSync(path, { throwIfNoEntry: false })?.uid !== 0) return;
@@ -48,10 +48,10 @@ function makeDirectory(path: string): void {
 }
 
 /**
- * Before SQLite makes it with the process's own permissions; its other files follow this one, in
- * owner too. Never by opening the database itself: closing a file of it lets go of every lock that
- * this process has on it, and whoever closes it next takes the write-ahead log away under a store
- * that is open here.
+ * Creates the file before SQLite would, with the process's own permissions. SQLite's other files
+ * inherit its mode and owner. An existing database must never be opened here. Closing any
+ * descriptor of it releases all of this process's locks on it, and the next process to close the
+ * database would then delete the write-ahead log under a store that is open here.
  */
 function makeFile(file: string): void {
   if (existsSync(file)) return;

@@ -1,4 +1,4 @@
-/** What the store and its thread say to each other. */
+/** The messages between the store and its thread. */
 import type { ErrorCode } from '../../core/errors.ts';
 import type { AuditTable } from '../audit/audit-table.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
@@ -8,7 +8,7 @@ import type { RolloutTable } from '../rollouts/rollout-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { TokenTable } from './token-table.ts';
 
-/** The table groups of the store; each call of theirs is one message. */
+/** The store's table groups. Each call of their methods is one message. */
 export interface Tables {
   readonly snapshots: SnapshotTable;
   readonly inventories: InventoryTable;
@@ -38,7 +38,7 @@ export interface StoreRequest {
 
 export interface StoreFailure {
   readonly message: string;
-  /** Null for what is no error of the registry. */
+  /** Null for an error that is not in the registry. */
   readonly known: {
     readonly code: ErrorCode;
     readonly details: Readonly<Record<string, string>>;
@@ -51,6 +51,6 @@ export type StoreReply =
 
 export interface StoreThreadData {
   readonly controlDir: string;
-  /** Tells this opening's operations from those of others. */
+  /** Distinguishes the operations of this open store from those of others. */
   readonly runner: string;
 }

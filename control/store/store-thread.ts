@@ -1,4 +1,4 @@
-/** The store's thread: SQLite's calls block, and a commit waits for the disk. */
+/** The store's thread. It exists because SQLite's calls block, and a commit waits for the disk. */
 import { parentPort, workerData } from 'node:worker_threads';
 
 import { assert, QuorumshiftError, messageOf } from '../../core/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * API tokens: `qs_` and 32 random bytes in base64url. Only their SHA-256 is stored: of a secret
- * with 256 random bits it gives nothing away, and a slow hash would add nothing.
+ * API tokens: `qs_` and 32 random bytes in base64url. Only their SHA-256 is stored. It reveals
+ * nothing about a secret with 256 random bits, and a slow hash would add nothing.
  */
 import { createHash, randomBytes, randomUUID, timingSafeEqual } from 'node:crypto';
 
@@ -17,14 +17,14 @@ export interface TokenInfo {
   readonly role: Role;
   readonly createdAt: number;
   readonly createdBy: string;
-  /** Null: never. */
+  /** Null if the token never expires. */
   readonly expiresAt: number | null;
-  /** To about a minute. */
+  /** Accurate to about a minute. */
   readonly lastUsedAt: number | null;
   readonly revokedAt: number | null;
 }
 
-/** A use is written down again after so long: a request must not cost a write. */
+/** A token's use is recorded at most this often, so that not every request costs a write. */
 const lastUsedMs = 60_000;
 
 const secretPattern = /^qs_[A-Za-z0-9_-]{43}$/;
@@ -39,7 +39,7 @@ export class TokenTable {
     this.#tables = tables;
   }
 
-  /** The secret is in this answer, and nowhere else. @throws `token.exists` */
+  /** The secret is returned here, and stored nowhere. @throws `token.exists` */
   create(given: {
     readonly name: string;
     readonly role: Role;
@@ -70,13 +70,15 @@ export class TokenTable {
     });
   }
 
-  /** Newest first; revoked ones too. */
+  /** Newest first, including revoked tokens. */
   list(): TokenInfo[] {
     const rows = this.#tables.all(`SELECT ${columns} FROM token ORDER BY created_at DESC, id`);
     return rows.map(infoOf);
   }
 
-  /** By name, or by id. From its return on no process takes the token. @throws `token.unknown` */
+  /**
+   * Revokes by name or id. Once this returns, no process accepts the token. @throws `token.unknown`
+   */
   revoke(nameOrId: string): TokenInfo {
     return this.#tables.change(() => {
       const byId = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, nameOrId);
@@ -88,13 +90,13 @@ export class TokenTable {
     });
   }
 
-  /** Whose secret it is; null for none, and for one that has expired or was revoked. */
+  /** The token that has this secret; null if there is none, or if it has expired or was revoked. */
   verify(secret: string): TokenInfo | null {
     if (!secretPattern.test(secret)) return null;
     const hash = hashOf(secret);
     const row = this.#tables.one(`SELECT ${columns} FROM token WHERE hash = ?`, hash);
     if (row === null) return null;
-    // The index has compared hashes, of which time tells nothing that leads to a secret.
+    // The index compares hashes, so its timing reveals nothing that leads to a secret.
     if (!timingSafeEqual(Buffer.from(hash), Buffer.from(text(row, 'hash')))) return null;
     const token = infoOf(row);
     const now = Date.now();

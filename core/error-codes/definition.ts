@@ -8,7 +8,7 @@ export interface ErrorDefinition {
   readonly exitCode: number;
   /** What the operator does next. */
   readonly remedy: string;
-  /** The code of earlier releases, which programs may ask for. */
+  /** The code of earlier releases, which programs may check for. */
   readonly formerCode?: string;
 }
 

@@ -1,12 +1,12 @@
 /**
- * A replica that is at its target before its migration begins: the inventory is older than an
- * earlier rollout, as with each run of a schedule but the first. A rollout passes over it.
+ * Detects a replica that is already on its target, which a rollout skips. This happens when the
+ * inventory predates an earlier rollout, as in every run of a schedule but the first.
  */
 import type { ErrorCode } from '../errors.ts';
 
 const code: ErrorCode = 'replica.moved-already';
 
-/** @param findings of its preflight */
+/** @param findings the findings of the replica's preflight */
 export function isMovedAlready(findings: readonly { readonly code?: string }[]): boolean {
   return findings.some((finding) => finding.code === code);
 }

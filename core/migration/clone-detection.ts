@@ -25,7 +25,9 @@ export const callsPerRound = 8;
 /** Two rounds can show two agents; the third makes up for a round that missed one of them. */
 const leastRounds = 3;
 
-/** A round with two answers needs another one, which shows whether one replaced the other. */
+/**
+ * A round with two answers needs another round, which shows whether one agent replaced the other.
+ */
 const mostRounds = 5;
 
 /**

@@ -1,12 +1,13 @@
 /**
- * Which clusters of a fleet may begin: waves, the sliding window, machines' slots, the failure
- * budget. Pure, so that it can be tested by itself; the workflow keeps what is counted here.
+ * Decides which clusters of a fleet may begin, from the waves, the sliding window, the machines'
+ * slots and the failure budget. Pure, so that it can be tested alone. The workflow keeps the
+ * counts.
  */
 
 /** A count, or a percentage of all such as `10%`. */
 export type Share = number | string;
 
-/** Percentages have at most so many decimals that count. */
+/** The precision of percentages. Further decimals are ignored. */
 const percentScale = 1_000_000;
 
 /** Rounded up; at most all of them. */
@@ -25,7 +26,7 @@ export interface PlannedWave {
 
 /**
  * Each wave begins at least one cluster more than those before it; a wave that would begin none,
- * because all have begun, is left out. What the last one does not reach is not migrated.
+ * because all have begun, is omitted. Clusters beyond the last wave are not migrated.
  */
 export function planWaves(
   waves: readonly { readonly name?: string; readonly clusters: Share }[],
@@ -41,20 +42,20 @@ export function planWaves(
 }
 
 export interface ConcurrencyLimits {
-  /** Clusters under way on one machine, before they soak. */
+  /** The limit of clusters in progress on one machine, not counting those in their soak. */
   readonly perMachine: number;
-  /** Clusters under way at once, before they soak. */
+  /** The limit of clusters in progress at once, not counting those in their soak. */
   readonly clusters: number;
   /** Clusters that soak at once; null is no limit. */
   readonly soaking: number | null;
 }
 
-/** What takes a slot: a cluster under way, with the machines that it lies on. */
+/** A cluster in progress, which holds a slot, and the machines that it runs on. */
 export interface SlotHolder {
   readonly hosts: readonly string[];
 }
 
-/** Slots of machines and of the window, as they are taken now. */
+/** The slots of the machines and of the window that are currently taken. */
 export class Slots {
   readonly #limits: ConcurrencyLimits;
   readonly #onMachine = new Map<string, number>();
@@ -70,7 +71,9 @@ export class Slots {
     for (const holder of now.underWay) this.take(holder);
   }
 
-  /** Whoever begins will soak: so what is under way counts against the limit of soaking, too. */
+  /**
+   * Every cluster that begins will soak, so clusters in progress also count against the soak limit.
+   */
   fits({ hosts }: SlotHolder): boolean {
     const { perMachine, clusters, soaking } = this.#limits;
     if (this.#underWay >= clusters) return false;
@@ -80,7 +83,7 @@ export class Slots {
 
   take({ hosts }: SlotHolder): void {
     this.#underWay += 1;
-    // Two members on one machine are one cluster there.
+    // A cluster with two members on one machine counts once there.
     for (const host of new Set(hosts)) {
       this.#onMachine.set(host, (this.#onMachine.get(host) ?? 0) + 1);
     }
@@ -88,8 +91,8 @@ export class Slots {
 }
 
 /**
- * Those of `candidates` that may begin now, in their order. One whose machine is taken is passed
- * over, so that it does not hold up the others; candidates are bounded, so it is not for ever.
+ * The `candidates` that may begin now, in order. A cluster whose machine is busy is skipped, so
+ * that it does not delay the others. The candidates are bounded, so it is not skipped forever.
  */
 export function whoBegins<Candidate extends SlotHolder>(
   candidates: readonly Candidate[],
@@ -102,7 +105,7 @@ export function whoBegins<Candidate extends SlotHolder>(
   });
 }
 
-/** Whether so many failures forbid that another cluster begins. */
+/** Whether this many failures prevent another cluster from beginning. */
 export function isBudgetSpent(budget: Share, failures: number, total: number): boolean {
   return failures > shareOf(budget, total);
 }

@@ -1,6 +1,6 @@
 /**
- * What a migration's policy is where nothing is said: for the schema, the commands' options, and so
- * for the API and programs. Pure.
+ * The defaults of a migration's policy, for the schema and the commands' options, and thus also for
+ * the API and for programs. Pure.
  */
 export const migrationDefaults = {
   approval: 'none',

@@ -15,7 +15,7 @@ export interface CopyFinding {
 }
 
 export interface RollbackFindings extends Readonly<Record<Side, CopyFinding>> {
-  /** The side that may hold writes which the other lacks; null if no node could run on either. */
+  /** The side that may hold writes that the other lacks; null if no node could run on either. */
   readonly ranOn: Side | null;
   readonly accepted: readonly Loss[];
 }

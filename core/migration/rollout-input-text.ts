@@ -1,7 +1,7 @@
-/** What a cluster's rollout is known by: its digest is made of this. Pure. */
+/** The text whose digest identifies a cluster rollout. Pure. */
 import { canonicalJson } from '../text/canonical-json.ts';
 
-/** Canonical JSON of all but who asks: whoever does, it is the same rollout. */
+/** Canonical JSON of everything but the requester, who does not make it a different rollout. */
 export function rolloutText({
   requestedBy: _who,
   ...meant

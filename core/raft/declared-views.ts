@@ -1,4 +1,7 @@
-/** Puts what members report into the terms of the inventory, so that ids compare as text. Pure. */
+/**
+ * Converts the ids that members report to the inventory's spelling, so that they compare as text.
+ * Pure.
+ */
 import { isSameRaftId, isWitnessId } from './raft-id.ts';
 import type { RaftView } from './raft-view.ts';
 

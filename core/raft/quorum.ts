@@ -1,6 +1,7 @@
 /**
- * Whether a member of a Raft group may be put at risk now, and which is next (I14, ROLL-3). Pure:
- * from what the members say of themselves, asked one after the other, so a little apart in time.
+ * Whether a member of a Raft group may be put at risk now, and which is next (I14, ROLL-3). Pure.
+ * It uses the members' own reports, which are collected one after another and so differ slightly in
+ * time.
  */
 import { withDeclaredViews } from './declared-views.ts';
 import type { RaftView } from './raft-view.ts';
@@ -8,12 +9,15 @@ import type { RaftView } from './raft-view.ts';
 /** A member of the group, as declared and as it answers. */
 export interface SeenMember {
   readonly member: string;
-  /** How the group's configuration calls it. */
+  /** The member's id in the group's Raft configuration. */
   readonly raftId: string;
-  /** Null where it gave no answer; `problem` says why. */
+  /** Null if the member did not respond; `problem` gives the reason. */
   readonly raft: RaftView | null;
   readonly problem: string | null;
-  /** The phase in which its record is in transition; null where it is not. Runs carry this name. */
+  /**
+   * The phase in which its record is in transition, or null. Running workflows store this field
+   * name.
+   */
   readonly halfWay: string | null;
 }
 
@@ -34,7 +38,7 @@ export interface Refusal {
 
 export interface GroupHealth {
   readonly members: readonly SeenMember[];
-  /** A member that lacks more entries than this of what is committed lags. */
+  /** A member that is more than this many committed entries behind is lagging. */
   readonly maxLagEntries: number;
   /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
   readonly isLiteral?: boolean;
@@ -42,9 +46,9 @@ export interface GroupHealth {
 
 export interface Candidate {
   readonly member: string;
-  /** Its process goes on while it is moved: it answers, and counts for the group. */
+  /** Its process keeps running during the migration, so it responds and counts for the group. */
   readonly staysUp: boolean;
-  /** The rollout that asks has begun to move it: that it is in transition says nothing new. */
+  /** The requesting rollout has begun to migrate it, so it is expected to be in transition. */
   readonly isUnderWay: boolean;
 }
 
@@ -60,7 +64,7 @@ function literal(seen: SeenMember): SeenMember {
   return { ...seen, raft: { ...seen.raft, raftId: seen.raftId, witness: false } };
 }
 
-/** The leader as itself and the group's newest term say; null where none is. */
+/** The member that reports itself as leader in the group's newest term; null if there is none. */
 export function leaderOf(members: readonly SeenMember[]): SeenMember | null {
   const leader = leaderAmong(withDeclaredViews(members));
   return members.find(({ member }) => member === leader?.member) ?? null;
@@ -76,12 +80,12 @@ function leaderAmong(members: readonly SeenMember[]): SeenMember | null {
   return leaders.length === 1 ? (leaders[0] ?? null) : null;
 }
 
-/** How a member was when it was asked. */
+/** A member's health at the time of the query. */
 export interface MemberHealth {
-  /** When that was, in milliseconds since 1970; absent in what earlier releases have kept. */
+  /** The time of the query, in milliseconds since 1970. Absent in data from earlier releases. */
   readonly atMs?: number;
   readonly role: RaftView['role'] | 'unreachable';
-  /** Entries that it lacks of what is committed; null where nobody leads. */
+  /** How many committed entries it is behind; null if there is no leader. */
   readonly lag: string | null;
 }
 
@@ -91,12 +95,12 @@ export function healthOf(group: GroupHealth, { raft }: SeenMember): MemberHealth
   return { role: raft.role, lag: leader && String(lagOf(raft, leader)) };
 }
 
-/** Everything that speaks against putting `candidate` at risk now; empty: it may be. */
+/** All reasons not to put `candidate` at risk now. An empty list allows it. */
 export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly Refusal[] {
   const group = asDeclared(given);
   const others = group.members.filter(({ member }) => member !== candidate.member);
   const { isUnderWay, staysUp } = candidate;
-  // One that is stopped cannot answer.
+  // A stopped member cannot respond.
   const asked = isUnderWay && !staysUp ? others : group.members;
   const leader = leaderAmong(asked);
   const refusals: Refusal[] = asked.flatMap((seen) => ofMember(seen, leader, group));
@@ -118,7 +122,7 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
   return refusals;
 }
 
-/** What speaks against one member. */
+/** The refusals that concern one member. */
 function ofMember(
   { member, raft, problem, raftId }: SeenMember,
   leader: SeenMember | null,
@@ -155,7 +159,7 @@ function ofMember(
   return found;
 }
 
-/** The group's own configuration names the very members that were declared. */
+/** Checks that the group's Raft configuration names exactly the declared members. */
 function ofConfiguration(leader: SeenMember, members: readonly SeenMember[]): Refusal[] {
   const configured = new Set(leader.raft?.members.map(({ raftId }) => raftId));
   const declared = new Set(members.map(({ raftId }) => raftId));
@@ -175,7 +179,7 @@ interface Risk {
   readonly candidate: Candidate;
 }
 
-/** Why the rest would be no healthy majority; null when it is one. */
+/** Why the other members would not be a healthy majority; null if they would. */
 function quorumWithout({ group, leader, candidate }: Risk): string | null {
   const voters = votersOf(leader);
   const healthy = group.members.filter(
@@ -185,7 +189,7 @@ function quorumWithout({ group, leader, candidate }: Risk): string | null {
     ({ member, halfWay }) => member !== candidate.member && halfWay === null,
   );
   const majority = Math.floor(voters.size / 2) + 1;
-  // A group of one or two stands no loss, moved or not: it is enough that nothing of it stops.
+  // A group of one or two never tolerates a loss, so it is enough that no member stops.
   const counted = candidate.staysUp && voters.size <= 2 ? healthy : rest;
   if (counted.length >= majority) return null;
   return `without ${candidate.member} there are ${rest.length} healthy voters of ${voters.size}, and ${majority} are needed`;
@@ -233,13 +237,13 @@ function atRisk(member: string, phase: string): Refusal {
   return { kind: 'at-risk', member, reason: `it is in transition, in phase ${phase}` };
 }
 
-/** Of what the leader has committed, how much the other has not applied or does not hold. */
+/** How many of the leader's committed entries the other member has not applied or does not hold. */
 function lagOf(raft: RaftView, leader: RaftView): bigint {
   const held = min(BigInt(raft.lastIndex), BigInt(raft.appliedIndex));
   return max(0n, BigInt(leader.commitIndex) - held);
 }
 
-/** Learners, then `first`, then the others by name, the leader last, whatever. */
+/** Learners, then `first`, then the others by name. The leader is always last. */
 export function orderOf(
   group: GroupHealth,
   { pending, first }: { readonly pending: readonly string[]; readonly first: readonly string[] },
@@ -264,9 +268,9 @@ function compare(a: readonly number[], b: readonly number[]): number {
 }
 
 /**
- * Who is to lead before `member` is put at risk: a voter that has been moved, caught up; where
- * none has been, any that has; never a witness. Null: nothing is to be done, as `member` does not
- * lead, or is the only voter with data.
+ * Who should lead before `member` is put at risk: a caught-up voter that has been migrated or, if
+ * none has been, any caught-up voter, but never a witness. Null if no transfer is needed, because
+ * `member` is not the leader or is the only voter with data.
  */
 export function successorOf(
   given: GroupHealth,

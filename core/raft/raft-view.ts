@@ -1,4 +1,4 @@
-/** What one member of a Raft group says of itself and its group. Pure. */
+/** A Raft member's own report of its state and its group. Pure. */
 
 export type RaftRole = 'leader' | 'follower' | 'learner' | 'candidate' | 'unknown';
 
@@ -10,7 +10,7 @@ export interface RaftView {
   readonly witness?: boolean;
   readonly role: RaftRole;
   readonly term: string;
-  /** Raft id of the leader it follows, itself included; null where it knows none. */
+  /** Raft id of the leader it follows, itself included; null if it knows of none. */
   readonly leader: string | null;
   readonly commitIndex: string;
   readonly appliedIndex: string;

@@ -1,4 +1,4 @@
-/** What the states of a workflow's run on the server come to. */
+/** Maps the server's statuses of a workflow run to run states. */
 
 export type RunState = 'running' | 'completed' | 'failed' | 'cancelled' | 'terminated' | 'other';
 
@@ -12,7 +12,7 @@ const states = {
   TERMINATED: 'terminated',
   CONTINUED_AS_NEW: 'running',
   TIMED_OUT: 'failed',
-  /** By an operator of the server: the run is open, and goes on once it is unpaused. */
+  /** Paused by an operator of the server. The run is open, and continues once it is unpaused. */
   PAUSED: 'running',
 } as const satisfies Record<string, RunState>;
 

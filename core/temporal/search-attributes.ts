@@ -1,6 +1,6 @@
 /**
- * What migrations can be found by in Temporal, each a Keyword. `quorumshift dev` registers them; a
- * migration starts without those that a namespace does not have.
+ * The search attributes of migrations in Temporal, each a Keyword. `quorumshift dev` registers
+ * them; a migration starts without those that a namespace does not have.
  */
 export const searchAttributeNames = [
   'QuorumshiftFleet',

@@ -1,6 +1,6 @@
 /**
- * An instance as people read it and type it again: by the short URI that commands take. Records
- * hold its three URIs, and `local` has them below one directory.
+ * Formats an instance as the short URI that commands accept, so that people can type it again.
+ * Records hold an instance's three URIs, which `local` keeps below one directory.
  */
 interface Places {
   readonly log: string;
@@ -15,7 +15,7 @@ export function instanceText({ log, meta, snapshot, groupId }: Places): string {
   return isWhole && groupId === undefined ? short : log;
 }
 
-/** The same, where only its log is known, if it is one of these instances. */
+/** The same for an instance of which only the log is known, if it is one of these instances. */
 export function instanceAt(log: string, among: readonly Places[]): string {
   const found = among.find((uris) => uris.log === log);
   return found === undefined ? log : instanceText(found);

@@ -1,9 +1,9 @@
 /**
  * The difference of two JSON values as a JSON Patch (RFC 6902) of `add`, `remove` and `replace`.
- * Whoever has the first value needs only that to have the second one.
+ * The first value and the patch yield the second value.
  *
- * Packages for it compare lists by position, or each item with each: either is too much for a
- * thousand clusters, of which one begins or ends every second.
+ * Existing packages compare lists by position, or every item with every other. Either is too costly
+ * for a thousand clusters, of which one begins or ends every second.
  */
 
 export type JsonPatch = readonly JsonOperation[];
@@ -14,7 +14,7 @@ type JsonOperation =
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Items of a list that have the same of these are the same item, changed. */
+/** Two list items that agree in these fields are versions of the same item. */
 const naming = ['kind', 'name', 'cluster', 'member', 'migrationId', 'closedAt'] as const;
 
 export function patchBetween(before: unknown, after: unknown): JsonPatch {
@@ -24,8 +24,8 @@ export function patchBetween(before: unknown, after: unknown): JsonPatch {
 }
 
 /**
- * The second value, from the first and their patch. Only what has changed is new in it: the first
- * one stays as it is, and whoever shows a part sees by its identity whether it is another.
+ * Computes the second value from the first and the patch. The first is not modified, and unchanged
+ * parts are shared, so a view can detect a change by object identity.
  */
 export function applyPatch(value: unknown, patch: JsonPatch): unknown {
   const root = { value };
@@ -48,7 +48,7 @@ export function applyPatch(value: unknown, patch: JsonPatch): unknown {
 
 interface Place {
   readonly path: string;
-  /** Of the whole value, as far as it is compared. */
+  /** The patch of the whole value, so far. */
   readonly patch: JsonOperation[];
 }
 
@@ -71,8 +71,8 @@ function compareObjects({ path, patch }: Place, before: JsonObject, after: JsonO
 }
 
 /**
- * Walks both lists once. Where they differ, an item is new or gone, or one of two has moved: then
- * the one that moved further is taken out, and added at its new place.
+ * Walks both lists once. Where they differ, an item is new or gone, or one of two has moved. The
+ * item that moved further is then removed, and added at its new position.
  */
 function compareLists(
   { path, patch }: Place,

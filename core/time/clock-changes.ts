@@ -1,12 +1,12 @@
 /**
- * What becomes of a cron expression's runs where clocks are set. A time that a clock leaves out has
- * no run. Of one that it shows twice the Temporal server takes the second alone where the zone is
- * ahead of UTC, and both where it is behind: its `time.Date` (Go) first reads the time as UTC.
+ * The effect of clock changes on a cron expression's runs. A run at a skipped time does not happen.
+ * At a repeated time, the Temporal server runs only at the second occurrence if the zone is ahead
+ * of UTC, and at both if it is behind, because its `time.Date` (Go) first reads the time as UTC.
  */
 import type { Cron } from './cron.ts';
 import { dayMs, hourMs, minuteMs, zoneOf } from './time-zone.ts';
 
-/** Rules of summer time repeat by the year. */
+/** Daylight saving rules repeat yearly. */
 const aheadDays = 366;
 
 /** A sentence for each change within a year that a run falls into. */
@@ -22,7 +22,7 @@ export function clockChangeNotes(
     const fromMs = nowMs + day * dayMs;
     const before = zone.offsetAt(fromMs);
     const after = zone.offsetAt(fromMs + dayMs);
-    // Lord Howe Island sets them by half an hour, which moves a run but leaves none out.
+    // Lord Howe Island shifts its clocks by half an hour, which moves a run but skips none.
     if (Math.abs(after - before) < hourMs) continue;
     const setMs = zone.changeWithin(fromMs, fromMs + dayMs);
     const [first, end] = [setMs + Math.min(before, after), setMs + Math.max(before, after)];

@@ -1,7 +1,8 @@
 /**
  * Cron expressions as cron itself reads them (crontab(5)): five fields, or a word such as `@daily`.
- * The Temporal server takes more, and reads some of it otherwise: its day fields must both match,
- * `#` begins a comment, a sixth field is the year, `5/15` goes on to the end of the field.
+ * The Temporal server accepts more, and reads some expressions differently: its day fields must
+ * both match, `#` begins a comment, a sixth field is the year, `5/15` continues to the end of the
+ * field.
  */
 
 interface Field {
@@ -28,7 +29,7 @@ const fields: readonly Field[] = [
 
 const hoursOfDay = 24;
 
-/** Names may be cut to this. */
+/** Names may be abbreviated to this length. */
 const leastLetters = 3;
 
 const words: Readonly<Record<string, string>> = {
@@ -42,9 +43,12 @@ const words: Readonly<Record<string, string>> = {
 };
 
 export interface Cron {
-  /** What makes the server run when cron would: where cron takes either day field, one for each. */
+  /**
+   * The expressions that make the server run when cron would. If cron matches either day field,
+   * there is one expression for each.
+   */
   readonly forServer: readonly string[];
-  /** Whether it runs in each hour that a clock shows, so that setting it leaves no run out. */
+  /** Whether it runs every hour, so that a clock change skips no run. */
   readonly isHourly: boolean;
   /** Whether it runs in the minute that a clock shows; local time as if it were UTC. */
   readonly runsAt: (localMs: number) => boolean;
@@ -82,7 +86,7 @@ export function parseCron(text: string): Cron | string {
   return { forServer, isHourly: inHours.size === hoursOfDay, runsAt };
 }
 
-/** How the server runs an expression that it was given as it stands; null where cron does, too. */
+/** How the server would run the unmodified expression; null if that is the same as cron. */
 export function serverDifference(expression: string): string | null {
   const cron = parseCron(expression);
   if (typeof cron === 'string') return cron;
@@ -96,7 +100,7 @@ function daysIn(month: number): number {
   return new Date(Date.UTC(2000, month, 0)).getUTCDate();
 }
 
-/** What the server would understand, but not as cron. */
+/** Finds syntax that the server would accept but read differently from cron. */
 function oddity(expression: string, count: number): string | null {
   if (expression.includes('#')) return 'the text after "#" is a comment and is ignored';
   if (expression.startsWith('@every')) {

@@ -1,10 +1,10 @@
-/** What clocks on the wall show in a time zone, and when they are set. */
+/** Wall-clock time in a time zone, and its clock changes. */
 
 export const minuteMs = 60_000;
 export const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
 
-/** No place is further from UTC, either way. */
+/** The largest offset from UTC, in either direction. */
 const furthestMs = 16 * hourMs;
 
 /** The clocks of one time zone. Local times are milliseconds as if they were UTC. */
@@ -46,7 +46,7 @@ class TimeZone {
     return local - before < setMs ? local - before : Math.max(setMs, local - after);
   }
 
-  /** When the clock is set, once between these two. */
+  /** The moment of the clock change, given that there is one between these two times. */
   changeWithin(fromMs: number, toMs: number): number {
     const before = this.offsetAt(fromMs);
     let [beforeMs, afterMs] = [fromMs, toMs];
@@ -61,7 +61,7 @@ class TimeZone {
 
 const zones = new Map<string, TimeZone>();
 
-/** Making one takes a millisecond. */
+/** Cached, because creating a zone takes a millisecond. */
 export function zoneOf(name: string): TimeZone {
   let zone = zones.get(name);
   if (zone === undefined) {

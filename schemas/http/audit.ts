@@ -9,7 +9,7 @@ const moment = z.iso.datetime();
 const filters = {
   by: text.exactOptional(),
   action: text.exactOptional(),
-  /** With what lies below it: `cluster/kv`; `replica/kv` has its members. */
+  /** Includes the subjects below it: `cluster/kv`; `replica/kv` includes its members. */
   subject: text.exactOptional(),
   since: moment.exactOptional().describe('only lines written at or after this time'),
   until: moment.exactOptional().describe('only lines written before this time'),
@@ -43,9 +43,12 @@ export const auditPageSchema = pageOf(auditEntrySchema).meta({ id: 'AuditPage' }
 export const auditVerificationSchema = z
   .object({
     whole: z.boolean(),
-    /** Lines that follow each other from the first one. */
+    /** The number of lines that form an unbroken chain from the first. */
     lines: z.number().int(),
-    /** Of the last of them: keep it elsewhere, to show later that nothing was written anew. */
+    /**
+     * The hash of the last of these lines. Keep it elsewhere to prove later that nothing was
+     * rewritten.
+     */
     hash: z.string(),
     /** Every line that does not follow the one before it; null if the log is complete. */
     problem: z.string().nullable(),

@@ -1,4 +1,4 @@
-/** Machines and their agents: what the inventory says of them, and what they say themselves. */
+/** Machines and their agents, as the inventory describes them and as they report themselves. */
 import { z } from 'zod';
 
 import { phaseNames } from '../../core/phases.ts';
@@ -22,7 +22,7 @@ const agentSchema = z
 const hostedReplicaSchema = z
   .object({
     replica: replicaNameSchema,
-    /** Null: a directory without a record. */
+    /** Null for a directory without a record. */
     primary: z.object({ log: z.string(), parkedTag: z.string().nullable() }).nullable(),
     uris: instanceUrisSchema
       .exactOptional()
@@ -36,12 +36,12 @@ const hostedReplicaSchema = z
 export const hostSchema = z
   .object({
     host: z.string(),
-    /** Null where it gave no answer within 5 s; `problem` says why. */
+    /** Null if the agent did not respond within 5 s; `problem` gives the reason. */
     agent: agentSchema.nullable(),
     problem: z.string().nullable(),
-    /** That its state directory knows; null where it gave no answer. */
+    /** The replicas in its state directory; null if the agent did not respond. */
     replicas: z.array(hostedReplicaSchema).nullable(),
-    /** That the present inventory places here. */
+    /** The replicas that the current inventory places on this machine. */
     declared: z.array(replicaNameSchema),
   })
   .meta({ id: 'Host' });

@@ -18,7 +18,7 @@ export const revisionParamsSchema = z.strictObject({
   revision: z.coerce.number().int().min(1).max(Number.MAX_SAFE_INTEGER),
 });
 
-/** With everything filled in. */
+/** With all defaults filled in. */
 export const declaredInventorySchema = z
   .object({
     version: z.literal(1),
@@ -45,7 +45,7 @@ export const storedInventorySchema = z
   .object({ ...revisionFields, inventory: declaredInventorySchema })
   .meta({ id: 'StoredInventory' });
 
-/** Names of clusters, between two inventories. */
+/** The names of the clusters that differ between two inventories. */
 export const inventoryDifferenceSchema = z
   .object({
     added: z.array(z.string()),
@@ -59,19 +59,19 @@ export const putInventoryOperationSchema = operationOf(
   z.object({
     /** Null for a dry run. */
     revision: revisionSchema.nullable(),
-    /** Against the one before. */
+    /** The difference from the previous revision. */
     difference: inventoryDifferenceSchema,
   }),
 );
 
-/** Against what the agents report that their machines hold. */
+/** A comparison with the replicas that the agents report. */
 export const compareInventoryOperationSchema = operationOf(
   'CompareInventoryOperation',
   z.object({
     revision,
     /** Machines that gave no answer. */
     away: z.array(z.string()),
-    /** How many there are of those that contradict the inventory. */
+    /** How many of the differences contradict the inventory. */
     contradictions: z.number().int(),
     differences: z
       .array(
@@ -97,6 +97,6 @@ export const compareInventoryOperationSchema = operationOf(
 );
 
 export const revisionDifferenceFilterSchema = z.strictObject({
-  /** Absent: the present one. */
+  /** Defaults to the current revision. */
   to: z.coerce.number().int().min(1).max(Number.MAX_SAFE_INTEGER).exactOptional(),
 });

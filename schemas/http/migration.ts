@@ -23,7 +23,7 @@ const instanceSchema = z.union([z.string().min(1).max(2048), instanceUrisSchema]
 
 export const startMigrationSchema = z
   .strictObject({
-    /** Absent: made from the operation's id. */
+    /** By default, derived from the operation id. */
     migrationId: migrationInputSchema.shape.migrationId.exactOptional(),
     replica: replicaNameSchema,
     host: nameSchema.describe('machine whose agent serves the replica'),
@@ -31,9 +31,12 @@ export const startMigrationSchema = z
     source: instanceSchema,
     target: instanceSchema,
     policy: migrationPolicySchema.prefault({}),
-    /** Null: live where a storage host serves it, else stopped. `binary`: target is source. */
+    /**
+     * If null, live if a storage host serves the replica, else stopped. For `binary`, target is
+     * source.
+     */
     mode: migrationModeSchema.nullable().default(null),
-    /** You answer for the group, and why: its lease is not waited for. */
+    /** Skips the group's lease. You take responsibility for the group, and give the reason. */
     standalone: z
       .strictObject({ note: z.string().max(500) })
       .nullable()
@@ -44,7 +47,7 @@ export const startMigrationSchema = z
 
 export const replicaParamsSchema = replicaNameSchema;
 
-/** Of every list of workflows. */
+/** The filters of every list of workflows. */
 export const runFilterFields = {
   state: z.enum(['running', 'completed', 'failed', 'cancelled', 'terminated']).exactOptional(),
   limit: limitSchema,
@@ -57,7 +60,7 @@ export const migrationFilterSchema = z.strictObject({
 });
 
 export const approveMigrationSchema = z.strictObject({
-  /** The very proof that the status shows. */
+  /** Exactly the proof that the status shows. */
   proof: z.strictObject({ digest, generation: count.max(Number.MAX_SAFE_INTEGER) }),
   reason: reasonSchema.exactOptional(),
 });
@@ -97,7 +100,7 @@ const bindingViewSchema = z
     proof: proofNameSchema.nullable(),
     primary: z.object({ log: z.string(), parkedTag: z.string().nullable() }),
     rollingBack: z.boolean(),
-    /** The migration that ended last; absent in histories of before. */
+    /** The migration that ended last; absent in older histories. */
     lastEnded: z.string().nullable().exactOptional(),
   })
   .meta({ id: 'BindingView', description: "what the workflow knows of the machine's record" });
@@ -109,7 +112,7 @@ export const findingSchema = z
     measured: z.string(),
     limit: z.string(),
     remedy: z.string(),
-    /** The error's, where it failed with one. */
+    /** The error code, if it failed with one. */
     code: z.string().exactOptional(),
   })
   .meta({
@@ -127,7 +130,7 @@ const stepResultSchema = z
   })
   .meta({ id: 'StepResult' });
 
-/** Of a replica's migration; rollouts have more. */
+/** Why a replica's migration may wait. Rollouts have more reasons. */
 export const waitingKinds = [
   'paused',
   'approval',
@@ -172,7 +175,7 @@ export const migrationSchema = z
     ...migrationRunFields,
     /** Null when no control worker answered within 2 s, or the history is gone. */
     status: migrationStatusSchema.nullable(),
-    /** Of the bulk step under way, from its last heartbeat. */
+    /** The progress of the running bulk step, from its last heartbeat. */
     progress: z
       .object({
         phase,
@@ -199,7 +202,10 @@ export const migrationSchema = z
   })
   .meta({ id: 'Migration' });
 
-/** What the workflow knows of the proof that a cutover rests on; its file is on the machine. */
+/**
+ * What the workflow knows of the proof that a cutover relies on. The proof's file is on the
+ * machine.
+ */
 export const migrationProofSchema = z
   .object({
     replica: replicaNameSchema,
@@ -239,5 +245,5 @@ export const planOperationSchema = operationOf('PlanOperation', planSchema);
 
 export type StartMigration = z.infer<typeof startMigrationSchema>;
 export type MigrationStatus = z.infer<typeof migrationStatusSchema>;
-/** Why nothing moves, and since when. */
+/** Why nothing is progressing, and since when. */
 export type Waiting = z.infer<typeof waitingSchema>;

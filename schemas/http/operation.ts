@@ -1,4 +1,4 @@
-/** A change that was asked of the API: where it stands, and what came of it. */
+/** A change that was requested through the API, with its status and outcome. */
 import { z } from 'zod';
 
 import { lossNames } from '../../core/migration/losses.ts';
@@ -11,7 +11,7 @@ const operationFields = {
   action: z.string(),
   /** `replica/<cluster>/<member>`, `cluster/<name>`, `fleet/<name>`, … */
   subject: z.string(),
-  /** Name and id of the token that asked for it. */
+  /** Name and id of the token that requested it. */
   by: z.string(),
   state: z.enum(['running', 'done', 'failed']),
   createdAt: z.string(),
@@ -37,14 +37,14 @@ export const acceptedSchema = z
   .object({
     /** False if this operation had arrived before. */
     fresh: z.boolean(),
-    /** Of a rollback: the migration is paused, and takes no step back before it is resumed. */
+    /** For a rollback: the migration is paused, and does not roll back until it is resumed. */
     paused: z.boolean().exactOptional(),
   })
   .meta({ id: 'Accepted' });
 
 export const steeringSchema = operationOf('SteeringOperation', acceptedSchema);
 
-/** Why; it goes into the audit log. */
+/** The reason, which is written to the audit log. */
 export const reasonSchema = z.string().min(1).max(500);
 
 export const mayReasonSchema = z.strictObject({ reason: reasonSchema.exactOptional() });

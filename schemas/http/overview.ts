@@ -1,4 +1,4 @@
-/** What is under way in all, and who asks, as the HTTP API shows them. */
+/** Everything in progress, and the caller's identity, as the HTTP API shows them. */
 import { z } from 'zod';
 
 import { roles } from '../../core/roles.ts';

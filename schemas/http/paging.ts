@@ -23,7 +23,7 @@ export function pageOf<Item extends z.ZodType>(item: Item) {
   });
 }
 
-/** `?dryRun=true`: what would be done, and nothing is. */
+/** `?dryRun=true` reports what would be done, and changes nothing. */
 export const dryRunSchema = z.object({
   dryRun: z.enum(['true', 'false']).default('false'),
 });

@@ -1,4 +1,4 @@
-/** What the HTTP API answers instead of what was asked for (RFC 9457). */
+/** The error responses of the HTTP API (RFC 9457). */
 import { z } from 'zod';
 
 /** A field or parameter that is wrong. */

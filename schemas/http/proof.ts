@@ -18,7 +18,7 @@ export const proofParamsSchema = z.strictObject({
 
 export const proofPageSchema = z
   .object({
-    /** The machine that keeps them: the one that the replica lies on. */
+    /** The replica's machine, which keeps the files. */
     host: z.string(),
     items: z.array(
       z.object({
@@ -39,7 +39,7 @@ export const proofPageSchema = z
   })
   .meta({ id: 'ProofPage' });
 
-/** Its file as it is on the machine: `quorumshift verify --proof` takes it. */
+/** The proof's file as stored on the machine. `quorumshift verify --proof` accepts it. */
 export const proofAnswerSchema = z.union([
   proofSchema.meta({ id: 'Proof' }),
   equivalenceReportSchema.meta({ id: 'EquivalenceReport' }),

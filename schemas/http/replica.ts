@@ -1,4 +1,4 @@
-/** What a replica's machine says of it: its journal, and how fast it writes. */
+/** A replica's journal and write latency, as its machine reports them. */
 import { z } from 'zod';
 
 export const journalFilterSchema = z.strictObject({

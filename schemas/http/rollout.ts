@@ -28,27 +28,27 @@ export const rolloutFilterSchema = z.strictObject(runFilterFields);
 
 export const startClusterSchema = z
   .strictObject({
-    /** Of the present inventory. */
+    /** A cluster of the current inventory. */
     cluster: nameSchema,
-    /** Absent: made from the operation's id. */
+    /** By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
     policy: rolloutPolicySchema,
     reason: reasonSchema.exactOptional(),
   })
   .meta({ id: 'StartCluster' });
 
-/** Which clusters of the present inventory; all when nothing is said. */
+/** Selects clusters of the current inventory; by default all of them. */
 export const selectionSchema = z.strictObject({
   /** In this order. */
   clusters: z.array(nameSchema).min(1).max(10_000).exactOptional(),
-  /** Those that have all of these. */
+  /** Only clusters that have all of these labels. */
   labels: z.record(nameSchema, z.string().max(256)).exactOptional(),
 });
 
 export const startFleetSchema = z
   .strictObject({
     fleet: nameSchema,
-    /** Absent: made from the operation's id. */
+    /** By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
     policy: rolloutPolicySchema,
     selection: selectionSchema.prefault({}),
@@ -65,7 +65,7 @@ export const skipClusterSchema = z.strictObject({
   reason: reasonSchema.exactOptional(),
 });
 export const rollbackClusterSchema = z.strictObject({
-  /** Null: all that have moved, the newest first. */
+  /** If null, all members that have moved, the newest first. */
   member: nameSchema.nullable().default(null),
   reason: reasonSchema,
 });
@@ -91,7 +91,7 @@ const refusalSchema = z
 
 const memberSizeSchema = z.object({ mode: migrationModeSchema, entries: z.string(), bytes: count });
 
-/** Of a replica's migration, told to the rollout that coordinates it. */
+/** The report that a replica's migration sends to the rollout that coordinates it. */
 const memberReportSchema = z.object({
   member: z.string(),
   migrationId: z.string(),
@@ -100,9 +100,9 @@ const memberReportSchema = z.object({
   phase: z.enum(phaseNames).nullable(),
   rollingBack: z.boolean(),
   waiting: waitingSchema.nullable(),
-  /** What a cutover would rest on. */
+  /** The proof that a cutover would rely on. */
   proof: proofNameSchema.nullable(),
-  /** What the last probe or comparison found; null: it is well. Absent in reports of before. */
+  /** The problem that the last probe or comparison found, or null. Absent in older reports. */
   soakProblem: z.string().nullable().exactOptional(),
   outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
   reason: z.string().nullable(),
@@ -155,7 +155,7 @@ const memberStatusSchema = z
     report: memberReportSchema.nullable(),
     size: memberSizeSchema.nullable(),
     reason: z.string().nullable(),
-    /** At the last check of the group in its present phase; null before. */
+    /** The state at the last check of the group in its current phase; null before that check. */
     standing: z
       .object({
         role: z.enum(['leader', 'follower', 'learner', 'candidate', 'unknown', 'unreachable']),
@@ -195,7 +195,7 @@ export const clusterSchema = z
     ...clusterRunFields,
     /** Null when no control worker answered within 2 s, or the history is gone. */
     status: clusterStatusSchema.nullable(),
-    /** Of the members that are open, as they say themselves. */
+    /** The members' open migrations, as they report themselves. */
     migrations: z.array(migrationSchema),
     failure: z.string().nullable(),
   })
@@ -265,7 +265,7 @@ const fleetStatusSchema = z
         total: count,
         outcome: rolloutOutcome.nullable(),
         reason: z.string().nullable(),
-        /** It, or a member under way, stands still until it is resumed. */
+        /** The cluster, or a member in progress, is paused until it is resumed. */
         paused: z.boolean().exactOptional(),
         /** Counted from 0. */
         wave: count.exactOptional(),

@@ -13,7 +13,7 @@ export const createScheduleSchema = z
   .strictObject({
     ...fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true }).shape,
     policy: rolloutPolicySchema,
-    /** Of the inventory that is present when the schedule is made. */
+    /** Selects from the inventory that is current when the schedule is created. */
     selection: selectionSchema.prefault({}),
     reason: reasonSchema.exactOptional(),
   })
@@ -37,7 +37,7 @@ export const scheduleSchema = z
     running: z.number().int(),
     missed: z.number().int(),
     skipped: z.number().int(),
-    /** Where it runs otherwise than its cron expressions say. */
+    /** Notes on where the schedule deviates from its cron expressions. */
     notes: z.array(z.string()).exactOptional(),
   })
   .meta({ id: 'Schedule' });

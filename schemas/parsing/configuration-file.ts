@@ -1,11 +1,14 @@
-/** Reads a process's own configuration file: YAML, which JSON is too. */
+/** Reads a process's own configuration file, in YAML or JSON. */
 import type { z } from 'zod';
 
 import { fail, messageOf } from '../../core/errors.ts';
 import { readText, unreadableFile } from './text-file.ts';
 import { checkYaml, problemText } from './yaml-file.ts';
 
-/** @throws `file.unreadable`; `config.invalid` saying where which field is wrong, and how */
+/**
+ * @throws `file.unreadable`; `config.invalid` with the position of the invalid field and its
+ *   problem
+ */
 export async function readConfiguration<Config>(
   file: string,
   schema: z.ZodType<Config>,

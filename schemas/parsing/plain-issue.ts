@@ -1,6 +1,6 @@
 /**
- * What is wrong with a value that somebody wrote, in words that follow its name: "members is
- * missing: it must be an object". A schema's own words go first.
+ * Describes what is wrong with a user's value, in words that follow its name: "members is missing:
+ * it must be an object". A schema's own message takes precedence.
  */
 import type { z } from 'zod';
 
@@ -24,7 +24,7 @@ const formats: Readonly<Record<string, string>> = {
 /** For `schema.safeParse(value, inPlainWords)`. */
 export const inPlainWords = { error: plainIssue };
 
-/** Undefined: the package's own words will do. */
+/** Returns undefined if the package's own message is good enough. */
 function plainIssue(issue: z.core.$ZodRawIssue): string | undefined {
   const must = requirementOf(issue);
   if (must === undefined) return undefined;
@@ -65,7 +65,8 @@ function requirementOf(issue: z.core.$ZodRawIssue): string | undefined {
       return format === undefined ? undefined : `be ${format}`;
     }
     case 'invalid_union': {
-      // Of objects that a key tells apart; without, what is wrong with each alternative is said.
+      // For a union that a key discriminates. Without such a key, each alternative's problem is
+      // reported.
       const { options } = issue;
       if (!Array.isArray(options)) return undefined;
       return `be one of ${options.map((value) => JSON.stringify(value)).join(', ')}`;

@@ -1,16 +1,16 @@
-/** Finds a key that an object of a JSON text has twice; `JSON.parse` keeps the last in silence. */
+/** Finds a duplicate key in an object of a JSON text. `JSON.parse` silently keeps the last. */
 
-/** An object or array that is open, and where in it the text is. */
+/** An open object or array, and the current position in it. */
 interface Level {
-  /** Null: an array. */
+  /** Null for an array. */
   readonly keys: Set<string> | null;
   at: string | number;
 }
 
-/** The path of the first one, null when there is none. The text must be valid JSON. */
+/** The path of the first duplicate; null when there is none. The text must be valid JSON. */
 export function repeatedKey(json: string): (string | number)[] | null {
   const levels: Level[] = [];
-  /** Whether a text that begins here is a key. */
+  /** Whether a string that begins here is a key. */
   let isKey = false;
   for (let i = 0; i < json.length; i += 1) {
     const level = levels.at(-1);
@@ -48,7 +48,7 @@ export function repeatedKey(json: string): (string | number)[] | null {
   return null;
 }
 
-/** Behind its closing quote. */
+/** The offset after the string's closing quote. */
 function endOfText(json: string, start: number): number {
   let end = start + 1;
   while (json[end] !== '"') end += json[end] === '\\' ? 2 : 1;

@@ -1,7 +1,7 @@
 /**
  * Text of files that people write: UTF-8, or UTF-16 as Windows saves it. The first bytes say which,
- * by the table of YAML 1.2.2, section 5.2. Other encodings are refused: read as UTF-8 they would
- * change names and paths without a word.
+ * by the table of YAML 1.2.2, section 5.2. Other encodings are refused, because reading them as
+ * UTF-8 would silently change names and paths.
  */
 import { isUtf8 } from 'node:buffer';
 import { open, readFile, stat } from 'node:fs/promises';
@@ -21,7 +21,7 @@ export interface TextFile {
   readonly encoding: TextEncoding;
 }
 
-/** @throws Error with the file system's own reason, or why the bytes are no text */
+/** @throws Error with the file system's own reason, or why the bytes are not text */
 export async function readText(path: string): Promise<string> {
   return (await readTextFile(path)).text;
 }
@@ -34,8 +34,8 @@ export async function readTextFile(path: string): Promise<TextFile> {
 }
 
 /**
- * The lines of a file of any size, without its byte-order mark. Bytes that are no text become
- * U+FFFD: whoever checks the lines finds where.
+ * The lines of a file of any size, without its byte-order mark. Invalid bytes become U+FFFD, so
+ * that the caller's check of the lines can locate them.
  */
 export async function* textLines(path: string): AsyncGenerator<string> {
   const file = await open(path, 'r');
@@ -56,7 +56,7 @@ export async function* textLines(path: string): AsyncGenerator<string> {
   }
 }
 
-/** What the system refused, as an error of the registry; null where the text itself is at fault. */
+/** Converts a system error to a registry error; null if the text itself is at fault. */
 export function unreadableFile(file: string, cause: unknown): QuorumshiftError | null {
   if (!(cause instanceof Error) || !('syscall' in cause)) return null;
   const missing = 'code' in cause && cause.code === 'ENOENT';
@@ -64,7 +64,7 @@ export function unreadableFile(file: string, cause: unknown): QuorumshiftError |
   return fail('file.unreadable', { file, reason }, { cause });
 }
 
-/** @throws Error saying where the text is not what its first bytes promise */
+/** @throws Error saying where the text does not match the encoding that its first bytes indicate */
 export function decodeText(bytes: Buffer): TextFile {
   const encoding = encodingOf(bytes);
   if (encoding === 'utf-32') throw new Error('it is UTF-32: save it as UTF-8');
@@ -94,7 +94,7 @@ function encodingOf(bytes: Buffer): TextEncoding | 'utf-32' {
   return 'utf-8';
 }
 
-/** Names the first byte that is none, by line: no character of UTF-8 goes beyond its line. */
+/** Names the line of the first invalid byte. A UTF-8 character never spans lines. */
 function notUtf8(bytes: Buffer): string {
   let line = 1;
   let rest = bytes;

@@ -1,15 +1,15 @@
 /**
- * A YAML document's content as plain values. Aliases share what they name; what a document would
- * hold with all of them written out is counted, and bounded: a few lines of aliases can stand for
- * more than any memory holds. (The package's own conversion looks each alias up by a walk over the
- * whole document: minutes, for a file of some ten thousand.)
+ * Converts a YAML document to plain values. Aliases share the value that they name. The size of the
+ * document with all aliases expanded is counted and limited, because a few lines of aliases can
+ * expand beyond any memory. (The package's own conversion walks the whole document for each alias,
+ * which takes minutes for a file with tens of thousands.)
  */
 import { isAlias, isMap, isScalar, isSeq, type Pair } from 'yaml';
 
 /** Values and characters, with all aliases written out. A fleet of 10,000 members has 3 million. */
 const maxExpanded = 16 * 1024 * 1024;
 
-/** Deeper ones no schema of ours has; the walk and the schema recurse. */
+/** No schema is deeper than this. The limit is needed because the walk and the schema recurse. */
 const maxDepth = 100;
 
 interface Content {
@@ -23,7 +23,7 @@ export interface ContentProblem {
   readonly offset: number;
 }
 
-/** A problem with which nothing can be said of the rest. */
+/** A problem after which the rest of the document cannot be checked. */
 class ContentFault extends Error implements ContentProblem {
   readonly offset: number;
 
@@ -33,7 +33,7 @@ class ContentFault extends Error implements ContentProblem {
   }
 }
 
-/** The value counts only where there is no problem. */
+/** The value is valid only if there is no problem. */
 export function contentOf(root: unknown): {
   readonly value: unknown;
   readonly problems: readonly ContentProblem[];
@@ -51,7 +51,7 @@ export function contentOf(root: unknown): {
 class Conversion {
   /** In the order of the text. */
   readonly repeatedKeys: ContentProblem[] = [];
-  /** Complete ones only: an alias of what holds it finds nothing. */
+  /** Only complete anchors, so that an alias to its own container finds nothing. */
   readonly #anchors = new Map<string, Content>();
 
   of(node: unknown, depth: number): Content {
@@ -111,7 +111,7 @@ function sum(contents: readonly Content[]): number {
   return contents.reduce((total, { size }) => total + size, 1);
 }
 
-/** Of a node of the document, where its text begins. */
+/** The offset at which a node's text begins. */
 export function startOf(node: unknown): number {
   if (typeof node !== 'object' || node === null || !('range' in node)) return 0;
   const { range } = node;

@@ -1,6 +1,7 @@
 /**
- * Declarative files: YAML (JSON is YAML too), checked by a zod schema, each problem with its place.
- * Keys must be unique strings; anchors and aliases may be used, within bounds (yaml-content.ts).
+ * Declarative files: YAML (JSON is YAML too), checked by a zod schema, each problem with its
+ * position. Keys must be unique strings; anchors and aliases may be used, within bounds
+ * (yaml-content.ts).
  */
 import {
   isMap,
@@ -20,10 +21,10 @@ import { maxFileBytes, tooLarge } from './text-file.ts';
 import { contentOf, keyText, startOf, type ContentProblem } from './yaml-content.ts';
 import { falseSpace, markdownFence, withPlainSpaces } from './yaml-paste.ts';
 
-/** Nobody corrects more of them at once. */
+/** Nobody fixes more problems than this at once. */
 const maxProblems = 20;
 
-/** A problem of a file, where it is: line and column counted from 1. */
+/** A problem in a file, with its line and column counted from 1. */
 export interface FileProblem {
   readonly line: number;
   readonly column: number;
@@ -47,10 +48,10 @@ export class YamlFile {
   readonly #parse: () => Parsed;
   readonly #json: unknown;
   #parsed: Parsed | null = null;
-  /** Of each map that was asked for: the package itself walks over all of them for each key. */
+  /** An index of each map that was looked up, because the package scans all pairs for each key. */
   readonly #pairs = new WeakMap<YAMLMap, ReadonlyMap<string, Pair>>();
 
-  /** With `json`, its content, places are looked for only when they are asked for. */
+  /** If `json` gives the content, positions are computed only on demand. */
   constructor(parse: () => Parsed, json: unknown = null) {
     this.#parse = parse;
     this.#json = json;
@@ -75,7 +76,9 @@ export class YamlFile {
     return isMap(node) ? [...this.#pairsOf(node).keys()] : [];
   }
 
-  /** Key and value as the file writes them; null where it has none, or an alias stands above. */
+  /**
+   * The key and value as written; null if there is none, or if the path passes through an alias.
+   */
   pairAt(path: readonly (string | number)[]): Pair | null {
     const holder = this.#nodeAt(path.slice(0, -1));
     return (isMap(holder) && this.#pairsOf(holder).get(String(path.at(-1)))) || null;
@@ -98,7 +101,7 @@ export class YamlFile {
     return pairs;
   }
 
-  /** Of the key, where the path ends in one; else of what holds it. */
+  /** The position of the key if the path ends in one, and otherwise of its container. */
   #placeOf(path: readonly (string | number)[]) {
     for (let depth = path.length; depth > 0; depth -= 1) {
       const part = path.slice(0, depth);
@@ -119,13 +122,13 @@ function isObject(value: unknown): value is Readonly<Record<string | number, unk
   return typeof value === 'object' && value !== null;
 }
 
-/** One line for it. */
+/** Formats the problem as one line. */
 export function problemText({ line, column, path, message }: FileProblem): string {
   const where = `line ${line}, column ${column}`;
   return path.length === 0 ? `${where}: ${message}` : `${where}: ${path.join('.')}: ${message}`;
 }
 
-/** Parses and checks; never throws for what the text holds. */
+/** Parses and checks; never throws for invalid content. */
 export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checked<Value> {
   if (text.length > maxFileBytes) return refused([{ ...start, path: [], message: tooLarge }]);
   const json = plainJson(text);
@@ -142,7 +145,7 @@ export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checke
   return refused([{ ...placeAt(found.lines, pasted.offset), path: [], message: pasted.message }]);
 }
 
-/** A false space is blamed only if the file has other problems, or none, without it. */
+/** A false space is reported only if replacing it changes or removes the file's problems. */
 function harmfulSpace(
   text: string,
   { schema, problems }: { readonly schema: z.ZodType; readonly problems: readonly FileProblem[] },
@@ -158,12 +161,12 @@ function messagesOf(problems: readonly FileProblem[]): string {
   return problems.map(({ line, message }) => `${line} ${message}`).join('\n');
 }
 
-/** A name that is a whole number: objects of JavaScript have it before all others. */
+/** Finds a name that is a whole number, which JavaScript objects order before all other keys. */
 const numberAsKey = /"\d+"\s*:/;
 
 /**
- * The content of a JSON text that has nothing to tell of but its content; it is read in a
- * hundredth of the time that YAML takes. Null for every other text.
+ * The content of a JSON text that has no problems to report, which is parsed a hundred times faster
+ * than YAML. Null for any other text.
  */
 function plainJson(text: string): unknown {
   if (!/^\ufeff?\s*\{/.test(text) || numberAsKey.test(text)) return null;
@@ -199,7 +202,7 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
     message,
   });
   const syntax = [...document.errors, ...document.warnings];
-  // Between braces YAML takes such a comment for a key, or for a part of one.
+  // Between braces YAML reads such a comment as a key, or as part of a key.
   if (syntax.length > 0 || found.text.trimStart().startsWith('{')) {
     const comment = falseComment.exec(found.text);
     if (comment !== null) {
@@ -221,10 +224,10 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
   return refused(problemsOf(file, parsed.error.issues));
 }
 
-/** Of JavaScript, as editors let JSON have it, where it does not stand in a text. */
+/** Finds a JavaScript-style comment outside strings, as some editors allow in JSON. */
 const falseComment = /(?:^|[{}[\],"\d])[ \t]*(?:\/\/|\/\*)(?=[^"\n]*$)/m;
 
-/** `"$schema"` at the top of a file tells an editor how to check it; it is no setting. */
+/** `"$schema"` at the top of a file tells an editor how to check it. It is not a setting. */
 function withoutEditorSchema(content: unknown): unknown {
   if (typeof content !== 'object' || content === null || Array.isArray(content)) return content;
   const { $schema, ...settings } = content as Readonly<Record<string, unknown>>;
@@ -253,7 +256,7 @@ interface Flat {
   readonly message: string;
 }
 
-/** Of a union what was wrong with the alternative that was meant: the one that fitted furthest. */
+/** For a union, reports the problems of the alternative that matched best. */
 function flatten(issue: z.core.$ZodIssue, above: readonly (string | number)[] = []): Flat[] {
   const path = [
     ...above,

@@ -1,5 +1,5 @@
 /**
- * Characters that come with text pasted from a wiki or a chat: spaces that YAML does not take for
+ * Characters that come with text pasted from a wiki or a chat: spaces that YAML does not treat as
  * spaces, and the fence of a Markdown code block. Each causes many errors that do not name it.
  */
 import { parseDocument, visit } from 'yaml';
@@ -7,11 +7,11 @@ import { parseDocument, visit } from 'yaml';
 import type { ContentProblem } from './yaml-content.ts';
 
 const falseSpaces = /[\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]/g;
-/** A byte-order mark is one too, except at the beginning. */
+/** A byte-order mark also counts, except at the beginning. */
 const invisibles = /[\u00ad\u200b-\u200f\u2060]|(?<!^)\ufeff/g;
 const fences = /(?<=^\ufeff?[ \t]*)(?:```|~~~)/gm;
 
-/** The text as it was meant. */
+/** The text with false spaces replaced, as its author intended it. */
 export function withPlainSpaces(text: string): string {
   return text.replaceAll(falseSpaces, ' ').replaceAll(invisibles, '');
 }
@@ -24,7 +24,7 @@ export function markdownFence(text: string): ContentProblem | null {
   return { offset, message };
 }
 
-/** The first one that is not in a comment or a quoted string. */
+/** The first false space that is not in a comment or a quoted string. */
 export function falseSpace(text: string): ContentProblem | null {
   const found = outsideStrings(text, new RegExp(`${falseSpaces.source}|${invisibles.source}`, 'g'));
   const [offset] = found;
@@ -43,7 +43,7 @@ export function falseSpace(text: string): ContentProblem | null {
 /** Offsets of the matches, except those in comments, quoted strings and block scalars. */
 function outsideStrings(text: string, pattern: RegExp): number[] {
   if (text.search(pattern) < 0) return [];
-  // Of the same length, so that offsets stay.
+  // The replacement has the same length, so that offsets stay valid.
   const spaced = text.replaceAll(falseSpaces, ' ').replaceAll(invisibles, ' ');
   const parsed = spaced.replaceAll(/^[ \t]*(?:```|~~~).*/gm, (line) => ' '.repeat(line.length));
   const isText = new Uint8Array(text.length);

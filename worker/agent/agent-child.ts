@@ -1,6 +1,6 @@
 /**
- * The agent as a child process of `dev` or the quickstart: what agent-process.ts starts. Its first
- * message says what to run; it answers once it is ready, or with what is in the way.
+ * The agent as a child process of `dev` or the quickstart, started by agent-process.ts. The first
+ * message tells it what to run. It replies when it is ready, or with the error that prevents that.
  */
 import { once } from 'node:events';
 
@@ -9,7 +9,7 @@ import { processLog } from '../process-log.ts';
 import type { ChildAnswer, ChildOrder } from './agent-process.ts';
 import { runAgent } from './run-agent.ts';
 
-// Whoever started it was killed: it must not be in the way of the next one.
+// The parent was killed. Exit, so that this agent does not block the next one.
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 
 const [order] = (await once(process, 'message')) as [ChildOrder];

@@ -1,6 +1,6 @@
 /**
- * The agent's uuid: made once, kept in the state directory, named by every activity. A clone of the
- * machine has it too, so the agent also reports the computer that it runs on.
+ * The agent's uuid: generated once, kept in the state directory, named by every activity. A clone
+ * of the machine has it too, so the agent also reports the computer that it runs on.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
@@ -36,7 +36,7 @@ export async function agentIdentity(files: FileLayer, stateDir: string): Promise
  * device and inode of the state directory. It is not stored, because a clone would have it too.
  */
 export async function computerIdentity(stateDir: string): Promise<string> {
-  // A sandbox may hide it; hostname and directory then still tell most clones apart.
+  // A sandbox may hide it; hostname and directory then still distinguish most clones.
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => 'unknown');
   const { dev, ino } = await stat(stateDir, { bigint: true });
   const digest = createHash('sha256').update(`${bootId} ${dev} ${ino}`).digest('hex');

@@ -1,6 +1,6 @@
 /**
- * An agent in a process of its own. A storage engine's native code may end the process that runs
- * it: then the agent ends alone, is started again, and whoever started it hears how often and why.
+ * Runs an agent in its own process, because a storage engine's native code may crash the process.
+ * Only the agent then exits. It is restarted, and the caller learns how often and why.
  */
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import type { LogFormat } from '../process-log.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
 import { manyEnds, windowMs } from './crash-counter.ts';
 
-/** What the child is told first. */
+/** The first message to the child. */
 export interface ChildOrder {
   readonly config: AgentConfig;
   readonly target: TemporalTarget;
@@ -21,7 +21,7 @@ export interface ChildOrder {
   readonly endedBefore?: string;
 }
 
-/** The child's one answer. */
+/** The child's only reply. */
 export type ChildAnswer =
   | { readonly ready: true }
   | {
@@ -34,48 +34,48 @@ export type ChildAnswer =
     };
 
 export interface AgentProcessOptions extends Omit<ChildOrder, 'endedBefore'> {
-  /** Takes what the agent logs. */
+  /** Receives the agent's log. */
   readonly output: (text: string) => void;
-  /** The agent has ended, unasked, and is being started again. */
+  /** Called when the agent has exited unexpectedly and is being restarted. */
   readonly onEnd: (end: AgentEnd) => void;
 }
 
 export interface AgentEnd {
-  /** How it ended, with its last words. */
+  /** How it exited, with its last output. */
   readonly why: string;
-  /** Ends within the last minute, this one included. */
+  /** The number of exits within the last minute, including this one. */
   readonly ends: number;
-  /** Whether that is no accident any more. */
+  /** Whether the agent is in a crash loop. */
   readonly isMany: boolean;
 }
 
 const program = fileURLToPath(new URL('agent-child.js', import.meta.url));
 
-/** A start takes 1 to 2 s; on a machine under full load ten times that was seen. */
+/** A start takes 1 to 2 s, and up to ten times as long on a fully loaded machine. */
 const readyWithinMs = 60_000;
 
-/** An orderly end takes 5 s at most (`shutdownGraceMs`), and a kill loses nothing. */
+/** A clean shutdown takes 5 s at most (`shutdownGraceMs`), and a kill loses nothing. */
 const stopWithinMs = 10_000;
 
-/** Between an end and the next start; doubled by each end within the window. */
+/** The delay before a restart. Each exit within the window doubles it. */
 const firstPauseMs = 250;
 const longestPauseMs = 10_000;
 
-/** In characters, of what the agent said last. */
+/** How many characters of the agent's last output are kept. */
 const lastWords = 400;
 
 export class AgentProcess {
   readonly #options: AgentProcessOptions;
   readonly #stop = new AbortController();
   #child: ChildProcess;
-  /** Resolves when it has ended, and all that it said is here. */
+  /** Resolves when the process has exited and all its output has been read. */
   #closed: Promise<void> = Promise.resolve();
   #said = '';
   #ends: number[] = [];
   #supervised: Promise<void> = Promise.resolve();
 
   /**
-   * Resolves when the agent takes steps.
+   * Resolves when the agent is ready to run steps.
    * @throws `agent.not-started`, and whatever kept the agent itself from starting
    */
   static async start(options: AgentProcessOptions): Promise<AgentProcess> {
@@ -95,12 +95,12 @@ export class AgentProcess {
     this.#child = this.#begin();
   }
 
-  /** Of the process that is the agent now. */
+  /** The pid of the current agent process. */
   get pid(): number | undefined {
     return this.#child.pid;
   }
 
-  /** In order; what takes too long is killed. */
+  /** Shuts the agent down cleanly, and kills it if that takes too long. */
   async stop(): Promise<void> {
     this.#stop.abort();
     this.#child.kill('SIGTERM');
@@ -112,7 +112,7 @@ export class AgentProcess {
   #begin(endedBefore?: string): ChildProcess {
     const { config, target, logFormat, output } = this.#options;
     this.#said = '';
-    // Ctrl-C reaches whoever started it alone, who ends it.
+    // Ctrl-C then reaches only the parent, which stops the agent.
     const child = fork(program, [], { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], detached: true });
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#said = (this.#said + text).slice(-lastWords);
@@ -131,7 +131,7 @@ export class AgentProcess {
       logFormat,
       ...(endedBefore !== undefined && { endedBefore }),
     };
-    // One that has ended already takes no message: its end is heard of.
+    // A child that has already exited cannot receive the message. Its exit is reported separately.
     child.send(order, () => {});
     return child;
   }
@@ -154,7 +154,7 @@ export class AgentProcess {
     throw fail('agent.not-started', { host, reason: message });
   }
 
-  /** Starts it again and again, until it is stopped. */
+  /** Restarts the agent until it is stopped. */
   async #supervise(): Promise<void> {
     for (;;) {
       await this.#closed;
@@ -168,7 +168,7 @@ export class AgentProcess {
       await delay(pauseMs, undefined, { signal: this.#stop.signal }).catch(() => {});
       if (this.#stop.signal.aborted) return;
       this.#child = this.#begin(why);
-      // One that never becomes ready ends as one that crashes: the loop goes on with it.
+      // An agent that never becomes ready is treated like a crash, and the loop continues.
       await this.#ready().catch(() => this.#child.kill('SIGKILL'));
     }
   }
@@ -179,7 +179,7 @@ export class AgentProcess {
   }
 
   #how({ signalCode, exitCode }: ChildProcess): string {
-    // Somebody has killed it, or the kernel for want of memory: it could say nothing of that.
+    // A user or the kernel's OOM killer has killed it, so it could not log a reason.
     if (signalCode === 'SIGKILL') return 'killed by SIGKILL';
     const how = signalCode === null ? `exit code ${exitCode}` : `ended by ${signalCode}`;
     const said = this.#said.trim();

@@ -16,16 +16,16 @@ import { failOrphanedAttempts } from './report-orphans.ts';
 /** Bulk work of more replicas at once would only share the disk. */
 const concurrentSteps = 4;
 
-/** Steering is short; it must never wait behind work. */
+/** Steering activities are short, and must never queue behind work. */
 const concurrentControl = 16;
 
-/** One or two polls a queue: a fleet has thousands of queues. */
+/** One or two polls per queue, because a fleet has thousands of queues. */
 const pollers = { type: 'simple-maximum', maximum: 2 } as const;
 
-/** What is under way is told to stop, and may end, before the process does. */
+/** Running activities are told to stop, and get this long to finish before the process exits. */
 const shutdownGraceMs = 5_000;
 
-/** How soon a pause, a cancel or a progress line passes (the default waits 60 s). */
+/** How soon a pause, a cancel or a progress line takes effect (the default waits 60 s). */
 const heartbeatThrottleMs = 1_000;
 
 export interface AgentWorkers {
@@ -39,7 +39,7 @@ export async function createAgentWorkers(options: {
   readonly address: string;
   readonly namespace: string;
   readonly context: AgentContext;
-  /** What a status shows of the steps in which the agent before this one ended. */
+  /** The text that a status shows for the steps during which the previous agent exited. */
   readonly endedBefore?: string;
 }): Promise<AgentWorkers> {
   const { connection, namespace, context } = options;

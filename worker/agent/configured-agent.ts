@@ -1,4 +1,4 @@
-/** What the activities of this machine work with, by the agent's configuration. */
+/** Builds the context of this machine's activities from the agent's configuration. */
 import type { AgentContext } from '../../activities/agent-context.ts';
 import { configuredAdapters } from '../../activities/members/adapters/registry.ts';
 import type { Log } from '../../core/log.ts';

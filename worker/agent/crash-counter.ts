@@ -1,7 +1,7 @@
 /**
- * How often the agent of this machine has ended without having been told to: an engine's native
- * code can end the process at each attempt of the same step, and nobody would know. The state
- * directory keeps it, since whatever starts the agent again (systemd, `dev`) knows of no other.
+ * Counts the unexpected exits of this machine's agent. An engine's native code can crash the
+ * process at every attempt of the same step, which would otherwise go unnoticed. The count is kept
+ * in the state directory, because the supervisor (systemd, `dev`) knows nothing of earlier agents.
  */
 import { join } from 'node:path';
 
@@ -10,23 +10,25 @@ import { z } from 'zod';
 import { readWhole, writeDurably } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
-/** From so many ends within {@link windowMs} on it is no accident. */
+/** This many exits within {@link windowMs} are a crash loop. */
 export const manyEnds = 3;
 
 export const windowMs = 60_000;
 
-/** An hour of ends, one a second, has a tenth of it. */
+/** An hour of exits, one per second, takes a tenth of this. */
 const maxBytes = 1024 * 1024;
 
 const agentRunSchema = z.object({
   format: z.literal('quorumshift-agent-run/1'),
-  /** Whether an agent runs, or has ended without saying so. */
+  /** Whether an agent is running, or has exited without recording it. */
   running: z.boolean(),
   /** In milliseconds since 1970. */
   ends: z.array(z.number()),
 });
 
-/** Says that an agent runs from now on; how many ended untold within the last minute. */
+/**
+ * Records that an agent is running, and returns the number of unexpected exits in the last minute.
+ */
 export async function beginRun(stateDir: string): Promise<number> {
   const { running, ends } = await readRun(stateDir);
   const now = Date.now();
@@ -35,7 +37,7 @@ export async function beginRun(stateDir: string): Promise<number> {
   return recent.length;
 }
 
-/** Says that the agent ends in order. */
+/** Records a clean shutdown. */
 export async function endRun(stateDir: string): Promise<void> {
   await writeRun(stateDir, { ...(await readRun(stateDir)), running: false });
 }
@@ -52,7 +54,7 @@ async function readRun(stateDir: string): Promise<AgentRun> {
   try {
     return agentRunSchema.parse(JSON.parse(bytes?.toString('utf8') ?? ''));
   } catch {
-    // None yet, or damaged: nothing but this count rests on it.
+    // The file is missing or damaged. Only this count depends on it.
     return { running: false, ends: [] };
   }
 }

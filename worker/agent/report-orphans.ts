@@ -1,11 +1,11 @@
-/** Tells Temporal, when an agent starts, which attempts died with the agent before it. */
+/** Reports to Temporal, when an agent starts, which attempts died with the previous agent. */
 import { ActivityCompletionError, ActivityNotFoundError, type Client } from '@temporalio/client';
 import { ApplicationFailure, NamespaceNotFoundError } from '@temporalio/common';
 
 import { reportOrphans } from '../../activities/orphaned-attempts.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
-/** @param why in words: it is what a status shows of the attempt. */
+/** @param why the text that a status shows for the attempt */
 export async function failOrphanedAttempts(
   client: Client,
   stateDir: string,
@@ -16,8 +16,8 @@ export async function failOrphanedAttempts(
       const failure = ApplicationFailure.retryable(why, 'agent.restarted');
       await client.activity.fail(taskToken, failure);
     } catch (error) {
-      // It ended long ago, Temporal has noticed already, or the token is of another server's (its
-      // database was lost). Where one that lives could not be told, its heartbeat time-out will.
+      // The attempt ended long ago, Temporal already knows, or the token is from another server
+      // (its database was lost). If a live attempt could not be reported, its heartbeat times out.
       if (error instanceof ActivityNotFoundError || error instanceof NamespaceNotFoundError) return;
       if (!(error instanceof ActivityCompletionError)) throw error;
     }

@@ -12,13 +12,13 @@ export interface AgentRun {
   readonly target: TemporalTarget;
   readonly log: Log;
   readonly metricsPort?: number;
-  /** Why the agent before this one ended, where whoever started both knows it. */
+  /** Why the previous agent exited, if their common parent knows. */
   readonly endedBefore?: string;
 }
 
 /**
  * Resolves once it has drained.
- * @param onReady is called when it takes steps, with what ends it
+ * @param onReady is called when the agent is ready, with a function that stops it
  */
 export async function runAgent(run: AgentRun, onReady: (stop: () => void) => void): Promise<void> {
   const { config, target, log } = run;

@@ -16,18 +16,18 @@ import { releasedWorkflows } from './released-workflows.ts';
 import { workflowBundle } from './workflow-bundle.ts';
 
 /**
- * What is meant for a worker that was killed waits this long for it. Shorter, one that is only busy
- * is passed over, and another worker has to replay the run's whole history.
+ * A task for a killed worker waits this long. With a shorter time-out, a worker that is merely busy
+ * is skipped, and another worker has to replay the run's whole history.
  */
 const stickyTimeoutMs = 5_000;
 
-/** What is under way may finish before a stop. */
+/** How long running tasks may take to finish before a stop. */
 const shutdownGraceMs = 5_000;
 
 /** Each cached workflow holds some 100 kB. */
 const maxCachedWorkflows = 500;
 
-/** Released runs only become fewer. One that is not cached is replayed from its history. */
+/** The number of released runs only decreases. An uncached run is replayed from its history. */
 const maxCachedReleased = 100;
 
 /** The fewest that the SDK allows: one for new tasks, one for those of cached workflows. */
@@ -36,7 +36,10 @@ const releasedPollers = { type: 'simple-maximum', maximum: 2 } as const;
 /** Batches of signals that are sent at once: more would only wait in the server. */
 const signalBatches = 8;
 
-/** Each keeps a place for a batch. The other places are for those that come without a poll. */
+/**
+ * Each poller reserves a slot for a batch. The other slots are for batches that arrive without a
+ * poll.
+ */
 const signalPollers = { type: 'simple-maximum', maximum: 2 } as const;
 
 export interface ControlWorker {
@@ -49,7 +52,10 @@ export async function createControlWorker(options: {
   readonly connection: NativeConnection;
   readonly namespace: string;
   readonly log: Log;
-  /** Of the server. Without it signals share the workers' connection, which retries too long. */
+  /**
+   * The server's address. Without it, signals share the workers' connection, which retries too
+   * long.
+   */
   readonly address?: string;
 }): Promise<ControlWorker> {
   const { connection, namespace, address } = options;
@@ -86,7 +92,7 @@ export async function createControlWorker(options: {
       try {
         await Promise.all(runs);
       } finally {
-        // One that has failed takes the other with it.
+        // If one worker fails, the other is stopped too.
         shutdown();
         stopMoving();
         await Promise.allSettled(runs);

@@ -1,8 +1,8 @@
 /**
- * A schedule that an earlier release made begins its runs on that release's task queue. This points
- * it at today's, so that its next run has today's code; runs under way stay as they are. Every
- * control worker does so once it has started. Where nothing is left to do, or another worker is
- * quicker, it changes nothing.
+ * Moves schedules that an earlier release created from that release's task queue to the current
+ * one, so that their next run uses the current code. Runs in progress are not affected. Every
+ * control worker does this at startup. It changes nothing if there is nothing left to do, or if
+ * another worker is quicker.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -30,12 +30,12 @@ import type { Log } from '../../core/log.ts';
 /** A server that has just come back needs a moment for its schedules. */
 const retryMs = 30_000;
 
-/** An operator may change the schedule between our reading and writing it, but not each time. */
+/** An operator may change the schedule between the read and the write, but not every time. */
 const attempts = 10;
 
 const idPrefix = scheduleId('');
 
-/** In the background, until it is done. @returns what gives it up */
+/** Runs in the background until it is done. @returns a function that cancels it */
 export function moveSchedules(options: {
   readonly connection: NativeConnection;
   readonly namespace: string;
@@ -79,8 +79,8 @@ async function schedulesOf(client: Client): Promise<string[]> {
 }
 
 /**
- * Gives the server back what it has, with another queue: pause, note and times stay.
- * @returns how many missed runs it then counts a second time: those since the last run
+ * Writes the schedule back with another queue. Its pause, note and times are unchanged.
+ * @returns how many missed runs the server then counts a second time: those since the last run
  */
 async function moveActions(client: Client, schedule: string): Promise<number> {
   const { workflowService } = client.connection;
@@ -97,7 +97,7 @@ async function moveActions(client: Client, schedule: string): Promise<number> {
       }
       missedBefore ??= missed;
       taskQueue.name = controlTaskQueue;
-      // Some servers ignore an update that conflicts, others refuse it: both are read again.
+      // Some servers ignore a conflicting update and others refuse it, so read again in both cases.
       await workflowService.updateSchedule({
         ...named,
         schedule: present.schedule,
@@ -114,8 +114,8 @@ async function moveActions(client: Client, schedule: string): Promise<number> {
 }
 
 /**
- * Ends the workflow that reports the schedule's missed runs, and begins it on today's queue with
- * the number that was reported. If this process dies in between, the next one begins it.
+ * Ends the workflow that reports the schedule's missed runs, and restarts it on the current queue
+ * with the number that was reported. If this process dies in between, the next process starts it.
  */
 async function moveWatcher(client: Client, schedule: string, countedAgain: number): Promise<void> {
   const workflowId = scheduleWatchWorkflowId(schedule);
@@ -145,7 +145,10 @@ async function terminate(run: WorkflowHandle): Promise<void> {
   }
 }
 
-/** The missed runs that its history shows as reported: those that it saw before its last notice. */
+/**
+ * The missed runs that its history shows as reported: those that it saw before its last
+ * notification.
+ */
 async function reportedBy(run: WorkflowHandle): Promise<number> {
   const { events } = await run.fetchHistory();
   const activities = new Map<string, string>();

@@ -5,7 +5,7 @@ import { brotliDecompress } from 'node:zlib';
 
 import { interceptors } from '../../workflows/shared/early-events.ts';
 
-/** Beside the sources, not in `dist/`: it is not built. */
+/** Stored beside the sources, not in `dist/`, because it is not built. */
 const file = new URL('../../../worker/released/workflows.js.br', import.meta.url);
 
 /** What stack traces call it. */
@@ -19,7 +19,7 @@ export async function releasedWorkflows(): Promise<{ readonly code: string }> {
   return { code: `${code}\n//# sourceMappingURL=data:application/json;base64,${sourceMap(code)}` };
 }
 
-/** The SDK takes no code without one. The file has none, so each line is its own source. */
+/** The SDK requires a source map. The file has none, so each line is its own source. */
 function sourceMap(code: string): string {
   const mappings = `AAAA${';AACA'.repeat(code.split('\n').length - 1)}`;
   const map = { version: 3, file: name, sources: [name], names: [], mappings };

@@ -1,6 +1,6 @@
 /**
- * The store worker: runs the activities of the control plane's own store, and sends its notices.
- * One process or several, all on the machine where the store's directory is.
+ * The store worker: runs the activities of the control plane's own store, and sends its
+ * notifications. There may be several processes, all on the machine that has the store's directory.
  */
 import { Worker, type NativeConnection } from '@temporalio/worker';
 
@@ -13,13 +13,13 @@ import type { ControlConfig } from '../../schemas/control-config.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 
-/** Most wait for the disk, one after the other; some ask the server. */
+/** Most wait for the disk, one after the other; some call the server. */
 const concurrentActivities = 32;
 
 /** A fleet's rollout has some ten activities a second here. */
 const pollers = { type: 'simple-maximum', maximum: 4 } as const;
 
-/** What is under way may end before the process does. */
+/** How long running activities may take to finish before the process exits. */
 const shutdownGraceMs = 5_000;
 
 export interface StoreWorker {

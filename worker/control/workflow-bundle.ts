@@ -1,6 +1,6 @@
 /**
- * The workflow code as one script. `npm run build` makes it beforehand (scripts/bundle.mjs), which
- * spares each control worker 1.5 to 3 s; one that is not of this program is not taken.
+ * The workflow code as one script. `npm run build` prebuilds it (scripts/bundle.mjs), which saves
+ * each control worker 1.5 to 3 s. A bundle that was built from other code is not used.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
@@ -16,21 +16,21 @@ import { sdkLogger } from '../temporal/temporal-runtime.ts';
 const program = fileURLToPath(new URL('../../', import.meta.url));
 const file = join(program, 'workflow-bundle.json');
 
-/** All that the bundle is made of, besides the SDK (test/tidy/import-directions.test.ts). */
+/** All sources of the bundle, besides the SDK (test/tidy/import-directions.test.ts). */
 const folders = ['core', 'workflows'];
 
 interface Bundle {
   readonly code: string;
-  /** SHA-256 of what it was made of. */
+  /** The SHA-256 of the bundle's sources. */
   readonly madeOf: string;
 }
 
-/** That of this very program, whether made beforehand or now. */
+/** The bundle of exactly this program, either prebuilt or built now. */
 export async function workflowBundle(): Promise<{ readonly code: string }> {
   return (await madeBefore(await sourceDigest())) ?? { code: await bundle() };
 }
 
-/** Makes it, where the one that is there is not of this program. */
+/** Builds the bundle, unless the existing one matches this program. */
 export async function writeWorkflowBundle(): Promise<void> {
   const madeOf = await sourceDigest();
   if ((await madeBefore(madeOf)) !== null) return;
@@ -42,7 +42,7 @@ async function madeBefore(madeOf: string): Promise<Bundle | null> {
     const made = JSON.parse(await readFile(file, 'utf8')) as Bundle;
     return made.madeOf === madeOf ? made : null;
   } catch {
-    // Not built, or not to its end.
+    // The bundle is missing or incomplete.
     return null;
   }
 }

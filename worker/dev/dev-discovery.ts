@@ -1,6 +1,6 @@
 /**
- * How commands find the `dev` that runs beside them, its store and its records: by a note in the
- * user's cache, named after the address at which they reach its Temporal server.
+ * Lets commands find the local `dev` process, its store and its records. They read a file in the
+ * user's cache, which is named after the address at which they reach its Temporal server.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,15 +12,15 @@ export const defaultAddress = '127.0.0.1:7233';
 
 export interface DevNote {
   readonly pid: number;
-  /** Of its Temporal server, `host:port`. */
+  /** The address of its Temporal server, `host:port`. */
   readonly address: string;
-  /** Of its agent. */
+  /** The machine name of its agent. */
   readonly host: string;
   readonly stateDir: string;
   readonly controlDir: string;
 }
 
-/** Returns what takes the note back. */
+/** Returns a function that removes the file. */
 export function noteDev(dev: DevNote): () => void {
   const file = fileOf(dev.address);
   mkdirSync(dirname(file), { recursive: true });
@@ -28,13 +28,13 @@ export function noteDev(dev: DevNote): () => void {
   return () => rmSync(file, { force: true });
 }
 
-/** Null where none runs for this user. */
+/** Null if this user has no `dev` running. */
 export function devBeside(
   address = process.env['TEMPORAL_ADDRESS'] ?? defaultAddress,
 ): DevNote | null {
   try {
     const dev = JSON.parse(readFileSync(fileOf(address), 'utf8')) as DevNote;
-    // One that was killed has left its note.
+    // A killed `dev` has left its file behind.
     const command = readFileSync(`/proc/${dev.pid}/cmdline`, 'utf8').split('\0');
     return command.includes('dev') ? dev : null;
   } catch {

@@ -23,7 +23,7 @@ import { endLeftServer, isFreePort, startTemporalServer } from './temporal-serve
 export interface DevEnvironment extends TemporalTarget {
   /** Where the web UI is; null for a server that somebody else runs. */
   readonly uiUrl: string | null;
-  /** Of the agent as it is now: it is started again when it ends unasked. */
+  /** The current agent's pid. The agent is restarted if it exits unexpectedly. */
   readonly agentPid: () => number | undefined;
   /** Resolves when everything has ended; rejects when a worker or the server failed. */
   readonly ended: Promise<void>;
@@ -34,20 +34,20 @@ export interface DevOptions {
   readonly config: AgentConfig;
   readonly log: Log;
   readonly logFormat?: LogFormat;
-  /** False: without the agent, for programs that start one themselves. */
+  /** If false, no agent is started. This is for programs that start their own. */
   readonly agent?: boolean;
-  /** Absent: a store in the agent's state directory, and no notices. */
+  /** By default, the store is in the agent's state directory, and no notifications are sent. */
   readonly control?: ControlConfig;
-  /** Absent: free ones. */
+  /** Defaults to free ports. */
   readonly port?: number;
   readonly uiPort?: number;
-  /** Takes what the agent logs; absent: this process's stderr. */
+  /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
-  /** Hears that the agent has ended unasked, besides the log. */
+  /** Called, in addition to logging, when the agent has exited unexpectedly. */
   readonly onAgentEnd?: (end: AgentEnd) => void;
 }
 
-/** Its store lies in the agent's state directory. */
+/** Its store is in the agent's state directory. */
 export function devControlConfig({ stateDir }: AgentConfig): ControlConfig {
   return controlConfigSchema.parse({ controlDir: join(stateDir, 'control') });
 }
@@ -138,8 +138,8 @@ interface RunningServer extends TemporalTarget {
 }
 
 /**
- * Whether an address that is configured is where this `dev` is to start its own server: `dev` says
- * that other shells need it in their environment, and is started there again itself.
+ * Whether the configured address is the one where this `dev` should start its own server. `dev`
+ * tells users to set that address in other shells, and may itself be restarted from such a shell.
  */
 async function isOwnAddress(address: string, port = 0): Promise<boolean> {
   const isHere = [`127.0.0.1:${port}`, `localhost:${port}`].includes(address);
@@ -178,7 +178,7 @@ async function startServer({ config, log, port, uiPort }: DevOptions): Promise<R
     const reason = `the Temporal server that dev started (process ${server.pid}) has exited; see ${dbFile}.log`;
     throw fail('temporal.unavailable', { address, reason });
   });
-  // Nobody may be waiting yet.
+  // There may be no waiter yet.
   failed.catch(() => {});
   return {
     address,

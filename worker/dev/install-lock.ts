@@ -1,4 +1,4 @@
-/** One installation of a program at a time on a machine: others wait, and take what it made. */
+/** Allows one installation of a program at a time on a machine. Others wait, and use its result. */
 import { mkdir } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -12,8 +12,9 @@ const lookMs = 500;
 const progressMs = 5_000;
 
 /**
- * Waits until nobody else installs into this directory. The end of a process ends its turn. Null
- * where a directory cannot be locked, as on NFS: two installations at once do no harm.
+ * Waits until no other process is installing into this directory. A process's exit releases the
+ * lock. Returns null if the directory cannot be locked, as on NFS, because concurrent installations
+ * do no harm.
  */
 export async function installationTurn(directory: string, log: Log): Promise<PathLock | null> {
   await mkdir(directory, { recursive: true });

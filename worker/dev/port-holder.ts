@@ -1,4 +1,4 @@
-/** Who listens on a TCP port of this machine, as /proc tells. */
+/** Finds the process that listens on a TCP port of this machine, from /proc. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 
 export interface PortHolder {
@@ -10,7 +10,7 @@ export interface PortHolder {
 /** proc(5), net/tcp: the state of a socket that listens. */
 const listening = '0A';
 
-/** Null when nobody does, or when whoever does may not be looked at. */
+/** Null if no process listens, or if this user may not inspect the process. */
 export async function portHolder(port: number): Promise<PortHolder | null> {
   const inodes = await listeningInodes(port);
   if (inodes.size === 0) return null;

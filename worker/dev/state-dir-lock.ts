@@ -1,4 +1,4 @@
-/** One `dev` on one state directory. */
+/** Allows only one `dev` per state directory. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -7,12 +7,15 @@ import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
-/** An orderly end was seen to take 7 s; agent and server are killed after 25 s together. */
+/** A clean shutdown can take 7 s. The agent and the server are killed after 25 s in total. */
 const endsWithinMs = 30_000;
 const pollMs = 200;
 
 export interface HeldStateDir {
-  /** Says that this process ends: the next `dev` waits for it instead of being refused. */
+  /**
+   * Announces that this process is exiting, so that the next `dev` waits for it instead of being
+   * refused.
+   */
   ending(): Promise<void>;
   release(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 /**
- * Gets the Temporal command line program, in a pinned version, when the machine has none. All ways
- * answer null when the program is at `target`, else what went wrong, in words. It appears there by
- * a rename, whole, so that two installations at once do no harm.
+ * Installs a pinned version of the Temporal command line program if the machine has none. Each
+ * method returns null if the program is at `target`, and otherwise a description of the failure.
+ * The program appears there by an atomic rename, so concurrent installations do no harm.
  */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 
 import type { Log } from '../../core/log.ts';
 
-/** The newest one that `go install` can build; newer ones have replace directives. */
+/** The newest version that `go install` can build; newer ones have replace directives. */
 const temporalCliVersion = 'v1.5.1';
 
 /** The build of conda-forge, one file that needs no library. */
@@ -21,13 +21,13 @@ const condaPackage = 'temporalio-cli=1.7.0';
 /** For the channel's index and 50 MB. */
 const condaMs = 180_000;
 
-/** A source that has sent nothing for so long is passed over. */
+/** A source that has sent nothing for this long is skipped. */
 const firstByteMs = 15_000;
 
 /** Time between two lines of progress. */
 const progressMs = 5_000;
 
-/** The largest description of a download that is believed; the real one has some 200 bytes. */
+/** The size limit for the description of a download. The real one is about 200 bytes. */
 const maxDescriptionBytes = 16 * 1024;
 
 export interface InstallOptions {
@@ -56,14 +56,17 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
   });
 }
 
-/** Takes conda-forge's build, if there is micromamba: seconds where Go takes minutes. */
+/**
+ * Installs conda-forge's build if micromamba is available. This takes seconds, and Go takes
+ * minutes.
+ */
 export async function condaInstallTemporal(options: InstallOptions): Promise<string | null> {
   const { env, log } = options;
   log(`fetching the Temporal server from conda-forge: micromamba create ${condaPackage}`);
   return installBy(options, async (directory) => {
     const prefix = join(directory, 'environment');
     const from = ['--override-channels', '--channel', 'conda-forge'];
-    // With a root of its own it keeps no second copy.
+    // With its own root prefix, micromamba keeps no second copy.
     const to = ['--root-prefix', join(directory, 'root'), '--prefix', prefix, '--always-copy'];
     await promisify(execFile)('micromamba', ['create', '--yes', ...from, ...to, condaPackage], {
       timeout: condaMs,
@@ -91,7 +94,7 @@ export async function goInstallTemporal(options: InstallOptions): Promise<string
   });
 }
 
-/** Runs `make` in a scratch directory beside the target and moves what it made to its place. */
+/** Runs `make` in a scratch directory beside the target and moves its output to the target. */
 async function installBy(
   options: InstallOptions,
   make: (directory: string) => Promise<string>,

@@ -1,5 +1,5 @@
 /**
- * Where this machine's Temporal server comes from. The first that answers is taken:
+ * Where this machine's Temporal server comes from. The first source that works is used:
  *
  * 1. `TEMPORAL_ADDRESS`, or a Temporal profile with an address: a server that runs already;
  * 2. the program that `QUORUMSHIFT_TEMPORAL_BIN` names;
@@ -49,11 +49,11 @@ export interface ResolveOptions {
   readonly external: boolean;
   /** Whether to download or build one when none is found. */
   readonly install: boolean;
-  /** Takes lines about what is being done, for people. */
+  /** Receives progress messages for people. */
   readonly log: Log;
 }
 
-/** A version answer takes milliseconds; a program that hangs longer is none of ours. */
+/** Printing the version takes milliseconds. A program that hangs for longer is not Temporal. */
 const versionTimeoutMs = 10_000;
 
 /**
@@ -94,7 +94,7 @@ export async function findTemporalBinary(
   });
 }
 
-/** Null: `tried` says why not. */
+/** Returns null on failure, and `tried` gives the reasons. */
 async function installTemporal({
   env,
   log,

@@ -19,16 +19,16 @@ import { portHolder, type PortHolder } from './port-holder.ts';
 
 const loopback = '127.0.0.1';
 
-/** A cold start takes 1–2 s; on a machine under full load ten times that was seen. */
+/** A cold start takes 1–2 s, and up to ten times as long on a fully loaded machine. */
 const startTimeoutMs = 60_000;
 
 /** Pause between two attempts to reach the starting server. */
 const pollMs = 50;
 
-/** Bytes of the server's last words that go into an error. */
+/** Bytes of the server's last output that go into an error. */
 const lastWordsBytes = 2_000;
 
-/** An orderly end takes 2 to 3.5 s; after this it is killed. */
+/** A clean shutdown takes 2 to 3.5 s; after this it is killed. */
 const stopTimeoutMs = 15_000;
 
 /**
@@ -44,13 +44,13 @@ export interface TemporalServerOptions {
   /** The `temporal` program, from {@link findTemporalBinary}. */
   readonly bin: string;
   /**
-   * SQLite file with the server's whole state; made when absent. Its directory must exist. What the
-   * server says goes to a file beside it, `<dbFile>.log`, made anew.
+   * SQLite file with the server's whole state; created if absent. Its directory must exist. The
+   * server's output goes to a file beside it, `<dbFile>.log`, which is overwritten.
    */
   readonly dbFile: string;
-  /** Frontend port; absent: a free one. */
+  /** The frontend port. Defaults to a free port. */
   readonly port?: number;
-  /** Port of the web UI; absent: no UI. */
+  /** The port of the web UI. If absent, there is no UI. */
   readonly uiPort?: number;
   readonly namespace?: string;
   /** The server's own settings, by the names of its dynamic configuration. */
@@ -73,7 +73,7 @@ export interface TemporalServer {
 
 /**
  * Starts a server and resolves when its namespace and search attributes answer.
- * @throws `temporal.start-failed` with the server's last words
+ * @throws `temporal.start-failed` with the server's last output
  */
 export async function startTemporalServer(options: TemporalServerOptions): Promise<TemporalServer> {
   const port = await freePort(options.port ?? 0).catch(async (cause: unknown) => {
@@ -87,9 +87,10 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
   const logFile = `${options.dbFile}.log`;
   const output = await open(logFile, 'w');
   const child = spawn(options.bin, serverArguments({ ...options, port, namespace }), {
-    // A file, no pipe: a server whose parent was killed must not end by its next word.
+    // A file rather than a pipe, so that a server whose parent was killed survives its next write.
     stdio: ['ignore', output.fd, output.fd],
-    // Its own process group: Ctrl-C reaches us alone, and workers end before their server does.
+    // Use a separate process group, so that Ctrl-C reaches only this process, and the workers stop
+    // before their server.
     detached: true,
   });
   let spawnProblem = '';
@@ -101,7 +102,7 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
     });
   });
   await output.close();
-  // An exit in between, as by Ctrl-C while it starts, reaches no stop().
+  // An exit in between, such as Ctrl-C during startup, would never call stop().
   const endToo = () => child.kill('SIGTERM');
   process.once('exit', endToo);
   void exited.then(() => process.off('exit', endToo));
@@ -135,8 +136,8 @@ function holderText({ pid }: PortHolder): string {
 }
 
 /**
- * Ends the server that listens on the port, if it is one that {@link startTemporalServer} has
- * started on this very file and whose parent was killed. Its process id, or null where none is.
+ * Stops the server on the port, if {@link startTemporalServer} started it on this same file and its
+ * parent was killed. Returns its process id, or null if there is no such server.
  */
 export async function endLeftServer(options: {
   readonly dbFile: string;
@@ -191,7 +192,7 @@ function serverArguments(
   ];
 }
 
-/** The end of what the server has said, for an error message. */
+/** The end of the server's output, for an error message. */
 async function lastWordsOf(path: string): Promise<string> {
   const text = await readFile(path, 'utf8').catch(() => '');
   return text.slice(-lastWordsBytes).trim();
@@ -247,9 +248,9 @@ export function isFreePort(port: number): Promise<boolean> {
 }
 
 /**
- * The wanted port, or a free one for 0, shown to be free by listening on it for a moment: else the
- * answer of somebody else's server would be taken for that of ours. Another process may still take
- * it before the server does.
+ * The requested port, or a free one for 0. Listening on it briefly proves that it is free, so that
+ * another server's response is not mistaken for this one's. Another process may still take the port
+ * before the server does.
  */
 async function freePort(wanted: number): Promise<number> {
   const server = createServer();

@@ -1,9 +1,9 @@
 /**
- * Finishes on the machine itself what a migration has left in transition, while Temporal is gone:
- * by the workflow's own decisions (`nextAction`) and the agent's own steps. It never finalizes.
+ * Finishes an interrupted migration on the machine itself while Temporal is unavailable. It uses
+ * the workflow's own decisions (`nextAction`) and the agent's own steps, and never finalizes.
  *
- * It takes the replica as a workflow does, so an earlier owner changes nothing any more, and a
- * recovery that was killed is gone on with by the next one, or by the workflow
+ * It takes ownership of the replica as a workflow does, so an earlier owner can no longer change
+ * anything. If a recovery is killed, the next recovery or the workflow continues it
  * (storage/binding/migration/operator-recovery.ts).
  */
 import { setTimeout as delay } from 'node:timers/promises';
@@ -33,7 +33,7 @@ import { ReplicaState, isAtRisk, never, offeredLosses } from '../../workflows/re
 import { nextStepRequest } from '../../workflows/replica/step-request.ts';
 import { recoveryObstacles, type RecoveryOrder } from './recovery-plan.ts';
 
-/** Of a step that may succeed without anybody's help; then the operator is asked. */
+/** How often a step with a retryable error is tried before the operator is asked. */
 const tries = 3;
 const retryMs = 1_000;
 
@@ -41,7 +41,7 @@ const retryMs = 1_000;
 const withoutTemporal = 'recovery without Temporal';
 
 export interface RecoveryRun {
-  /** Ends the step that is under way; the next recovery goes on. */
+  /** Aborts the running step. The next recovery continues from there. */
   readonly signal: AbortSignal;
   readonly onProgress: (progress: StepProgress) => void;
 }
@@ -95,7 +95,7 @@ interface Given {
 class Recovery {
   readonly #given: Given;
   readonly #state: ReplicaState;
-  /** Of the losses that the operator accepts, those that no step has asked for yet. */
+  /** The losses that the operator has accepted, but that no step has asked about yet. */
   readonly #unused: Set<Loss>;
 
   constructor(given: Given) {
@@ -109,7 +109,7 @@ class Recovery {
       const reason = order.standalone ?? withoutTemporal;
       this.#state.rollback = { by: order.by, reason };
     }
-    // Their workflows are gone: the operator answers for the groups.
+    // Their workflows are gone, so the operator is responsible for the groups.
     this.#state.locks.groups = [];
   }
 
@@ -165,7 +165,7 @@ class Recovery {
       return;
     }
     afterOwn(state, answer, Date.now());
-    // A step that was under way may have ended before the replica was taken.
+    // A step that was running may have ended before the replica was taken.
     const { migration, lease } = await allowedRecord(store, order);
     const { standalone: reason, approved, by } = order;
     const generation = migration?.proof?.generation;
@@ -180,7 +180,7 @@ class Recovery {
         { by, reason },
       );
     }
-    // The operator who asks for a recovery ends a pause; the limit stays.
+    // Requesting a recovery ends a pause, but keeps the throttle.
     state.paused = false;
     const { bytesPerSecond } = state;
     await writeControl(store, { order: { lease, version: 0 }, paused: false, bytesPerSecond });
@@ -197,7 +197,10 @@ class Recovery {
     return loggedStep(context, { phase, request: { ...request, ...decidedBy }, attempt });
   }
 
-  /** What fails for good is decided on by the record as it is then, as the workflow does. */
+  /**
+   * After a permanent failure, the next action is decided from the current record, as in the
+   * workflow.
+   */
   async #step(
     call: (request: StepRequest, attempt: Attempt) => Promise<StepAnswer>,
   ): Promise<void> {

@@ -1,4 +1,7 @@
-/** What `quorumshift recover` would do, by the record, and what an operator has to answer for. */
+/**
+ * Plans `quorumshift recover` from the record, and lists what the operator must take responsibility
+ * for.
+ */
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
@@ -14,13 +17,16 @@ import { swapped } from '../../storage/binding/migration/decisions.ts';
 
 export interface RecoveryOrder {
   readonly by: string;
-  /** Back to the source; else on, until nothing is in transition. */
+  /** If true, returns to the source. Otherwise continues until nothing is in transition. */
   readonly isBack: boolean;
   /** Digest of the proof that the operator approves. */
   readonly approved: string | null;
   /** Losses that the operator accepts, each once, if a step asks for them. */
   readonly accepted?: readonly Loss[];
-  /** Why the Raft group can bear it. Its lock is Temporal's, so the operator answers for it. */
+  /**
+   * Why the Raft group can tolerate the recovery. The group's lock is in Temporal, so the operator
+   * is responsible for it.
+   */
   readonly standalone: string | null;
 }
 
@@ -72,7 +78,7 @@ export function recoveryObstacles(
   return obstacles;
 }
 
-/** Of its cutover; that of a rollback needs none. */
+/** Whether its cutover needs an approval. The cutover of a rollback needs none. */
 export function needsApproval({ input, direction }: MigrationState): boolean {
   return input.policy.approval === 'manual' && direction === 'forward';
 }
@@ -82,14 +88,14 @@ function canEndBack({ migration, lastEnded }: BindingRecord): boolean {
   return migration.rollback !== null || rollbackStart(migration) !== null;
 }
 
-/** Places where a replica that was moved cannot have been started yet. */
+/** The phases in which a migrated replica cannot have been started yet. */
 const downIn: readonly Phase[] = ['repoint', 'admit', 'replace'];
 
 /** Whether the step stops a replica that may serve now, or exchanges the storage under it. */
 function endangers({ mode, phase, results }: MigrationState, step: Phase): boolean {
   if (mode === 'live') return step === 'swap' || step === 'rollback-swap';
   if (step !== 'rollback-stop') return step === 'stop';
-  // Once it is decided to go back, the decision says where it stood.
+  // Once a rollback is decided, the decision records the phase that the migration was in.
   const decision = results.findLast(({ next }) => next === 'rollback-stop');
   return !downIn.includes(phase === 'rollback-stop' ? (decision?.did ?? phase) : phase);
 }

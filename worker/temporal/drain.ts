@@ -1,6 +1,6 @@
 import type { Worker } from '@temporalio/worker';
 
-/** Ends it in order. The SDK does that by itself on a signal, of which we may hear later. */
+/** Shuts the worker down cleanly. On a signal, the SDK may already have begun that by itself. */
 export function drain(worker: Worker): void {
   if (worker.getState() === 'RUNNING') worker.shutdown();
 }

@@ -1,5 +1,5 @@
 /**
- * Whether a gRPC connection uses an HTTP proxy. By itself grpc-js asks the proxy even for this
+ * Whether a gRPC connection uses an HTTP proxy. By default, grpc-js uses the proxy even for this
  * machine's loopback, and reads `no_proxy` only in lower case, without spaces, ports or `*`.
  */
 import { BlockList, isIP } from 'node:net';
@@ -8,7 +8,7 @@ import { BlockList, isIP } from 'node:net';
 const proxyVariables = ['grpc_proxy', 'https_proxy', 'http_proxy'];
 const bypassVariables = ['no_grpc_proxy', 'no_proxy', 'NO_PROXY'];
 
-/** A proxy would take these for its own machine. */
+/** A proxy would resolve these names to its own machine. */
 const thisMachine = ['localhost', '127.0.0.0/8', '::1', '0.0.0.0', '::'];
 
 /** The variable that names the proxy for `host:port`; null for a direct connection. */

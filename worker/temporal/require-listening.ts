@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { proxyVariableFor } from './grpc-proxy.ts';
 import { unavailable } from './temporal-target.ts';
 
-/** A refusal takes one round trip; what takes longer is left to the deadline that follows. */
+/** A refusal takes one round trip. Anything slower is left to the deadline that follows. */
 const refusedWithinMs = 300;
 
 const reasons: Readonly<Record<string, string>> = {
@@ -13,10 +13,10 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /**
- * Finds out at once that nothing listens: gRPC tries again until its deadline, and then tells of
- * that alone.
+ * Detects at once that nothing is listening. gRPC would retry until its deadline, and then report
+ * only the deadline.
  * @param address `host:port`, or another name that gRPC knows, which is left to it
- * @returns whether somebody listens; false also where only gRPC can tell
+ * @returns whether a server is listening; also false if only gRPC can tell
  * @throws `temporal.unavailable`
  */
 export async function requireListening(address: string): Promise<boolean> {

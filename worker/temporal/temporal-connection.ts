@@ -1,6 +1,5 @@
 /**
- * Connects clients with Temporal. Workers connect by worker-connection.ts: their package is a
- * heavy one.
+ * Connects clients to Temporal. Workers use worker-connection.ts, because their package is large.
  */
 import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporalio/client';
 import { NamespaceNotFoundError } from '@temporalio/common';
@@ -16,13 +15,13 @@ export { temporalTarget, unavailable, type TemporalTarget };
 const connectTimeoutMs = 5_000;
 
 /**
- * By itself gRPC waits the longer the longer a server has been away, up to two minutes, and fails
- * every call until then, though the server is back.
+ * By default, gRPC backs off for up to two minutes while a server is down, and fails every call
+ * until then, even if the server is back.
  */
 const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
 
 /**
- * @param withinMs a server that does not answer until then is reported, not waited for
+ * @param withinMs a server that does not respond within this time is reported as unavailable
  * @throws `temporal.unavailable`
  */
 export async function connectClient(
@@ -43,13 +42,13 @@ export async function connectClient(
       const reason = `the connection failed through the proxy that ${proxy} names (list the server in NO_PROXY to connect directly)`;
       throw unavailable(address, new Error(`${reason}: ${messageOf(cause)}`, { cause }));
     }
-    // gRPC speaks of a deadline, which nobody knows.
+    // gRPC's message mentions a deadline, which means nothing to the user.
     const isLate = performance.now() - begunMs >= withinMs;
     throw isLate ? unanswered(address, withinMs) : unavailable(address, cause);
   }
 }
 
-/** What Temporal, or the way to it, refused, as an error of the registry; others as they are. */
+/** Converts an error of Temporal or the connection to a registry error. Others are unchanged. */
 export function temporalFailure({ address }: TemporalTarget, error: unknown): unknown {
   if (error instanceof NamespaceNotFoundError) return unavailable(address, error);
   if (!(error instanceof ServiceError) && !isGrpcServiceError(error)) return error;

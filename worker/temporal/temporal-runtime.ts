@@ -1,20 +1,20 @@
 /**
- * The SDK's own log lines: warnings and errors only, so that ours can be read. Most of our workers
- * run either workflows or activities: that one has none of the other is no warning.
+ * Limits the SDK's log to warnings and errors, so that Quorumshift's own lines stay readable. Most
+ * workers run either workflows or activities, so the lack of the other kind is not worth a warning.
  */
 import { DefaultLogger, Runtime } from '@temporalio/worker';
 
 import { fail, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 
-/** The second: who asked for a status did not wait for the answer. */
+/** The second message means that the caller of a status query did not wait for the response. */
 const needless = /^No (workflows|activities) registered|^Query not found/;
 
 export function sdkLogger(log: Log): DefaultLogger {
   let last = '';
   return new DefaultLogger('WARN', ({ level, message, meta }) => {
     if (needless.test(message)) return;
-    // While a server is away, each of a dozen pollers says the same at the same time.
+    // While a server is down, a dozen pollers log the same message at the same time.
     const line = `temporal ${level}: ${message} ${JSON.stringify(meta ?? {})}`;
     const isRepeated = meta?.['sdkComponent'] === 'core' && line === last;
     last = line;
@@ -27,8 +27,8 @@ let installed = false;
 
 /**
  * Once per process, before the first connection of a worker.
- * @param log what the SDK has to say goes there, too
- * @param metricsPort of 127.0.0.1, where Prometheus finds the SDK's metrics
+ * @param log also receives the SDK's messages
+ * @param metricsPort the port on 127.0.0.1 where Prometheus finds the SDK's metrics
  * @throws `metrics.not-served`
  */
 export function installRuntime(log: Log, metricsPort?: number): void {
@@ -42,7 +42,7 @@ export function installRuntime(log: Log, metricsPort?: number): void {
     Runtime.install({
       logger: sdkLogger(log),
       telemetryOptions: {
-        // Else the native part of the SDK prints by itself, whatever the log's format.
+        // Otherwise the SDK's native core prints directly, whatever the log's format.
         logging: { forward: {} },
         ...(metricsPort !== undefined && { metrics }),
       },

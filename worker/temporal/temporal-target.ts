@@ -1,6 +1,6 @@
 /**
- * Where Temporal is: its own environment and profiles (TEMPORAL_ADDRESS, …) say so. Without its
- * client, which is a heavy one.
+ * Finds Temporal's address from its own environment variables and profiles (TEMPORAL_ADDRESS, …),
+ * without loading its large client.
  */
 import { loadClientConnectConfig } from '@temporalio/envconfig';
 

@@ -11,7 +11,8 @@ import { installRuntime } from './temporal-runtime.ts';
 const nearby = /^(localhost|127\.[\d.]+|\[::1\]):\d+$/;
 
 /**
- * @param metricsPort of 127.0.0.1, where Prometheus finds the metrics of the process's workers
+ * @param metricsPort the port on 127.0.0.1 where Prometheus finds the metrics of the process's
+ *   workers
  * @throws `temporal.unavailable`, `metrics.not-served`
  */
 export async function connectWorker(
@@ -19,7 +20,7 @@ export async function connectWorker(
   log: Log,
   metricsPort?: number,
 ): Promise<NativeConnection> {
-  // The workers' own connection waits for half a minute where a server hangs.
+  // The workers' own connection waits for half a minute if a server hangs.
   await requireListening(target.address);
   await (await connectClient(target)).connection.close();
   const { connectionOptions } = loadClientConnectConfig();
@@ -38,7 +39,7 @@ export async function connectWorker(
     throw unavailable(target.address, cause);
   }
   try {
-    // Workers would ask for it too, and what they say of one that is not there is no help.
+    // Workers would also look up the namespace, but their error for a missing one is not helpful.
     await connection.workflowService.describeNamespace({ namespace: target.namespace });
   } catch (error) {
     await connection.close();

@@ -1,6 +1,6 @@
 /**
- * Single gRPC calls over HTTP/2, for a command that asks a question or two: loading a gRPC library
- * takes longer than they do. It neither knows proxies nor tries again.
+ * Single gRPC calls over HTTP/2, for a command that makes only one or two, because loading a gRPC
+ * library takes longer than the calls. Supports neither proxies nor retries.
  * https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
  */
 import { once } from 'node:events';
@@ -29,8 +29,8 @@ export class GrpcSession {
   readonly #session: ClientHttp2Session;
 
   /**
-   * @param url `http://host:port`, or `https:`, with what `tls` has for it
-   * @throws `AbortError` when nobody speaks HTTP/2 there within the time
+   * @param url `http://host:port`, or `https:`, with the settings in `tls`
+   * @throws `AbortError` if no HTTP/2 server responds in time
    */
   static async open(
     url: string,
@@ -43,7 +43,7 @@ export class GrpcSession {
       session.destroy();
       throw error;
     }
-    // What breaks it breaks its calls, too.
+    // An error of the session also fails its calls.
     session.on('error', () => {});
     return new GrpcSession(session);
   }
@@ -52,7 +52,7 @@ export class GrpcSession {
     this.#session = session;
   }
 
-  /** The message of an answer that went well; null for every other end. */
+  /** Returns the message of a successful response, and null for any other outcome. */
   async call({ path, message, headers, withinMs, onRefusal }: GrpcCall): Promise<Buffer | null> {
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);

@@ -1,6 +1,7 @@
 /**
- * A migration's status without Temporal's client: loading it takes several times as long as all the
- * rest of the command. Fields have their numbers from https://github.com/temporalio/api.
+ * Reads a migration's status without Temporal's client, which takes several times as long to load
+ * as the rest of the command takes to run. Field numbers are from
+ * https://github.com/temporalio/api.
  */
 import type { SecureClientSessionOptions } from 'node:http2';
 
@@ -28,8 +29,8 @@ const answerWithinMs = 2_000;
 const scheduledState = 1;
 
 /**
- * Null where Temporal's client has to ask. It knows proxies, why a run failed, what a refusal
- * means, and how to repeat a query that came too early.
+ * Returns null if Temporal's client is needed. That client knows about proxies, why a run failed,
+ * what a refusal means, and how to repeat a query that came too early.
  * @throws `temporal.unavailable`
  */
 export async function quickStatus(
@@ -72,7 +73,7 @@ export async function quickStatus(
   }
 }
 
-/** Null where somebody is there with whom it cannot speak. */
+/** Returns null if a server is listening but this client cannot talk to it. */
 async function openSession(address: string, withinMs: number): Promise<GrpcSession | null> {
   const { tls } = loadClientConnectConfig().connectionOptions;
   const url = `${tls ? 'https' : 'http'}://${address}`;
@@ -99,7 +100,7 @@ function tlsOptions(tls: Tls): SecureClientSessionOptions {
   };
 }
 
-/** Of a `DescribeWorkflowExecutionResponse` and a `QueryWorkflowResponse`. */
+/** Builds the report from a `DescribeWorkflowExecutionResponse` and a `QueryWorkflowResponse`. */
 function reportOf(
   replica: ReplicaName,
   described: ReceivedMessage,
@@ -123,7 +124,7 @@ function reportOf(
   };
 }
 
-/** Of a `PendingActivityInfo`. */
+/** Builds the report from a `PendingActivityInfo`. */
 function attemptOf(pending: ReceivedMessage): AttemptReport {
   return {
     step: pending.message(2)?.text(1) ?? '?',

@@ -13,7 +13,7 @@ export class ReceivedMessage {
     this.#fields = parseMessage(bytes).fields;
   }
 
-  /** Of a repeated field the first. */
+  /** For a repeated field, returns the first element. */
   message(field: number): ReceivedMessage | null {
     const [bytes] = allBytes(this.#fields, field);
     return bytes === undefined ? null : new ReceivedMessage(bytes);
@@ -43,7 +43,7 @@ export class ReceivedMessage {
   }
 }
 
-/** What a `Payload` holds as JSON; null where it holds nothing, or there is none. */
+/** The JSON value of a `Payload`; null if the payload is empty or absent. */
 export function payloadValue(payload: ReceivedMessage | null | undefined): unknown {
   const data = payload?.text(2) ?? '';
   return data === '' ? null : JSON.parse(data);
