@@ -289,7 +289,10 @@ export function rollbackPlan(position: Position): readonly Phase[] {
   return start === null ? [] : stepsFrom(start, position.mode ?? 'stopped');
 }
 
-/** Whether a step of `phase` may begin if the record says `stands`. The soak blocks no step. */
+/**
+ * Whether a step of `phase` may begin if the record says `stands`. During the soak, `finalize` and
+ * `soak-validate` may begin at any time.
+ */
 export function mayBegin(phase: Phase, stands: Phase): boolean {
   const inSoak = stands === 'soak' || stands === 'soak-validate';
   return phase === stands || (inSoak && (phase === 'finalize' || phase === 'soak-validate'));

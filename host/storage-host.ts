@@ -37,16 +37,17 @@ import { ServedReplica } from './replicas/served-replica.ts';
 const messageOverheadBytes = 1024 * 1024;
 const maxMessageBytes = maxWriteBytes + messageOverheadBytes;
 /**
- * Of a call, beyond those that are asked for or taken by the client: one may have 64 MiB, and Node
- * would hold sixteen for each call.
+ * The messages that a call buffers beyond those requested or read by the client. A message may be
+ * 64 MiB, and Node would buffer sixteen per call.
  */
 const bufferedMessages = 2;
 /**
- * How long clients may take to close their connections once everything is finished. One that reads
- * only during its calls, as the C++ client does, does not notice that the host has closed its end.
+ * How long clients may take to close their connections once everything is finished. A client that
+ * reads only during its calls, as the C++ client does, does not notice that the storage host has
+ * closed its end.
  */
 const lastConnectionsMs = 500;
-/** How far the watermark may lie behind. */
+/** How far the watermark may lag. */
 const advanceEveryMs = 1000;
 
 export interface StorageHostOptions {
@@ -54,7 +55,7 @@ export interface StorageHostOptions {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
   readonly log: Log;
-  /** How long a replica that does not answer delays the others; absent: 10 s. */
+  /** How long a replica that does not answer delays the others; 10 s by default. */
   readonly patienceMs?: number;
 }
 
@@ -91,9 +92,9 @@ export class StorageHost {
 
   /**
    * Opens every replica of the configuration, then listens. A replica that cannot be served safely
-   * is refused alone, and its calls answer why. A replica whose disk does not answer is refused
-   * until it does.
-   * @throws `listen.failed` when another host listens on a socket
+   * is refused individually, and its calls return the reason. A replica whose disk does not answer
+   * is refused until it does.
+   * @throws `listen.failed` when another storage host listens on a socket
    */
   static async start(options: StorageHostOptions): Promise<StorageHost> {
     const { config, families, log, patienceMs } = options;
@@ -167,14 +168,14 @@ export class StorageHost {
 
   #advance(): void {
     for (const served of this.#hosted.all.values()) {
-      // A watermark that lies behind is safe; what keeps it there shows at the next mutation.
+      // A watermark that lags is safe. The next mutation reveals the cause.
       if (served instanceof ServedReplica) served.advanceWatermark().catch(() => {});
     }
   }
 }
 
 function newServer(): Server {
-  // The calls of grpc-js are Node's object streams, and take no other bound.
+  // The calls of grpc-js are Node object streams, and accept no other limit.
   setDefaultHighWaterMark(true, bufferedMessages);
   return new Server({
     'grpc.max_receive_message_length': maxMessageBytes,
@@ -186,14 +187,14 @@ function metricsSocketOf({ metrics }: HostConfig): readonly string[] {
   return metrics !== null && 'socket' in metrics ? [metrics.socket] : [];
 }
 
-/** Null unless they are asked for: prom-client is loaded then alone. */
+/** Null unless metrics are configured. Only then is prom-client loaded. */
 async function newMetrics({ metrics }: HostConfig): Promise<HostMetrics | null> {
   if (metrics === null) return null;
   const { HostMetrics: Metrics } = await import('./metrics/host-metrics.ts');
   return new Metrics();
 }
 
-/** Those of the configuration, then those that were registered. */
+/** The configured replicas, then the registered ones. */
 async function allReplicas(
   files: FileLayer,
   { config, families }: StorageHostOptions,
@@ -251,7 +252,7 @@ function bound(server: Server, path: string): Promise<void> {
   });
 }
 
-/** Only the socket's owner may connect, from its first moment on. */
+/** Only the socket's owner may connect, from the moment it exists. */
 async function listen(
   bind: (path: string) => Promise<void>,
   { path, mode }: { readonly path: string; readonly mode: string },
@@ -267,7 +268,9 @@ async function listen(
   await chmod(path, Number.parseInt(mode, 8));
 }
 
-/** A socket that a killed host left is removed; one that answers is another host's. */
+/**
+ * Removes a socket that a killed storage host left. A socket that responds belongs to another one.
+ */
 async function freeSocket(path: string): Promise<void> {
   const state = await new Promise<'answers' | 'dead' | 'absent'>((resolve, reject) => {
     const connection = createConnection(path);

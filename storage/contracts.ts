@@ -61,7 +61,7 @@ export type SnapshotFileName = Omit<SnapshotFile, 'bytes'>;
 export interface SnapshotSurvey {
   /** Sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
-  /** What no family can store, such as a socket, in words and with its full path. */
+  /** Describes, with its full path, anything that no family can store, such as a socket. */
   readonly unsupported: readonly string[];
   /** Paths of files that another process still writes, as through a hard link to its live data. */
   readonly changing: readonly string[];
@@ -72,7 +72,7 @@ export interface SnapshotReader {
   readonly meta: SnapshotMeta;
   /** Sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
-  /** As of {@link SnapshotSurvey}. It is not among `files`, so a copy or export must refuse. */
+  /** As in {@link SnapshotSurvey}. It is not among `files`, so a copy or export must refuse. */
   readonly unsupported?: readonly string[];
   /** Directory that holds the tree on disk, or null (memory). */
   readonly treePath: string | null;
@@ -90,7 +90,9 @@ export interface PreparedSnapshot {
   abort(): Promise<void>;
 }
 
-/** One that was prepared under a tag before this opening, and neither published nor aborted. */
+/**
+ * A snapshot that was prepared under a tag before this opening, and neither published nor aborted.
+ */
 export interface FoundSnapshot extends PreparedSnapshot {
   readonly tag: string;
   /** Sorted by the bytes of `path`. */
@@ -127,8 +129,8 @@ export interface SnapshotStorage {
   latest(): Promise<SnapshotReader | null>;
   begin(meta: SnapshotMeta): Promise<SnapshotWriter>;
   /**
-   * What a crash left prepared under tags (DUAL-7), to be published or aborted before the next
-   * {@link begin}. Empty of an instance that is open read-only.
+   * The snapshots that a crash left prepared under tags (DUAL-7). They must be published or aborted
+   * before the next {@link begin}. Empty for an instance that is open read-only.
    */
   found(): Promise<readonly FoundSnapshot[]>;
 }
@@ -156,11 +158,13 @@ export interface Mutation {
 }
 
 export interface ReadOptions {
-  /** A batch holds at most this many bytes of canonical entries, one larger entry aside. */
+  /**
+   * A batch holds at most this many bytes of canonical entries, except for a single larger entry.
+   */
   readonly maxBytes?: number;
   /**
-   * The reader is done with each batch before it asks for the one after the next: its memory may
-   * then be used again. Otherwise a batch keeps its bytes.
+   * The reader is done with each batch before it requests the one after the next, so its memory may
+   * then be reused. Otherwise a batch keeps its bytes.
    */
   readonly passing?: boolean;
   /**
@@ -168,25 +172,25 @@ export interface ReadOptions {
    * with the same bytes, which are checked elsewhere. Everything else is checked.
    */
   readonly statesPayloads?: boolean;
-  /** The reader digests what it gets: batches may bring their `leafHashes`. */
+  /** The reader computes a digest, so batches may include their `leafHashes`. */
   readonly hashesLeaves?: boolean;
 }
 
-/** Entries that two instances hold alike, read back from both, checked and compared. */
+/** Entries that are equal in two instances, read back from both, checked and compared. */
 export interface EqualRun {
   readonly firstIndex: bigint;
   readonly count: number;
-  /** Of each side. */
+  /** The bytes of each side. */
   readonly bytes: number;
   /**
-   * Hashes of the digest's leaves that lie whole in the run, back to back
+   * The concatenated hashes of the digest's complete leaves in the run
    * (storage/bulk/leaf-hashes.ts).
    */
   readonly leaves: Uint8Array;
-  /** Canonical entries before the first leaf that begins in the run, and behind the last. */
+  /** Canonical entries before the first leaf that begins in the run, and after the last. */
   readonly head: Uint8Array;
   readonly tail: Uint8Array;
-  /** Each term from the first index on that has it. */
+  /** Each term, with the first index that has it. */
   readonly terms: readonly { readonly firstIndex: bigint; readonly term: bigint }[];
 }
 
@@ -202,9 +206,9 @@ export interface Instance {
    */
   read(from: bigint, to: bigint, options?: ReadOptions): AsyncIterable<EntryBatch>;
   /**
-   * A faster way to compare than {@link read}, from the first index on. It ends early before what
-   * differs, is damaged, or needs a closer look: the caller reads the rest. Null, or absent, where
-   * there is none for these two.
+   * A faster way to compare than {@link read}, from the first index on. It ends early, before data
+   * that differs, is damaged, or needs a closer look: the caller reads the rest. Null, or absent,
+   * if there is no faster way for these two instances.
    */
   equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
   /**
@@ -236,7 +240,7 @@ export interface StagingInstance {
    * What the last checkpoint said; null at the start. Everything after it is gone after a crash.
    */
   readonly progress: StagingProgress | null;
-  /** Whether {@link append} would make `payloadCrc32c` itself where a batch comes without. */
+  /** Whether {@link append} would compute `payloadCrc32c` itself if a batch lacks it. */
   readonly wantsPayloadCrc32c?: boolean;
   /** Sets where the log begins; once, before the first {@link append}. */
   begin(firstIndex: bigint): Promise<void>;
@@ -251,7 +255,7 @@ export interface StagingInstance {
   checkpoint(progress: StagingProgress): Promise<void>;
   /** Everything durable, then the one atomic step that makes it an instance. Closes. */
   publish(): Promise<void>;
-  /** Closes it. It stays a staging place that can be resumed. */
+  /** Closes it. It stays a staging directory that can be resumed. */
   close(): Promise<void>;
 }
 
@@ -282,7 +286,7 @@ export interface InstancePlace {
   readonly shared: boolean;
 }
 
-/** What a family cannot hold; each check answers null, or what is wrong, in words (FAM-10). */
+/** What a family cannot hold; each check returns null, or a description of the problem (FAM-10). */
 export interface FamilyLimits {
   readonly minIndex: bigint;
   readonly maxIndex: bigint;
@@ -314,7 +318,7 @@ export interface OpenContext {
 }
 
 export interface StateOnDisk extends DurableState {
-  /** Of the last entry; 0 in an empty log. */
+  /** The term of the last entry; 0 in an empty log. */
   readonly lastTerm: bigint;
 }
 
@@ -327,9 +331,9 @@ export interface Family {
   readonly limits: FamilyLimits;
   /** The three URIs of the short form. */
   expand(uri: string): InstanceUris;
-  /** Directories of the instance; empty for a family without any. No I/O, but for `..`. */
+  /** Directories of the instance; empty for a family without any. No I/O, except for `..`. */
   places(uris: InstanceUris): readonly InstancePlace[];
-  /** The same instance with every unshared place moved by `move`. */
+  /** The same instance with every unshared directory moved by `move`. */
   relocate(uris: InstanceUris, move: (path: string) => string): InstanceUris;
   /**
    * @throws `instance.missing`, `instance.not-empty` (create), `instance.locked`,
@@ -338,39 +342,39 @@ export interface Family {
    */
   open(uris: InstanceUris, mode: OpenMode, context: OpenContext): Promise<Instance>;
   /**
-   * A new staging place, or the one that is there, cut back to its last checkpoint; exclusive.
-   * @throws `instance.not-empty` when something other than a staging place is there
+   * Opens a new staging directory, or the existing one truncated to its last checkpoint; exclusive.
+   * @throws `instance.not-empty` when something other than a staging directory is there
    */
   stage(uris: InstanceUris, context: OpenContext): Promise<StagingInstance>;
   /**
-   * What is there, in words; null when empty: absent, empty directories, or what a node leaves that
-   * was started there and has stored nothing.
+   * Describes what is there. Null if it is empty: absent, empty directories, or the files of a node
+   * that was started there but has stored nothing.
    */
   occupied(uris: InstanceUris, context: OpenContext): Promise<string | null>;
-  /** Removes the files that {@link occupied} passes over, if it answers null. */
+  /** Removes the files that {@link occupied} ignores, if it returns null. */
   clear?(uris: InstanceUris, context: OpenContext): Promise<void>;
   /**
-   * Why an operator may put no new instance there, in words; null where one may, and absent where
-   * that is everywhere. A rollback may still copy back to where the replica came from.
+   * Why an operator may not put a new instance there. Null if that is allowed, and absent if it is
+   * allowed everywhere. A rollback may still copy back to where the replica came from.
    */
   targetProblem?(uris: InstanceUris): string | null;
   /**
-   * Checks what will hardly change any more, while another process still writes the instance, and
-   * notes it in `context.checked`: the next opening with it is short. Absent if opening is short
-   * anyway. Changes nothing on disk.
+   * Checks the data that is unlikely to change, while another process still writes the instance,
+   * and records the result in `context.checked`, which speeds up the next opening. Absent if
+   * opening is fast anyway. Changes nothing on disk.
    */
   checkAhead?(
     uris: InstanceUris,
     context: OpenContext & Required<Pick<OpenContext, 'checked'>>,
   ): Promise<void>;
   /**
-   * What a new opening would find, though the instance is open: another program may have written it
-   * that takes no locks. Changes nothing. Absent, or null, where none could.
+   * What a new opening would find, though the instance is open, since a program that takes no locks
+   * may have written it. Changes nothing. Absent, or null, if no such program exists.
    */
   stateOnDisk?(uris: InstanceUris, context: OpenContext): Promise<StateOnDisk | null>;
   /**
    * The range of a log that another process is writing, for estimates. Takes no lock, and may fail
-   * if the files change meanwhile. Absent if only we write the family.
+   * if the files change meanwhile. Absent if only Quorumshift writes the family.
    */
   logRange?(
     uris: InstanceUris,
@@ -378,26 +382,27 @@ export interface Family {
   ): Promise<Pick<DurableState, 'firstIndex' | 'lastIndex'>>;
   /**
    * The path of a snapshot that is newer than the one that the instance's opener knows: another
-   * program has put it there. Null where none is; absent if only we write the family.
+   * program has put it there. Null if there is none; absent if only Quorumshift writes the family.
    * @param index last included index of the known snapshot; 0 for none
    */
   newerSnapshot?(uris: InstanceUris, index: bigint, context: OpenContext): Promise<string | null>;
   /**
    * Looks at the latest snapshot without opening the instance, which another program may be
-   * writing. Null without a snapshot; absent if only we write the family.
+   * writing. Null without a snapshot; absent if only Quorumshift writes the family.
    * @throws as {@link SnapshotStorage.latest}
    */
   surveySnapshot?(uris: InstanceUris, context: OpenContext): Promise<SnapshotSurvey | null>;
   /**
-   * Removes what the instance wrote at places that it shares with other replicas. (Its own places
-   * are moved and removed by their names.) Durable when resolved; does nothing if it is done
-   * already. Absent if instances of the family share nothing.
-   * @throws `instance.locked` while another process has the shared place open
+   * Removes what the instance wrote at locations that it shares with other replicas. (Its own
+   * directories are moved and removed by their names.) Durable when resolved; does nothing if it is
+   * done already. Absent if instances of the family share nothing.
+   * @throws `instance.locked` while another process has the shared location open
    */
   withdraw?(uris: InstanceUris, context: OpenContext): Promise<void>;
   /**
-   * Whether the own places show that the instance, or an import into it, has come as far as writing
-   * at the shared ones. Until then, what lies there is another replica's. Absent: not known.
+   * Whether the instance's own directories show that it, or an import into it, has got as far as
+   * writing at the shared locations. Until then, the data there is another replica's. If absent,
+   * this is unknown.
    */
   hasWrittenShared?(uris: InstanceUris, context: OpenContext): Promise<boolean>;
 }

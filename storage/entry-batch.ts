@@ -20,7 +20,7 @@ import { nativePart, offsetRoom, type NativeRun } from './bulk/native-addon.ts';
 
 export const entryHeaderBytes = 24;
 
-/** For less a native call costs more than it saves. */
+/** Below this, a native call costs more than it saves. */
 const minNativeParse = 16 * 1024;
 
 /** Where a canonical header has its type, and its index. */
@@ -40,8 +40,8 @@ export interface LogEntry {
 
 /**
  * A run of contiguous entries. `bytes` holds `count` canonical entries back to back; entry `i`
- * (index `firstIndex + i`) lies at `[offsets[i], offsets[i + 1])`. A batch owns its bytes: nobody
- * changes them while anyone may still read the batch.
+ * (index `firstIndex + i`) is at `[offsets[i], offsets[i + 1])`. A batch owns its bytes, which must
+ * not change while the batch may still be read.
  */
 export interface EntryBatch {
   readonly firstIndex: bigint;
@@ -49,19 +49,24 @@ export interface EntryBatch {
   readonly bytes: Buffer;
   /** `count + 1` byte offsets into `bytes`; `offsets[0]` need not be 0. */
   readonly offsets: Uint32Array;
-  /** CRC-32C of each payload where the reader has verified it already; saves a writer the work. */
+  /** CRC-32C of each payload, if the reader has already verified it. Saves a writer the work. */
   readonly payloadCrc32c?: Uint32Array;
-  /** The same as stated by the source and not compared yet, if the reader asked only for that. */
+  /**
+   * The CRC-32C values as the source states them, not yet verified, if the reader asked only for
+   * that.
+   */
   readonly statedCrc32c?: Uint32Array;
-  /** All have the term of the first; absent: it is not known. */
+  /** Whether all entries have the same term; absent if unknown. */
   readonly oneTerm?: boolean;
-  /** No NO_OP among them has a payload; absent: it is not known. */
+  /** Whether no NO_OP in the batch has a payload; absent if unknown. */
   readonly plainNoOps?: boolean;
-  /** Of leaves in the batch, where the reader has made them; saves the digest the work. */
+  /**
+   * The hashes of the batch's leaves, if the reader has computed them. Saves the digest the work.
+   */
   readonly leafHashes?: LeafHashes;
   /**
-   * All the entries as storage/bulk/lz4.ts packs them, where the reader had them so; saves a writer
-   * that keeps them so the compression. Lasts as long as `bytes`.
+   * All entries as storage/bulk/lz4.ts packs them, if the reader had them in that form. Saves the
+   * compression for a writer that stores them packed. Valid as long as `bytes`.
    */
   readonly packed?: Buffer;
 }
@@ -87,7 +92,7 @@ export function canonicalBytes(batch: EntryBatch): Buffer {
   return batch.bytes.subarray(offsetAt(batch, 0), offsetAt(batch, batch.count));
 }
 
-/** The position behind the entries from `start` on that have at most `bytes` together. */
+/** The position after the entries from `start` on that total at most `bytes`. */
 export function endWithin(batch: EntryBatch, start: number, bytes: number): number {
   const limit = offsetAt(batch, start) + bytes;
   let end = start;
@@ -207,7 +212,7 @@ export function parseCanonicalRun(
   return { firstIndex, count: offsets.length - 1, bytes, offsets: new Uint32Array(offsets) };
 }
 
-/** An index as two numbers: in a loop over entries a bigint for each costs an allocation. */
+/** An index as two numbers, because in a loop over entries each bigint costs an allocation. */
 class IndexHalves {
   #high: number;
   #low: number;
@@ -244,7 +249,7 @@ export function clipBatch(
   return end > start ? sliceBatch(batch, Number(start), Number(end)) : null;
 }
 
-/** The batch in pieces of at most `maxBytes`, one larger entry aside. */
+/** The batch in pieces of at most `maxBytes`, except for a single larger entry. */
 export function* splitBatch(batch: EntryBatch, maxBytes: number): Generator<EntryBatch> {
   if (batchBytes(batch) <= maxBytes) {
     yield batch;

@@ -13,7 +13,7 @@ import { parseUri } from './uris/instance-uris.ts';
 export interface RegistryOptions {
   /** The modules that its families were loaded from, for child processes to load too. */
   readonly modules?: readonly string[];
-  /** Makes the family of any other scheme. Absent: other schemes are refused. */
+  /** Makes the family of any other scheme. If absent, other schemes are refused. */
   readonly otherwise?: (scheme: string) => Family | undefined;
 }
 

@@ -28,14 +28,14 @@ const defaultRead: Required<ReadOptions> = {
   hashesLeaves: false,
 };
 
-/** What a family writes itself; everything here is called by {@link manageInstance} alone. */
+/** The part that a family implements itself. Only {@link manageInstance} calls it. */
 export interface StoreEngine {
   /** Executes the plan; resolves when all of it is durable. One call at a time. */
   commit(plan: MutationPlan): Promise<void>;
   /** Entries `from..to`, within the retained range. May run beside a commit. */
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   readonly snapshots: SnapshotStorage;
-  /** As of {@link Instance}. */
+  /** As in {@link Instance}. */
   equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
   close(): Promise<void>;
 }
@@ -72,7 +72,10 @@ export class ManagedInstance implements Instance {
   #queue: Promise<void> = Promise.resolve();
   #poison: Error | null = null;
   #closed = false;
-  /** The last entry appended: what an append mostly follows. Another at its place replaces it. */
+  /**
+   * The last appended entry, which the next append usually follows. Another entry at its index
+   * replaces it.
+   */
   #appended: { readonly index: bigint; readonly term: bigint } | null = null;
 
   constructor(engine: StoreEngine, options: ManagedInstanceOptions) {
@@ -121,7 +124,7 @@ export class ManagedInstance implements Instance {
     if (this.#poison !== null) throw poisoned(instance, this.#poison);
   }
 
-  /** What mutations must fit in from now on; within {@link runExclusive}. */
+  /** Sets the limits that mutations must fit from now on. Call it within {@link runExclusive}. */
   changeLimits(limits: FamilyLimits): void {
     this.#limits = limits;
   }
@@ -248,7 +251,7 @@ export class ManagedInstance implements Instance {
   }
 }
 
-/** Whether it is the file layer's error of a sync. */
+/** Whether it is the file layer's error for a failed sync. */
 function isFailedSync(error: unknown): error is Error {
   return error instanceof Error && 'syscall' in error && error.syscall === 'fsync';
 }

@@ -85,7 +85,7 @@ function derivedMeta(
   const candidate = update.auxiliary?.get(rawVoteKeys.lastVoteCandidate);
   const voteTerm = rawTerm(auxiliary.get(rawVoteKeys.lastVoteTerm));
   if (candidate !== undefined) votedFor = voteTerm === term ? normaliseVote(candidate) : null;
-  // Told outright: a repair gives what was derived from several saves.
+  // The values are given explicitly, because a repair passes what was derived from several saves.
   if (update.votedFor !== undefined) votedFor = normaliseVote(update.votedFor);
   return { term, votedFor };
 }

@@ -32,7 +32,7 @@ export interface MutationPlan {
   readonly snapshot?: PreparedSnapshot;
   /** New first index of an emptied log; excludes `firstKept` and `lastKept`. */
   readonly resetTo?: bigint;
-  /** Drops entries below; in `(first, last + 1]`, or above for an empty log at a new place. */
+  /** Drops entries below; in `(first, last + 1]`, or above for an empty log at a new position. */
   readonly firstKept?: bigint;
   /** Drops entries above; in `[first - 1, last)`. */
   readonly lastKept?: bigint;
@@ -41,7 +41,7 @@ export interface MutationPlan {
   /** Contiguous, starting at the end of the log as it then is. */
   readonly append: readonly EntryBatch[];
   readonly meta?: RaftMeta;
-  /** As given: for an engine that gives it on to other instances. */
+  /** The original update, for an engine that passes it on to other instances. */
   readonly metaUpdate?: MetaUpdate;
   readonly next: DurableState;
 }
@@ -53,7 +53,7 @@ export interface PlanContext {
   readonly limits: FamilyLimits;
   /** Entries already stored, `from..to` inclusive. */
   readonly stored: (from: bigint, to: bigint) => AsyncIterable<EntryBatch>;
-  /** Of an entry that is stored; given where terms must not fall along the log (I5). */
+  /** The term of a stored entry. Provided if terms must not decrease along the log (I5). */
   readonly termOf?: (index: bigint) => Promise<bigint>;
 }
 
@@ -216,7 +216,8 @@ function checkTerm({ family }: PlanContext, { term }: Pick<RaftMeta, 'term'>): v
 }
 
 /**
- * I5 from one batch to the next, and from what is before them; within a batch it is its maker's.
+ * I5 from one batch to the next, and from the entry before them. Within a batch, its creator is
+ * responsible.
  * @throws `log.term-falls`
  */
 async function checkTerms(

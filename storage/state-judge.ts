@@ -1,6 +1,6 @@
 /**
  * Decides whether a node could start on a state (FAM-10, I5): what it would refuse, misread or
- * silently lose. It looks at the parts of a state while something else reads them, so it costs next
+ * silently lose. It inspects the parts of a state while something else reads them, so it costs next
  * to nothing.
  */
 import { fail } from '../core/errors.ts';
@@ -28,7 +28,7 @@ export class StateJudge {
   #lastTerm = 0n;
   #termAtSnapshot: bigint | null = null;
   #fell = false;
-  /** The index behind what was seen. */
+  /** The index after the last entry seen. */
   #next = 0n;
 
   /** @param hazards what the storage itself says a node would lose or misread */
@@ -46,19 +46,20 @@ export class StateJudge {
     return this.#lastTerm;
   }
 
-  /** What was found so far; empty: a node can start. */
+  /** What was found so far. If empty, a node can start. */
   get problems(): readonly string[] {
     return this.#problems;
   }
 
-  /** What an image says of its source. */
+  /** Adds the problems that an image reports about its source. */
   found(problems: readonly string[]): void {
     this.#problems.push(...problems);
   }
 
-  /** The next entries; those that it has seen already are passed over. */
+  /** The next entries; those that it has seen already are skipped. */
   entries(batch: EntryBatch): void {
-    // Most have the term of the one before. A bigint for each would cost more than all the rest.
+    // Most entries have the previous entry's term. A bigint for each would cost more than all the
+    // rest.
     for (let i = 0; i < batch.count;) {
       const next = nextTerm(batch, i);
       const lastIndex = batch.firstIndex + BigInt(next) - 1n;
@@ -67,7 +68,7 @@ export class StateJudge {
     }
   }
 
-  /** As {@link entries}, for some of one term: terms do not fall along a log. */
+  /** As {@link entries}, for entries of one term. Terms never decrease along a log. */
   run({ term, firstIndex, lastIndex }: TermRun): void {
     if (lastIndex < this.#next) return;
     this.#next = lastIndex + 1n;
@@ -106,7 +107,7 @@ export class StateJudge {
   }
 }
 
-/** The next entry behind `i` with another term; `count` where there is none. */
+/** The next entry after `i` with another term; `count` where there is none. */
 function nextTerm({ bytes, offsets, count, oneTerm }: EntryBatch, i: number): number {
   if (oneTerm === true) return count;
   const term = offsets[i] as number;
@@ -120,9 +121,9 @@ function nextTerm({ bytes, offsets, count, oneTerm }: EntryBatch, i: number): nu
 }
 
 /**
- * Before an instance that no storage host has written is served: from what it knows and its last
- * entry, whatever its size. A crash may have left a snapshot that a leader sent beside an entry of
- * another term, which the library settles when it starts.
+ * Checks an instance that no storage host has written, before it is served. Uses only its state and
+ * its last entry, whatever its size. A crash may have left a snapshot that a leader sent beside an
+ * entry of another term, which the library settles when it starts.
  * @throws `state.unsound`
  */
 export async function requireStartable(instance: Instance, action: string): Promise<void> {
@@ -139,7 +140,7 @@ export function cutOf({ firstIndex, meta, snapshot }: DurableState): JudgedCut {
   return { firstIndex, term: meta.term, snapshotIndex: snapshot?.lastIncludedIndex ?? null };
 }
 
-/** In words; null when there are none. */
+/** Describes the missing entries; null if there are none. */
 export function missingEntries({ firstIndex, snapshotIndex }: JudgedCut): [string] | null {
   const covered = snapshotIndex ?? 0n;
   if (firstIndex <= covered + 1n) return null;

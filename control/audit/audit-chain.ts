@@ -79,7 +79,7 @@ export interface AuditFault {
 
 /** Checks a chain line by line. After a line that breaks the chain, it continues with the next. */
 export class AuditChain {
-  /** The hash of the previous line; null after an unreadable line. */
+  /** The head at the previous line; null after an unreadable line. */
   #before: AuditHead | null = emptyHead;
   #line = 0;
   #head = emptyHead;

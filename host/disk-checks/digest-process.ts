@@ -1,6 +1,6 @@
 /**
- * A process of its own that opens an instance as a start would, reads all of it back, and prints
- * its digest: what restart-check.ts runs.
+ * A separate process that opens an instance as a restart would, reads all of it back, and prints
+ * its digest. restart-check.ts runs it.
  */
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -9,7 +9,7 @@ import { withFamilyModules } from '../../storage/families/family-modules.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
-// It ends with the host that asked: what it holds open would be in the way of the next one.
+// Exit with the parent storage host, because the open files would block the next one.
 process.stdin.once('end', () => process.kill(process.pid, 'SIGKILL'));
 process.stdin.resume();
 process.stdin.unref();

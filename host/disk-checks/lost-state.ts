@@ -1,4 +1,7 @@
-/** Tells the errors of an instance that has lost state from those of a busy or failing machine. */
+/**
+ * Distinguishes the errors of an instance that has lost state from those of a busy or failing
+ * machine.
+ */
 import { hasCode } from '../../core/errors.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 
@@ -15,7 +18,7 @@ export function isLoss(error: unknown): boolean {
   return losses.some((code) => hasCode(error, code));
 }
 
-/** A read has failed because of the instance or its disk. */
+/** Whether a read failed because of the instance or its disk. */
 export function isUnreadable(error: unknown): boolean {
   return isLoss(error) || hasCode(systemFailure(error) ?? error, 'io.failed');
 }

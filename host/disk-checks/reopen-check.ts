@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 
 import type { DurableState, InstanceUris } from '../../storage/contracts.ts';
 
-/** How far a state reaches, as JSON. */
+/** The extent of a state, as JSON. */
 export interface Reach {
   readonly lastIndex: string;
   readonly snapshotIndex: string;
@@ -24,7 +24,7 @@ export interface Reopened {
   readonly problem?: string;
 }
 
-/** One answer for each instance. An instance that is written meanwhile may look damaged. */
+/** Returns one result per instance. An instance that is being written may look damaged. */
 export type ReopenElsewhere = (
   instances: readonly InstanceUris[],
   signal: AbortSignal,
@@ -32,7 +32,7 @@ export type ReopenElsewhere = (
 
 const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
-/** @param modules of the families that are not built in */
+/** @param modules the modules of the families that are not built in */
 export async function reopenElsewhere(
   instances: readonly InstanceUris[],
   signal: AbortSignal,
@@ -59,7 +59,7 @@ export function reachOf({ lastIndex, snapshot, meta }: DurableState): Reach {
   };
 }
 
-/** What a restart would lose of the acknowledged state, in words; null if nothing. */
+/** Describes the acknowledged state that a restart would lose; null if none. */
 export function lossOf({ reach, problem }: Reopened, acknowledged: Reach): string | null {
   if (reach === undefined) return problem ?? null;
   const names = { lastIndex: 'last index', snapshotIndex: 'snapshot index', term: 'term' } as const;

@@ -1,11 +1,12 @@
 /**
- * A process of its own that opens instances read-only, beside the storage host that writes them,
- * and prints what a restart would find: what reopen-check.ts runs. It is another process because
- * closing a file releases all POSIX locks that SQLite has on it in the same process.
+ * A separate process that opens instances read-only while the storage host writes them, and prints
+ * what a restart would find. reopen-check.ts runs it. It must be separate because closing a file
+ * releases all POSIX locks that SQLite holds on that file in the same process.
  *
- * It closes no instance, and ends by killing itself. SQLite deletes a write-ahead log on closing if
- * it held no commit when it was opened, even on a read-only connection. The host's log is in that
- * state for a moment after each checkpoint, and the host would go on writing to the deleted file.
+ * It closes no instance, and exits by killing itself. On closing, SQLite deletes a write-ahead log
+ * that held no commit when it was opened, even on a read-only connection. The storage host's log is
+ * in that state for a moment after each checkpoint, and the storage host would keep writing to the
+ * deleted file.
  */
 import { hasCode, messageOf } from '../../core/errors.ts';
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
@@ -15,7 +16,7 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { reachOf, type Reopened } from './reopen-check.ts';
 
-// It ends with the host that asked.
+// Exit with the parent storage host.
 process.stdin.once('end', endNow);
 process.stdin.resume();
 process.stdin.unref();
@@ -62,7 +63,7 @@ async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {
   }
 }
 
-/** A store that groups share has a lock of its own, and tells nothing then. */
+/** A store that groups share has its own lock, so failing to open it proves nothing. */
 function failed(error: unknown): Reopened {
   return hasCode(error, 'instance.locked') ? {} : { problem: messageOf(error) };
 }

@@ -1,7 +1,7 @@
 /**
  * Finds out whether an open instance still writes to the files at its location (CUT-11). After a
- * directory was wiped, restored or unmounted, writes and reads through open descriptors go on
- * succeeding, and nothing of them survives a restart.
+ * directory was wiped, restored or unmounted, writes and reads through open descriptors keep
+ * succeeding, but none of the writes survives a restart.
  */
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
@@ -36,7 +36,7 @@ export async function noteDirectory(where: Where, instance: Instance): Promise<v
   if (identity !== null) opened.set(instance, { path, identity });
 }
 
-/** In words, if the directory is not the one that was opened; null if it is. */
+/** Describes the problem if the directory is not the one that was opened; null if it is. */
 export async function replacedFiles({ files }: Where, instance: Instance): Promise<string | null> {
   const noted = opened.get(instance);
   if (noted === undefined || noted.identity === (await identityOf(files, noted.path))) return null;
@@ -44,8 +44,8 @@ export async function replacedFiles({ files }: Where, instance: Instance): Promi
 }
 
 /**
- * A file of the instance that is open for writing and has no name any more, in words; null if
- * there is none. An engine may delete a file a moment before it closes it: ask twice.
+ * Describes a file of the instance that is open for writing but unlinked; null if there is none. An
+ * engine may delete a file just before closing it, so check twice.
  */
 export async function unlinkedFile(where: Where, instance: Instance): Promise<string | null> {
   const paths = ownPaths(where.families, instance.uris);

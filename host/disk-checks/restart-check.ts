@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { fail } from '../../core/errors.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 
-/** Digest of the closed instance; `signal` ends the process that makes it. */
+/** Computes the digest of a closed instance. `signal` kills the process that computes it. */
 export type DigestElsewhere = (uris: InstanceUris, signal?: AbortSignal) => Promise<string>;
 
 const program = fileURLToPath(new URL('digest-process.js', import.meta.url));
@@ -20,8 +20,8 @@ const program = fileURLToPath(new URL('digest-process.js', import.meta.url));
 const niceness = 10;
 
 /**
- * Once it has resolved or rejected the process is gone.
- * @param modules of the families that are not built in
+ * The process has exited by the time this resolves or rejects.
+ * @param modules the modules of the families that are not built in
  * @throws `mirror.restart-failed` when it cannot open or read the instance; the signal's reason
  */
 export async function digestElsewhere(
@@ -38,7 +38,7 @@ export async function digestElsewhere(
   try {
     return (await run).stdout;
   } catch (cause) {
-    // One that is ended may still hold the instance.
+    // A process that is being killed may still hold the instance.
     const { exitCode, signalCode } = run.child;
     if (pid !== undefined && exitCode === null && signalCode === null)
       await once(run.child, 'exit');

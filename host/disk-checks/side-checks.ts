@@ -1,13 +1,14 @@
 /**
- * Checks that the sides of an open pair are on disk as the host has written them (CUT-11, CUT-12).
- * There are three depths:
+ * Checks that the sides of an open pair are on disk as the storage host has written them (CUT-11,
+ * CUT-12). There are three depths:
  *
  * - `names`: the directories and open files are still at their paths (replaced-files.ts).
- * - `reopen`: besides, another process finds everything that was acknowledged (reopen-check.ts).
- * - `read`: besides, every byte is read back and matches its checksum.
+ * - `reopen`: in addition, another process finds everything that was acknowledged
+ *   (reopen-check.ts).
+ * - `read`: in addition, every byte is read back and matches its checksum.
  *
- * Writers go on meanwhile. They wait for a second look only if a side looks damaged, because that
- * may also be the effect of their writes.
+ * Writers continue meanwhile. They wait for a second check only if a side looks damaged, because
+ * that may also be the effect of their writes.
  */
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -43,12 +44,12 @@ export interface SideChecksOptions {
 /** For each side, what it has lost; null if nothing. */
 type Losses = readonly (string | null)[];
 
-/** A cut that is rewritten while it is read is read again; a leader changes now and then. */
+/** A cut that is rewritten during the read is read again, because leaders change occasionally. */
 const mostCuts = 10;
 
 export class SideChecks {
   readonly #options: SideChecksOptions;
-  /** What the last full read of an instance has found; nothing else shows it. */
+  /** The damage that the last full read of an instance found. No other check detects it. */
   readonly #damage = new WeakMap<Instance, string>();
   /** What the last check of an instance's files has found. */
   readonly #lastLoss = new WeakMap<Instance, string | null>();
@@ -57,7 +58,7 @@ export class SideChecks {
     this.#options = options;
   }
 
-  /** What earlier checks have found that the primary has lost; null if nothing. */
+  /** The loss that earlier checks have found in the primary; null if none. */
   get knownLoss(): string | null {
     const { primary } = this.#options.pair().engine;
     return this.#damage.get(primary) ?? this.#lastLoss.get(primary) ?? null;
@@ -70,7 +71,7 @@ export class SideChecks {
   }
 
   /**
-   * Before the other side is given up. The primary must have its stamp too.
+   * Call this before the other side is given up. The primary must have its stamp too.
    * @throws `replica.storage-lost`
    */
   async requirePrimary(depth: Depth): Promise<void> {

@@ -1,4 +1,7 @@
-/** Whether a replica's storage is as its host has left it, though it was open all the time. */
+/**
+ * Checks whether a replica's storage is still as its storage host left it, although it has been
+ * open all along.
+ */
 import type { DurableState, Instance, StateOnDisk } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
@@ -19,8 +22,8 @@ export async function isAsLeft(storage: Storage, engine: PairEngine): Promise<bo
 }
 
 /**
- * The mirror counts too: after a cutover, it is what lies where a plain process looks, and what
- * that process has acknowledged is there alone (I19).
+ * The mirror counts too: after a cutover, it is at the paths that a plain process opens, and only
+ * it has the writes that such a process has acknowledged (I19).
  */
 export async function changeOnDisk(
   storage: Storage,
@@ -33,7 +36,7 @@ export async function changeOnDisk(
   return changes.includes('replaced') ? 'replaced' : (changes.find(Boolean) ?? null);
 }
 
-/** Storage that cannot be read is not as it was either. */
+/** Unreadable storage also counts as changed. */
 async function changeOfSide(
   { files, families }: Storage,
   instance: Instance,
@@ -43,7 +46,8 @@ async function changeOfSide(
   const known = instance.state();
   try {
     const found = await families.familyOf(uris).stateOnDisk?.(uris, { files });
-    // A follower's log can be cut and written anew up to the same index, in a term that it knew.
+    // A follower's log can be truncated and rewritten up to the same index, in a term that it
+    // already knew.
     const isSameEntry = last?.index !== found?.lastIndex || last?.term === found?.lastTerm;
     if (found && !(isSameEntry && textOf(found) === textOf(known))) {
       return isBehind(found, known, last) ? 'replaced' : 'written';
@@ -56,7 +60,7 @@ async function changeOfSide(
   }
 }
 
-/** Only the leader of a later term cuts a log. */
+/** Only the leader of a later term truncates a log. */
 function isBehind(found: StateOnDisk, known: DurableState, last: LogPosition | null): boolean {
   if (found.meta.term !== known.meta.term) return found.meta.term < known.meta.term;
   const lastTerm = last?.term ?? known.meta.term;

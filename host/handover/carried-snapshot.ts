@@ -1,6 +1,7 @@
 /**
  * Keeps a replica with its process if its snapshots could not pass through the storage host. The
- * service will write the next one as it wrote the last, and a refusal then would stop its node.
+ * service will write its next snapshot as it wrote the last, and a refusal then would stop its
+ * node.
  */
 import { replicaText } from '../../core/ids.ts';
 import { readHolder } from '../../storage/binding/record/holder-file.ts';

@@ -1,12 +1,14 @@
 /**
- * Processes that have a replica and are connected to the host, and who waits for them to give it. A
- * second process of a replica may be connected too: it waits for the end of the first.
+ * Tracks the connected processes that own a replica, and the callers that wait for a handover. A
+ * second process of a replica may also be connected. It waits for the first to exit.
  */
 
-/** Of one replica. */
+/** The handover state of one replica. */
 interface Keeper {
   readonly asks: Set<() => void>;
-  /** The host has been waiting for the replica since then; null: it has not asked. */
+  /**
+   * Since when the storage host has been waiting for the replica; null if it has not requested it.
+   */
   askedAt: string | null;
 }
 
@@ -20,7 +22,7 @@ export class AskedProcesses {
   readonly #waiting = new Map<string, Set<Waiting>>();
   readonly #explain: (name: string, reason: string) => void;
 
-  /** @param explain is told why a replica is with its process still */
+  /** @param explain receives the reason why a process still owns its replica */
   constructor(explain: (name: string, reason: string) => void) {
     this.#explain = explain;
   }
@@ -33,7 +35,10 @@ export class AskedProcesses {
     return this.#waiting.has(name);
   }
 
-  /** @returns to be called when the process has gone; it answers whether it was the last one */
+  /**
+   * @returns a function to call when the process has gone, which returns whether it was the last
+   *   one
+   */
   connected(name: string, ask: () => void): () => boolean {
     const keeper = this.#keepers.get(name) ?? { asks: new Set(), askedAt: null };
     this.#keepers.set(name, keeper);
@@ -48,8 +53,8 @@ export class AskedProcesses {
   }
 
   /**
-   * Asks the process, and resolves when the replica is given.
-   * @throws the signal's reason; what {@link settle} is given
+   * Requests the replica from its process, and resolves when it has been handed over.
+   * @throws the signal's reason; the error passed to {@link settle}
    */
   async given(name: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
@@ -59,7 +64,7 @@ export class AskedProcesses {
       this.#waiting.set(name, waiting.add(one));
       signal.addEventListener('abort', () => {
         waiting.delete(one);
-        // Its wait may have ended, and another have begun since.
+        // This wait may have ended, and another may have begun since.
         const isCurrent = this.#waiting.get(name) === waiting;
         if (isCurrent && waiting.size === 0) this.#waiting.delete(name);
         reject(signal.reason);
@@ -68,14 +73,14 @@ export class AskedProcesses {
     });
   }
 
-  /** The process cannot give it yet, and will try again. @returns whether anybody waits for it */
+  /** The process cannot hand over yet, and will retry. @returns whether any caller is waiting */
   postpone(name: string, reason: string): boolean {
     if (!this.#waiting.has(name)) return false;
     this.#say(name, `it cannot hand it over yet, and retries automatically: ${reason}`);
     return true;
   }
 
-  /** Ends all waits for a replica. @param error why the host does not have it; absent: it has it */
+  /** Ends all waits for a replica. @param error why the handover failed; absent if it succeeded */
   settle(name: string, error?: unknown): void {
     const waiting = this.#waiting.get(name) ?? [];
     this.#waiting.delete(name);

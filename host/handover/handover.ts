@@ -32,7 +32,8 @@ export interface Hands {
 }
 
 /**
- * The host may open the replica. What a crash left of giving it back is completed.
+ * Checks that the storage host may open the replica. Completes a handover to the process that a
+ * crash interrupted.
  * @throws `replica.with-process`
  */
 export async function requireWithHost({ store, families, by }: Hands): Promise<void> {
@@ -45,7 +46,7 @@ export async function requireWithHost({ store, families, by }: Hands): Promise<v
 }
 
 /**
- * The storage of a replica that had state is still there (CUT-14).
+ * Checks that the storage of a replica that had state is still there (CUT-14).
  * @throws `replica.storage-lost`
  */
 export async function requireStorage(
@@ -60,7 +61,8 @@ export async function requireStorage(
 }
 
 /**
- * Nobody writes the storage that its process had: a fence would end a program that takes no locks.
+ * Checks that no process is writing the storage, because a fence would crash a program that takes
+ * no locks.
  * @throws `instance.locked`
  */
 export async function requireUnwritten({ store, families }: Hands): Promise<void> {
@@ -73,8 +75,8 @@ export async function requireUnwritten({ store, families }: Hands): Promise<void
 }
 
 /**
- * The record says where the storage will lie when the host has it. Until the holder file says that
- * too, the process has it as before.
+ * Records where the storage will be once the storage host owns it. The process remains the owner
+ * until the holder file changes too.
  */
 export async function takeFromProcess(
   { store, by }: Hands,
@@ -89,14 +91,14 @@ export async function takeFromProcess(
         const next = { ...record, primary: { ...record.primary, parkedTag: heldTag } };
         return write({ next, audit: { event: 'take', by, details: {} } });
       });
-  // It says what was acknowledged before the process had it.
+  // The watermark reflects what was acknowledged before the process owned the replica.
   if ((await files.stat(directory.watermark)) !== null) {
     await removeDurably(files, directory.watermark);
   }
   return taken;
 }
 
-/** Fences lie ready: {@link holdByHost} only puts them up. */
+/** Writes the fences in advance, so that {@link holdByHost} only has to put them in place. */
 export async function prepareFences(hands: Hands, { primary }: BindingRecord): Promise<void> {
   const { files, replica } = hands.store;
   const owner = { replica: replicaText(replica), migration: heldTag };
@@ -104,15 +106,15 @@ export async function prepareFences(hands: Hands, { primary }: BindingRecord): P
 }
 
 /**
- * From here on the host has the replica, whatever happens. Fences stand at the paths that its
- * process may open when it has resolved.
+ * From here on the storage host owns the replica, whatever happens. When this resolves, fences are
+ * at the paths that the replica's process may open.
  */
 export async function holdByHost(hands: Hands, { primary }: BindingRecord): Promise<void> {
   const { files, directory, replica } = hands.store;
   await writeHolder(files, directory.holder, { by: 'host', uris: primary.uris });
   if (primary.parkedTag !== heldTag) return;
   const owner = { replica: replicaText(replica), migration: heldTag };
-  // Its process waits: together they take as long as one.
+  // The process is waiting, and in parallel these take only as long as one.
   const fenced = await Promise.allSettled(
     heldPlaces(hands.families, primary).map((place) => fencePath(files, place, owner)),
   );
@@ -120,9 +122,9 @@ export async function holdByHost(hands: Hands, { primary }: BindingRecord): Prom
 }
 
 /**
- * The storage, which nobody has open, ends with whole entries: what a host that was killed left of
- * a write is cut off. Plain braft would refuse it.
- * @throws why a host could not write after them
+ * Makes the storage, which must be closed, end with whole entries. A partial write of a killed
+ * storage host is truncated, because plain braft would refuse it.
+ * @throws why a storage host could not write after these entries
  */
 export async function completeWrites({ store, families }: Hands): Promise<void> {
   const record = await store.read();
@@ -132,7 +134,8 @@ export async function completeWrites({ store, families }: Hands): Promise<void> 
 }
 
 /**
- * Gives the replica to its process. The storage is closed, and the caller holds the replica's lock.
+ * Hands the replica over to its process. The storage is closed, and the caller holds the replica's
+ * lock.
  * @returns where the process finds it
  */
 export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
@@ -150,7 +153,7 @@ export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
   return primary.uris;
 }
 
-/** The storage is at its own places: the record says so, and no fence is left beside them. */
+/** The storage is at its own paths. Records that, and leaves no fence beside them. */
 export async function leaveWithProcess({ store, families, by }: Hands): Promise<void> {
   await store.locked(async ({ record, write }) => {
     if (record?.primary.parkedTag !== heldTag) return;
@@ -167,7 +170,7 @@ function heldPlaces(families: FamilyRegistry, { uris }: InstanceRef) {
   return ownPaths(families, uris).map((path) => ({ path, parked: parkedName(path, heldTag) }));
 }
 
-/** What keeps the replica in its host's hands, in words; null: nothing does. */
+/** Describes what keeps the replica with its storage host; null if nothing does. */
 export function whyInUse({ migration, mirror, former }: BindingRecord): string | null {
   if (migration !== null) return `migration ${migration.id} owns it, in phase ${migration.phase}`;
   if (mirror !== null) return `it has a mirror at ${mirror.ref.uris.log}`;
@@ -175,7 +178,9 @@ export function whyInUse({ migration, mirror, former }: BindingRecord): string |
   return null;
 }
 
-/** Why the host keeps a replica that its process asks for, in words; null: it may have it. */
+/**
+ * Why the storage host keeps a replica that its process requests; null if the process may have it.
+ */
 export function whyKept(
   families: FamilyRegistry,
   record: BindingRecord,

@@ -1,6 +1,7 @@
 /**
- * Replicas whose processes open their storage themselves, and give it to the host for a migration
- * (handover.ts). A process stays connected as long as it lives, so that the host can ask it.
+ * Replicas whose processes open their storage themselves, and hand it over to the storage host for
+ * a migration (handover.ts). A process stays connected as long as it lives, so that the storage
+ * host can request the handover.
  */
 import { setTimeout } from 'node:timers/promises';
 
@@ -35,16 +36,16 @@ import {
   type Hands,
 } from './handover.ts';
 
-/** Who has a replica when its process starts, and why it is not the process. */
+/** Who owns a replica when its process starts and, if not the process, why. */
 export type Kept =
   | {
       readonly open: InstanceUris;
-      /** Of the replica, in the host's state: with the lock and the holder file. */
+      /** The replica's directory in the storage host's state, with the lock and the holder file. */
       readonly directory: string;
     }
   | { readonly served: string };
 
-/** Over a log that its process writes; each is short but for the first. */
+/** The number of passes over a log that its process is writing. All but the first are short. */
 const passesAhead = 3;
 
 /** How often the host looks for a process that has not connected yet. */
@@ -60,7 +61,7 @@ export class ProcessReplicas {
   readonly #processes = new AskedProcesses((name, reason) =>
     this.#hosted.refuse(name, withProcess(name, reason)),
   );
-  /** What was checked of a replica's storage while its process had it still. */
+  /** The checks of a replica's storage that were done while its process still owned it. */
   readonly #checked = new Map<string, Map<string, unknown>>();
 
   /**
@@ -79,7 +80,7 @@ export class ProcessReplicas {
   }
 
   /**
-   * Before a registration counts: compares its location with the known one, and follows a
+   * Before a registration takes effect, compares its location with the known one, and follows a
    * directory that was moved (host/replicas/registered-location.ts).
    */
   locate(
@@ -95,14 +96,14 @@ export class ProcessReplicas {
       const locating = { store, families: this.#families, by, places, stateDir, named };
       if (!(await followLocation(locating, uris()))) return;
       this.#log(`${name} was moved to ${instanceText(uris())}`, { replica: name }, 'warn');
-      // It is registered anew, with its new location.
+      // It is registered again, with its new location.
       if (named !== null) await this.#hosted.leave(name);
     });
   }
 
   /**
-   * At the start of a replica's process: gives it the replica if that is possible. Ends all earlier
-   * sessions.
+   * Called when a replica's process starts. Hands the replica over to it if possible. Ends all
+   * earlier sessions.
    * @throws `replica.storage-lost`, `pair.below-watermark`
    */
   keep(registration: Registration, schemes: readonly string[]): Promise<Kept> {
@@ -144,7 +145,7 @@ export class ProcessReplicas {
     });
   }
 
-  /** False for good once the storage has been seen. */
+  /** Permanently false once the storage has been seen. */
   async #isUncreated(name: string): Promise<boolean> {
     if (!this.#uncreated.has(name)) return false;
     const { store, families } = this.#handsOf(name);
@@ -154,7 +155,7 @@ export class ProcessReplicas {
     return missing !== null;
   }
 
-  /** Looks until the process has created its storage, or has gone. */
+  /** Polls until the process has created its storage, or has gone. */
   async #awaitCreation(name: string): Promise<void> {
     try {
       for (let isThere = true; (await this.#isUncreated(name)) && isThere;) {
@@ -167,7 +168,9 @@ export class ProcessReplicas {
     }
   }
 
-  /** Notes the process that has called {@link keep}. @returns to be called when it has gone */
+  /**
+   * Records the process that has called {@link keep}. @returns a function to call when it has gone
+   */
   connected(name: string, ask: () => void, { wholeTree = false } = {}): () => void {
     if (wholeTree) this.#oldClients.delete(name);
     else this.#oldClients.add(name);
@@ -178,12 +181,12 @@ export class ProcessReplicas {
     };
   }
 
-  /** The process cannot give it yet, and will try again. @returns whether anybody waits for it */
+  /** The process cannot hand over yet, and will retry. @returns whether any caller is waiting */
   postpone(name: string, reason: string): boolean {
     return this.#processes.postpone(name, reason);
   }
 
-  /** Its process has gone before it gave the replica. One that connects again is asked again. */
+  /** The process has gone before the handover. If it reconnects, the replica is requested again. */
   async #takeAlone(name: string): Promise<void> {
     try {
       await this.#hosted.inTurn(name, () => this.#take(name));
@@ -194,8 +197,7 @@ export class ProcessReplicas {
   }
 
   /**
-   * The process goes through the host from now on, though it had the replica: it does not have it
-   * open.
+   * From now on the process uses the storage host. It owned the replica, but does not have it open.
    * @returns where the storage is
    */
   serve(registration: Registration): Promise<InstanceUris> {
@@ -215,8 +217,8 @@ export class ProcessReplicas {
   }
 
   /**
-   * The process has closed its storage: takes the replica, and begins a session.
-   * @throws why not: the process has it as before
+   * Called when the process has closed its storage. Takes the replica over, and begins a session.
+   * @throws why that failed; the process then remains the owner
    */
   async take(name: string, opener: SessionOpener): Promise<OpenedSession> {
     try {
@@ -235,8 +237,8 @@ export class ProcessReplicas {
   }
 
   /**
-   * Resolves when the host has the replica. Its process is asked for it; if none is there, the host
-   * takes it.
+   * Resolves when the storage host owns the replica. Requests it from its process or, if there is
+   * no process, takes it directly.
    * @throws the signal's reason; why the host cannot take it
    */
   async obtain(name: string, signal: AbortSignal): Promise<void> {
@@ -266,7 +268,7 @@ export class ProcessReplicas {
 
   /**
    * Whether the replica's process runs. It may not have connected yet, because the host has just
-   * started: it holds the lock.
+   * started. A running process holds the lock.
    */
   async #isConnected(name: string, signal: AbortSignal): Promise<boolean> {
     while (!this.#processes.isConnected(name) && (await this.#isLocked(name))) {
@@ -296,7 +298,7 @@ export class ProcessReplicas {
     return hasCode(this.#hosted.all.get(name), 'replica.with-process');
   }
 
-  /** So that the process waits only for the end of its log, when it has given it. */
+  /** Checks in advance, so that at the handover the process waits only for the end of its log. */
   async #checkAhead(name: string): Promise<void> {
     const { files, directory } = this.#handsOf(name).store;
     const holder = await readHolder(files, directory.holder);
@@ -311,7 +313,7 @@ export class ProcessReplicas {
   }
 
   /**
-   * Gives a replica back for good: it is no replica of this host any more.
+   * Hands a replica back permanently. This storage host then no longer has it.
    * @returns where its storage is
    * @throws `replica.in-use`
    */
@@ -332,18 +334,19 @@ export class ProcessReplicas {
     });
   }
 
-  /** @param how only of a process that gives it, whose last write has succeeded then */
+  /** @param how only for a process that hands over, whose last write has then succeeded */
   async #take(name: string, how: Taking = {}): Promise<ServedReplica> {
     const present = this.#hosted.all.get(name);
     if (present instanceof ServedReplica && present.refusal === null) return present;
     const hands = this.#handsOf(name);
     const { store } = hands;
-    // One that gives it has closed it. Otherwise a program may run there that takes no locks.
+    // A process that hands over has closed the storage. Otherwise a program that takes no locks may
+    // be running there.
     if (how.checked === undefined) await requireUnwritten(hands);
     const served = await this.#hosted.take(name, how);
     this.#checked.delete(name);
     if (served instanceof ServedReplica) return served;
-    // If it had come so far that the host has it, it goes back.
+    // If the handover got so far that the storage host owns the replica, hand it back.
     const holder = await readHolder(store.files, store.directory.holder);
     if (holder?.by === 'host') await this.#give(name, served);
     else this.#hosted.refuse(name, withProcess(name));
@@ -369,7 +372,7 @@ export class ProcessReplicas {
     if (served instanceof ServedReplica && !served.isPoisoned)
       await served.close(give).catch(refuse);
     else {
-      // What is wrong with it is known: what it could not write is completed below.
+      // Its failure is already known, and its unfinished writes are completed below.
       if (served instanceof ServedReplica) await served.close().catch(() => {});
       await underReplicaLock(hands.store, async () => {
         await this.#completeWrites(name, hands);
@@ -385,7 +388,8 @@ export class ProcessReplicas {
     try {
       await completeWrites(hands);
     } catch (error) {
-      // Who gets it may read more of it than a host, which has to write after it.
+      // The new owner may be able to read more of it than a storage host, which has to append to
+      // it.
       const line = `${name}: its storage is handed over unchanged: ${messageOf(error)}`;
       this.#log(line, { replica: name }, 'warn');
     }

@@ -1,6 +1,6 @@
-/** How many entries a replica has taken each second lately. */
+/** The number of entries per second that a replica has recently received. */
 
-/** Samples kept: of one a second, the rate is over ten seconds. */
+/** The number of samples kept. At one per second, the rate covers ten seconds. */
 const kept = 11;
 
 interface Sample {
@@ -11,7 +11,7 @@ interface Sample {
 export class EntryRate {
   #samples: Sample[] = [];
 
-  /** @param entries all that were taken so far; of a store that was opened again, fewer */
+  /** @param entries the total so far, which decreases if the store was reopened */
   note(entries: bigint, atMs = performance.now()): void {
     const last = this.#samples.at(-1);
     if (last !== undefined && entries < last.entries) this.#samples = [];

@@ -1,4 +1,4 @@
-/** What a storage host is doing, counted: for its operators and its metrics. */
+/** Counts a storage host's activity, for its operators and its metrics. */
 import { monitorEventLoopDelay, type IntervalHistogram } from 'node:perf_hooks';
 
 import { fail } from '../../core/errors.ts';
@@ -7,7 +7,7 @@ import type { FileHandle, FileLayer, OpenHow } from '../../storage/files/file-la
 /** How often the event loop is sampled. Shorter pauses do not show. */
 const resolutionMs = 10;
 const nanosecondsPerMs = 1e6;
-/** Reported figures are of at least this time. */
+/** Reported figures cover at least this time. */
 const spanMs = 10_000;
 
 export interface EventLoopDelay {
@@ -17,7 +17,7 @@ export interface EventLoopDelay {
 }
 
 export class HostActivity {
-  /** Of the file layer, synced writes included; the engines' own are not among them. */
+  /** The syncs of the file layer, including synced writes, but not the engines' own syncs. */
   fileSyncs = 0;
   writeStreams = 0;
   snapshotStreams = 0;
@@ -41,7 +41,7 @@ export class HostActivity {
     this.#delay.disable();
   }
 
-  /** The worse of the present span and the one before it. */
+  /** The worse of the current span and the previous one. */
   get eventLoopDelay(): EventLoopDelay {
     const now = this.#present();
     return now.p99Ms > this.#last.p99Ms ? now : this.#last;

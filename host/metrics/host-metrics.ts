@@ -1,6 +1,6 @@
 /**
- * The host's metrics, in Prometheus' text format at /metrics: on a port of the loopback interface,
- * or on a unix socket. Nothing of them is served unless the configuration names a place.
+ * The storage host's metrics, in Prometheus' text format at /metrics: on a port of the loopback
+ * interface, or on a unix socket. They are served only if the configuration names an address.
  */
 import { chmod } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
@@ -23,7 +23,7 @@ import { ServedReplica } from '../replicas/served-replica.ts';
 import type { HostActivity } from './host-activity.ts';
 
 const msPerSecond = 1000;
-/** Seconds: from a fast disk's sync to what hurts an election. */
+/** In seconds, from a fast disk's sync to a delay that disturbs elections. */
 const appendBuckets = [5e-4, 1e-3, 2.5e-3, 5e-3, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 
 export type MetricsPlace = NonNullable<HostConfig['metrics']>;
@@ -107,7 +107,7 @@ function placeText(place: MetricsPlace): string {
   return 'port' in place ? `127.0.0.1:${place.port}` : place.socket;
 }
 
-/** Both enter the registry that their options name. */
+/** Both register themselves with the registry in their options. */
 function gauge<Label extends string>(options: GaugeConfiguration<Label>): Gauge<Label> {
   return new Gauge(options);
 }
@@ -116,12 +116,14 @@ function counter<Label extends string>(options: CounterConfiguration<Label>): Co
   return new Counter(options);
 }
 
-/** Gauges of percentiles, which Prometheus calls a summary: only that may have `quantile`. */
+/**
+ * Percentile gauges, exposed as a Prometheus summary, because only that type may have `quantile`.
+ */
 function summary<Label extends string>(options: GaugeConfiguration<Label>): void {
   Object.assign(new Gauge(options), { type: 'summary' });
 }
 
-/** Read when they are asked for. */
+/** The values are read at each scrape. */
 function describe(registry: Registry, { replicas, activity }: Measured): void {
   const registers = [registry];
   const served = () =>
@@ -191,7 +193,7 @@ function describeReplicas(
     collect() {
       this.reset();
       for (const [replica, found] of of.replicas) {
-        // Nothing is wrong with one that its process has.
+        // A replica that its process owns has no fault.
         if (hasCode(found, 'replica.with-process')) continue;
         this.set({ replica }, found instanceof ServedReplica ? 1 : 0);
       }

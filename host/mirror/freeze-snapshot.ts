@@ -30,7 +30,7 @@ export async function freezeSnapshot(
   const { instance, engine } = freezing.pair;
   // The mirror's snapshot may be the only complete one.
   if ((await lostSnapshotFile(engine.primary, engine.mirror)) !== null) return false;
-  // To begin a snapshot ends the one that is being written, which must not be the client's.
+  // Beginning a snapshot aborts the one that is being written, which must not be the client's.
   while (engine.snapshots.areWritten) await engine.snapshots.ended();
   const meta = instance.state().snapshot;
   if (meta === null) return false;
@@ -51,7 +51,7 @@ export async function freezeSnapshot(
     prepared = await writer.prepare();
   } catch (error) {
     await writer.abort().catch(() => {});
-    // The client has begun a snapshot. It cures this too, unless it is abandoned.
+    // The client has begun a snapshot. That also solves the problem, unless it is abandoned.
     if (!hasCode(error, 'instance.closed') || signal?.aborted === true) throw error;
     await engine.snapshots.ended();
     await freezeSnapshot(freezing, options);

@@ -14,21 +14,24 @@ import type { Pair } from '../../storage/replication/open-pair.ts';
 import { withPinned } from '../../storage/replication/pinned-pair.ts';
 import { isUnreadable } from '../disk-checks/lost-state.ts';
 
-/** So few changed entries are left to the barrier: reading them takes a part of a millisecond. */
+/**
+ * This many changed entries are left to the barrier, because reading them takes under a
+ * millisecond.
+ */
 const fewEntries = 64n;
-/** A load that changes more than that in each round is not waited for. */
+/** The limit of rounds, for a load that keeps changing more than that in each round. */
 const mostRounds = 4;
 
-/** Both sides, where nothing is being written, or held at one cut. */
+/** Both sides, either while nothing is being written, or pinned at one cut. */
 interface Sides {
   readonly primary: Instance;
-  /** Null when it was left since the proof. */
+  /** Null if the mirror was detached since the proof. */
   readonly mirror: Instance | null;
 }
 
 export class HeldProof {
   readonly proof: Proof;
-  /** Whose changes are tracked: a pair that was opened again since voids the proof. */
+  /** The pair whose changes are tracked. If it has been reopened since, the proof is void. */
   readonly pair: Pair;
   /** Both sides were found equal up to here, at the cut from which `#since` tracks. */
   #lastIndex: bigint;
@@ -47,7 +50,7 @@ export class HeldProof {
     this.#since = parts.since;
   }
 
-  /** Whether a later snapshot was found to differ: no cutover can rest on the proof then. */
+  /** Whether a later snapshot was found to differ, so that no cutover can use the proof. */
   get isVoid(): boolean {
     return this.#isVoid;
   }
@@ -58,10 +61,10 @@ export class HeldProof {
   }
 
   /**
-   * Requires both to hold the same in what has changed since the cut, and the same metadata.
-   * @throws `pair.diverged`; `proof.stale` when the mirror was left, a snapshot is not compared
-   * yet,
-   *   or when more than `maxBytes` of entries have changed, null being any number
+   * Requires both sides to be equal in everything that has changed since the cut, and in their
+   * metadata.
+   * @throws `pair.diverged`; `proof.stale` if the mirror was detached, a snapshot is not compared
+   *   yet, or more than `maxBytes` of entries have changed (null is unlimited)
    */
   async requireSameSince({ primary, mirror }: Sides, maxBytes: number | null): Promise<void> {
     if (mirror === null) throw this.#stale('a proof of the current mirror');
@@ -74,10 +77,10 @@ export class HeldProof {
   }
 
   /**
-   * Moves the cut forward: compares on both sides what has changed until now, while writing goes
-   * on. Little is left to compare when writers have to wait.
-   * @throws `pair.diverged`; `proof.stale` when the mirror was left or the snapshots differ. The
-   *   cut stays then
+   * Moves the cut forward: compares on both sides what has changed until now, while writing
+   * continues. Little is left to compare when writers have to wait.
+   * @throws `pair.diverged`; `proof.stale` when the mirror was detached or the snapshots differ.
+   *   The cut is then unchanged
    */
   async bringForward(options: TransferOptions = {}): Promise<void> {
     for (let round = 0; round < mostRounds; round += 1) {
@@ -87,7 +90,7 @@ export class HeldProof {
     }
   }
 
-  /** Tracks nothing any more. */
+  /** Stops tracking changes. */
   release(): void {
     this.pair.engine.untrack(this.#since);
   }
@@ -109,7 +112,7 @@ export class HeldProof {
         this.#since = keep();
       });
     } catch (error) {
-      // What was to be compared has been rewritten meanwhile: it is compared later.
+      // The range has been rewritten in the meantime, so it is compared later.
       if (!hasCode(error, 'image.source-changed')) throw error;
     }
   }

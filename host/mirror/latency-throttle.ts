@@ -3,12 +3,12 @@
  * them, and speeds them up again afterwards.
  *
  *     p99 of the appends now > multiple × p99 without bulk work: half the rate, at least the floor
- *     else: a quarter more, up to what it was given
+ *     else: a quarter more, up to the caller's limit
  *
- * The floor is never below twice what the replica writes: a copy that is slower than its source
- * grows would never catch up.
+ * The floor is never below twice the replica's write rate, because a copy that is slower than its
+ * source grows would never catch up.
  *
- * Beside a replica that is written, the work begins at four times the floor, because its effect on
+ * If the replica is being written, the work begins at four times the floor, because its effect on
  * the appends shows only once it runs.
  */
 import type { RateLimit } from '../../storage/image/rate-limit.ts';
@@ -17,7 +17,7 @@ import type { LatencyWindow } from '../../storage/replication/latency-window.ts'
 
 export interface WatchedAppends {
   readonly latency: LatencyWindow;
-  /** All that they have written so far, in bytes. */
+  /** The total that the appends have written so far, in bytes. */
   readonly bytes: () => number;
 }
 
@@ -28,16 +28,16 @@ export interface AppendGuardLimits {
   readonly floorBytesPerSecond: number;
 }
 
-/** Of what the replica writes: the least that catches up with it. */
+/** The lowest multiple of the replica's write rate that catches up with it. */
 const catchingUp = 2;
-/** How soon a change of the appends is answered. */
+/** How quickly the throttle reacts to a change in the appends. */
 const tickMs = 250;
-/** How far back appends count as now, and, before the work began, as usual. */
+/** The window of appends that count as current or, before the work began, as usual. */
 const nowMs = 2000;
 const usualMs = 60_000;
-/** Of the floor: where the work begins. */
+/** The initial rate, as a multiple of the floor. */
 const firstRate = 4;
-/** Fewer say nothing about a p99. */
+/** Fewer samples say nothing about a p99. */
 const fewest = 50;
 
 /** Runs `work` at a rate that follows both the caller's limit and the replica's appends. */
@@ -65,28 +65,28 @@ export async function guardingAppends<Result>(
 }
 
 export class AppendGuard {
-  /** What the work is to follow. */
+  /** The limit that the work must follow. */
   readonly rateLimit: RateLimit;
   readonly #appends: WatchedAppends;
   readonly #limits: AppendGuardLimits;
   readonly #asked: RateLimit;
   /** p99 without bulk work; null while it is not known. */
   #usualMs: number | null = null;
-  /** Since when the work rests, so that it becomes known. */
+  /** Since when the work has been paused to measure the usual p99. */
   #restsSince: number | null = null;
   #changedAt: number;
-  /** Null while the appends ask for nothing. */
+  /** Null while the appends require no throttling. */
   #rate: number | null = null;
   #bytes = 0;
   #seen = { bytes: 0, at: 0 };
   #bytesPerSecond = 0;
-  /** What had been written, of the last ticks. */
+  /** The bytes written as of each recent tick. */
   #written: { readonly bytes: number; readonly at: number }[];
 
   constructor(parts: {
     readonly appends: WatchedAppends;
     readonly limits: AppendGuardLimits;
-    /** As the caller changes it. */
+    /** The caller's limit, which may change. */
     readonly asked: RateLimit;
     readonly now?: number;
   }) {
@@ -108,7 +108,7 @@ export class AppendGuard {
     this.#rate = this.#floor() * firstRate;
   }
 
-  /** Bytes that the present piece of work has moved. */
+  /** Bytes that the current piece of work has moved. */
   moved(bytes: number): void {
     this.#bytes = bytes;
   }
@@ -130,7 +130,7 @@ export class AppendGuard {
 
   #measure(now: number): void {
     const { bytes, at } = this.#seen;
-    // Another piece of work has begun to count.
+    // Another piece of work has restarted the count.
     const moved = this.#bytes < bytes ? this.#bytes : this.#bytes - bytes;
     if (now > at) this.#bytesPerSecond = (moved * 1000) / (now - at);
     this.#seen = { bytes: this.#bytes, at: now };
@@ -168,7 +168,7 @@ export class AppendGuard {
       this.#changedAt = now;
     } else if (this.#rate !== null) {
       const more = this.#rate * 1.25;
-      // It moves less than it may: nothing holds it back any more.
+      // The work is slower than its limit, so the throttle no longer holds it back.
       this.#rate = this.#bytesPerSecond < this.#rate / 2 ? null : more;
       this.#changedAt = now;
     }

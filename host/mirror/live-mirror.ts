@@ -1,5 +1,5 @@
 /**
- * The second instance of a replica that is being written: it is bootstrapped while writes go on,
+ * The second instance of a replica that is being written: it is bootstrapped while writes continue,
  * kept equal by dual write, and proven equal. Then the replica can cut over to it, and back.
  *
  *     single(A) → bootstrapping(A, B) → dual(A→B) ⇄ dual(B→A) → single(B)
@@ -52,9 +52,9 @@ export interface LiveMirrorOptions {
   readonly store: RecordStore;
   readonly stateDir: string;
   readonly pair: () => Pair;
-  /** Bulk work lets what the client waits for pass. */
+  /** Lets bulk work yield to operations that the client is waiting for. */
   readonly giveWay: GiveWay;
-  /** Shows that a mirror restarts, before dual write begins. */
+  /** Verifies that a mirror can be restarted, before dual write begins. */
   readonly digestElsewhere?: DigestElsewhere | undefined;
   /** Shows what a restart would find of the open sides. */
   readonly reopenElsewhere?: ReopenElsewhere | undefined;
@@ -68,7 +68,7 @@ export interface LiveMirrorOptions {
 export interface ProofOnFile {
   readonly proof: Proof;
   readonly file: string;
-  /** Of both sides, for it. */
+  /** The bytes read from both sides for this proof. */
   readonly bytesRead: number;
 }
 
@@ -77,14 +77,14 @@ export interface Finalizing {
   readonly deletes: boolean;
   /** For a rollback: the record keeps naming it, behind its fences, until it is dropped. */
   readonly parks?: boolean;
-  /** The operator's word that it is lost: a location that is not recognised is skipped. */
+  /** The operator confirms that it is lost, so an unrecognised location is skipped. */
   readonly lost?: boolean;
 }
 
 /** How long writes to a detached mirror may take to return. */
 const leftWithinMs = 5_000;
 
-/** A cutover with all of it that may lie on the disk before its moment. */
+/** A cutover for which everything that can be written in advance is on disk. */
 interface PreparedCutover {
   readonly held: HeldProof;
   readonly caller: Caller;
@@ -97,7 +97,7 @@ export class LiveMirror {
   readonly #validation: PairValidation;
   readonly #checks: SideChecks;
   #held: HeldProof | null = null;
-  /** One operation at a time: each begins with the state that the one before has left. */
+  /** One operation at a time: each begins with the state that the previous one left. */
   #turn: Promise<unknown> = Promise.resolve();
   readonly #stopping = new AbortController();
 
@@ -120,18 +120,18 @@ export class LiveMirror {
     return this.#checks.knownLoss;
   }
 
-  /** Both instances as they stand now. */
+  /** Both instances in their current roles. */
   get sides(): { readonly primary: Instance; readonly mirror: Instance | null } {
     const { primary, mirror } = this.#options.pair().engine;
     return { primary, mirror };
   }
 
-  /** The last validation of the present pair; null without one. */
+  /** The last validation of the current pair; null without one. */
   get lastValidation(): Validated | null {
     return this.#validation.lastOf(this.#options.pair().engine);
   }
 
-  /** Whether a cutover could rest on the last proof, as far as is known without a barrier. */
+  /** Whether a cutover could use the last proof, as far as is known without a barrier. */
   holdsProof({ generation }: BindingRecord): boolean {
     const held = this.#held;
     if (held === null || held.pair !== this.#options.pair()) return false;
@@ -148,7 +148,7 @@ export class LiveMirror {
     return done;
   }
 
-  /** Begins nothing new, and ends a running copy or proof early. Resolves when all has ended. */
+  /** Starts nothing new, and aborts a running copy or proof. Resolves when everything has ended. */
   async stop(): Promise<void> {
     const instance = replicaText(this.#options.store.replica);
     this.#stopping.abort(fail('instance.closed', { action: 'change the mirror of', instance }));
@@ -161,7 +161,7 @@ export class LiveMirror {
     return { ...options, giveWay, signal: signal ? AbortSignal.any([signal, stopping]) : stopping };
   }
 
-  /** Names `uris` as the mirror to be, or finds it named (reserve-mirror.ts). */
+  /** Records `uris` as the future mirror, unless that is recorded already (reserve-mirror.ts). */
   async begin(uris: InstanceUris, caller = this.#byHand): Promise<void> {
     const { families, store } = this.#options;
     const next = (await store.read())?.former?.next;
@@ -196,8 +196,8 @@ export class LiveMirror {
   }
 
   /**
-   * Reads both instances back at one cut while writes go on, except for what an earlier validation
-   * has read (pair-validation.ts).
+   * Reads both instances back at one cut while writes continue, except for what an earlier
+   * validation has read (pair-validation.ts).
    * @returns the proof that they were equal there
    * @throws `state.different`, also if the mirror has lost something; `replica.storage-lost` if the
    *   primary has; `image.source-changed` if the cut was rewritten meanwhile: then
@@ -285,13 +285,13 @@ export class LiveMirror {
 
   /**
    * Makes the mirror the primary, in a pause whose length does not depend on the state's size: what
-   * changed since the proof is compared, then the record is swapped (EQ-5). Dual write goes on in
+   * changed since the proof is compared, then the record is swapped (EQ-5). Dual write continues in
    * the other direction.
    *
    * Most of that is done before writers have to wait: the changes are compared, and the audit line,
-   * the record and the stamps are made durable beside their places. Writers wait only for the last
-   * few entries, the renames of record, copy and stamps, and their syncs.
-   * @param digest of the proof that it is to rest on; absent: the last one
+   * the record and the stamps are made durable under temporary names. Writers wait only for the
+   * last few entries, the renames of record, copy and stamps, and their syncs.
+   * @param the digest of the proof to rely on; by default the last proof
    * @returns how long writers waited, in milliseconds
    * @throws `proof.stale` when there is none of this generation, or too much has changed since
    */
@@ -340,7 +340,10 @@ export class LiveMirror {
     this.#held = null;
   }
 
-  /** With writers waiting, and no snapshot under way: one that is being written ends first. */
+  /**
+   * Runs while writers wait and no snapshot is in progress. A snapshot being written finishes
+   * first.
+   */
   async #whileStill(work: () => Promise<void>): Promise<void> {
     const pair = this.#options.pair();
     const { instance, engine } = pair;
@@ -356,8 +359,8 @@ export class LiveMirror {
 
   /**
    * After a cutover: ends dual write, durably. Then the previous primary is moved aside, or deleted
-   * on request, and fences are put at its places (CUT-8). Call it again after an interruption.
-   * @returns where it lies now, by place
+   * on request, and fences are put at its paths (CUT-8). Call it again after an interruption.
+   * @returns the new location of each of its directories
    * @throws `record.conflict` before a cutover, `instance.locked`, `replica.storage-lost`,
    *   `mirror.location-missing`
    */
@@ -380,22 +383,22 @@ export class LiveMirror {
   }
 
   /**
-   * Removes and deletes the mirror, or what a failed one left.
+   * Removes and deletes the mirror, or the remains of a failed mirror.
    * @throws as {@link finalize}
    */
   async drop(caller = this.#byHand, { lost = false } = {}): Promise<void> {
     const { families, store } = this.#options;
     await this.#requireDispensable(caller, { depth: 'read', lost });
     const { mirror, former } = presentOf(store, await store.read());
-    // Only one in dual write is detached, and kept.
+    // Only a mirror in dual write is detached and kept.
     const wasWhole = mirror === null ? former?.next === 'keep' : mirror.stage === 'dual';
     await this.#leave('mirror-drop', caller, () => ({ next: 'delete', why: 'dropped' }));
     await settleFormer(store, families, caller.by, wasWhole, lost);
   }
 
   /**
-   * The replica can do without its second instance, and nothing else uses that (CUT-11, CUT-13).
-   * Also when an interrupted deletion continues.
+   * Checks that the replica can do without its second instance, and that nothing else uses that
+   * instance (CUT-11, CUT-13). Also runs when an interrupted deletion continues.
    */
   async #requireDispensable(
     caller: Caller,
@@ -407,7 +410,7 @@ export class LiveMirror {
     requireCaller(record, caller.claim);
     const second = record.mirror ?? record.former;
     if (second === null) return;
-    // A file that changes would look damaged. If this fails, the check below has the last word.
+    // A file that changes would look damaged. If this fails, the check below decides.
     if (depth === 'read' && !isUnfinished(record)) await this.#freezeSnapshot().catch(() => {});
     // The primary has no stamp before dual write, and an unfinished copy could not replace it.
     if (isUnfinished(record)) await this.#checks.mirrorLoss('names');
@@ -477,7 +480,7 @@ export class LiveMirror {
   }
 }
 
-/** The mirror, or what a failed one left and nobody has dropped. */
+/** The mirror, or the remains of a failed mirror that has not been dropped. */
 function leftBy({ mirror, former }: BindingRecord): MirrorState | FormerMirror | null {
   return mirror ?? (former?.next === 'keep' ? former : null);
 }

@@ -1,6 +1,6 @@
 /**
- * Makes a mirror while the primary is written: copies a cut, then catches up with new writes in
- * rounds. In the last round the writers wait, and dual write begins.
+ * Creates a mirror while the primary is being written: copies a cut, then catches up with new
+ * writes in rounds. In the last round the writers wait, and dual write begins.
  */
 import { fail, hasCode } from '../../core/errors.ts';
 import { discardInstance } from '../../storage/binding/locations/former-mirror.ts';
@@ -26,7 +26,7 @@ import { freezeSnapshot } from './freeze-snapshot.ts';
 
 /** How much is copied or compared at most while writers wait. The rest is done before. */
 export const barrierBytes = 1024 * 1024;
-/** After so many rounds that stay above {@link barrierBytes}, it is reported. */
+/** After this many rounds above {@link barrierBytes}, the failure to catch up is reported. */
 const mostRounds = 100;
 
 export interface MirrorBootstrapOptions {
@@ -35,9 +35,11 @@ export interface MirrorBootstrapOptions {
   /** Where the mirror is made. */
   readonly uris: InstanceUris;
   readonly pair: Pair;
-  /** Makes it durable that dual write begins; writers wait. */
+  /** Durably records that dual write begins. Writers wait meanwhile. */
   readonly joined: () => Promise<void>;
-  /** Absent: what was made is not shown to restart (instances that no other process can see). */
+  /**
+   * If absent, the restart check is skipped. This is for instances that no other process can see.
+   */
   readonly digestElsewhere?: DigestElsewhere | undefined;
 }
 
@@ -47,13 +49,13 @@ const mostOvertakenCopies = 10;
 /** An instance at an earlier state of the primary. */
 interface Base {
   instance: Instance;
-  /** What has changed since that state; null when another process's life made it. */
+  /** The changes since that state; null if an earlier process created the instance. */
   since: ChangeTracker | null;
   /** Whether another process has opened it, and found in it what the primary holds. */
   readonly isShown: boolean;
 }
 
-/** One that is not open here. */
+/** A base that is not open in this process. */
 type ClosedBase = Omit<Base, 'instance'>;
 
 export class MirrorBootstrap {
@@ -89,7 +91,7 @@ export class MirrorBootstrap {
   async #discard(): Promise<void> {
     const { families, files, uris } = this.#options;
     const family = families.familyOf(uris);
-    // Afterwards nothing would say whose it is.
+    // Afterwards nothing would show which replica it belongs to.
     if (await family.hasWrittenShared?.(uris, { files })) await family.withdraw?.(uris, { files });
     await discardInstance(this.#options, uris);
   }
@@ -137,8 +139,9 @@ export class MirrorBootstrap {
       try {
         found = await this.#copyCut(options);
       } catch (error) {
-        // The place was empty when the record named it: what is there is of an earlier copy, of
-        // which a discarding that was cut off may have left a part that is neither.
+        // The location was empty when the record named it, so anything there is from an earlier
+        // copy. An interrupted discard may have left a part that is neither an instance nor a
+        // staging directory.
         const isOfNoUse =
           hasCode(error, 'image.source-changed') ||
           hasCode(error, 'image.resume-mismatch') ||
@@ -147,15 +150,15 @@ export class MirrorBootstrap {
         if (hasCode(error, 'image.source-changed')) overtaken += 1;
         await this.#discard();
         if (!hasCode(error, 'instance.not-empty')) continue;
-        // A key in a shared store is still there: nothing says whose it is.
+        // A key in a shared store is still there, and nothing shows which replica it belongs to.
         if ((await families.familyOf(uris).occupied(uris, { files })) !== null) throw error;
       }
     }
   }
 
   /**
-   * The copy is shown to restart before it is opened here: opening and closing it once more would
-   * cost the replica's appends a dozen syncs.
+   * The restart check runs before the copy is opened here, because opening and closing it once more
+   * would cost the replica's appends a dozen syncs.
    */
   async #copyCut(options: TransferOptions): Promise<ClosedBase> {
     const { families, files, uris, pair } = this.#options;
@@ -214,7 +217,7 @@ export class MirrorBootstrap {
     const over = new AbortController();
     const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
     const elsewhere = digestElsewhere(uris, given);
-    // It may fail while the primary is still read; looked at below.
+    // It may fail while the primary is still being read. The failure is handled below.
     elsewhere.catch(() => {});
     try {
       const wanted = (await digestInstance(cut, { ...options, onProgress: () => {} })).root;
@@ -230,8 +233,8 @@ export class MirrorBootstrap {
   }
 
   /**
-   * Brings the base to a cut, and does `held` meanwhile. False when it was overtaken: the
-   * next round begins with what is there by then.
+   * Brings the base to a cut, and runs `held` meanwhile. Returns false if the cut was overtaken,
+   * and the next round then starts from whatever has been copied.
    */
   async #round(
     base: Base,

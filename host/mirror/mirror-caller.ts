@@ -1,4 +1,4 @@
-/** Who requests something about a replica's mirror, and how requests are refused. */
+/** The caller of a request about a replica's mirror, and the errors that refuse such requests. */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
@@ -8,11 +8,11 @@ import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 export interface Caller {
   /** For the audit log. */
   readonly by: string;
-  /** The step of a migration that requests it (OPS-5); null: an operator, by hand. */
+  /** The migration step that makes the request (OPS-5); null for an operator's manual request. */
   readonly claim: StepClaim | null;
 }
 
-/** Of a replica that is in another stage than is needed. */
+/** The error for a replica that is not in the required stage. */
 export function conflict(store: RecordStore, action: string, actual: string): Error {
   const required = 'its mirror must be in the right stage';
   return fail('record.conflict', { action, replica: replicaText(store.replica), required, actual });

@@ -1,7 +1,7 @@
 /**
  * Changes of the record that names a replica's instances, each with the stamps of those instances
  * (CUT-2). If one of these writes fails, the record may name other sides than those that are being
- * written. Then nothing more is acknowledged before the store has been opened again by the record.
+ * written. Nothing more is then acknowledged until the store has been reopened from the record.
  */
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
@@ -17,10 +17,10 @@ import { presentOf, type Caller } from './mirror-caller.ts';
 
 type ChangeOfRecord = (record: BindingRecord) => BindingRecord;
 
-/** All of it that may lie on the disk before its moment. */
+/** A change for which everything that can be written in advance is on disk. */
 export interface PreparedChange {
   readonly record: PreparedRecord;
-  /** Gives the stamps their names. */
+  /** Renames the stamps into place. */
   readonly stamp: () => Promise<void>;
 }
 
@@ -65,7 +65,7 @@ export class MirrorRecord {
     return { record, stamp };
   }
 
-  /** Makes a prepared change, as {@link change} does. False if the record has changed since. */
+  /** Commits a prepared change, as {@link change} does. False if the record has changed since. */
   async take({ record, stamp }: PreparedChange): Promise<boolean> {
     const { instance } = this.#pair();
     try {
@@ -80,7 +80,7 @@ export class MirrorRecord {
 
   async #stamp(event: string, record: BindingRecord): Promise<void> {
     const { files } = this.#store;
-    // Of a mirror that joins the directory is new, and has no stamp that says whose it is.
+    // The directory of a joining mirror is new, and has no stamp that identifies its owner.
     const made = event === 'dual-begin' ? record.mirror?.ref : undefined;
     await stampNamed({ files, families: this.#families, record, ...(made && { made }) });
   }

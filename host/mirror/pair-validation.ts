@@ -1,5 +1,5 @@
 /**
- * Validates a pair again and again while it is written. Each validation remembers which parts were
+ * Validates a pair repeatedly while it is being written. Each validation remembers which parts were
  * read back from both instances and found equal, and tracks what changes afterwards. The next one
  * reads only the rest (EQ-3, EQ-5):
  *
@@ -10,13 +10,13 @@
  *
  * An interrupted validation continues in the same way.
  *
- * The memory belongs to these two open instances. It ends with the process, with either instance,
- * and when the store is opened again after a failure (LOG-8). A cutover keeps it, because both
- * instances hold the same. It is not on disk: after a crash such a file would have to vouch for
- * bytes that the crash may have changed.
+ * This knowledge belongs to these two open instances. It ends with the process, with either
+ * instance, and when the store is opened again after a failure (LOG-8). A cutover keeps it, because
+ * both instances hold the same. It is not on disk: after a crash such a file would have to vouch
+ * for bytes that the crash may have changed.
  *
- * Damage to bytes that nobody has written since shows only in a full read. So nothing is remembered
- * for longer than the host's configuration allows.
+ * Only a full read finds corruption in old data. Nothing is therefore remembered for longer than
+ * the storage host's configuration allows.
  */
 import { assert, fail } from '../../core/errors.ts';
 import type { EquivalenceReport } from '../../schemas/equivalence-report.ts';
@@ -31,32 +31,32 @@ import type { PairEngine } from '../../storage/replication/pair-engine.ts';
 import type { PinnedPair } from '../../storage/replication/pinned-pair.ts';
 
 export interface PairValidationOptions {
-  /** For how long what was read back may be kept; 0: each validation reads everything. */
+  /** How long the results of reading back stay valid. With 0, each validation reads everything. */
   readonly fullEverySeconds: number;
   /** ISO 8601. */
   readonly now: () => string;
-  /** Milliseconds by a clock that does not jump. */
+  /** Milliseconds on a monotonic clock. */
   readonly clockMs?: () => number;
 }
 
 export interface ValidateOptions extends TransferOptions {
   /**
-   * An earlier validation counts only when its full read began within so many seconds; null: as
-   * the host is configured. A full read that was cut off goes on all the same.
+   * An earlier validation counts only if its full read began within this many seconds. Null uses
+   * the storage host's setting. An interrupted full read continues regardless.
    */
   readonly readWithinSeconds?: number | null;
   /** The rule to compare by, if it is not the newest. */
   readonly digestVersion?: DigestVersion;
-  /** Keeps the report of a difference; where, in words. */
+  /** Stores the report of a difference, and describes where. */
   readonly keepReport?: (report: EquivalenceReport) => Promise<string>;
 }
 
 /** A validation that found both sides equal. */
 export interface Validated {
   readonly at: string;
-  /** Nothing that it rests on was read back before; ISO 8601. */
+  /** The time of the oldest read that the validation relies on; ISO 8601. */
   readonly readSince: string;
-  /** Read by it, of both sides. */
+  /** The bytes that this validation read from both sides. */
   readonly bytesRead: number;
 }
 
@@ -69,7 +69,7 @@ interface Kept {
   readonly since: ChangeTracker;
   /** When the full read began. */
   readonly begun: { readonly at: string; readonly ms: number };
-  /** Whether a validation has come to its end since. */
+  /** Whether a validation has completed since. */
   isWhole: boolean;
 }
 
@@ -85,7 +85,7 @@ export class PairValidation {
   }
 
   /**
-   * Compares the two sides of the cut, reading what is not known of both.
+   * Compares the two sides of the cut, and reads only the parts that are not yet known to be equal.
    * @throws `state.different`, and what {@link compareInstances} throws
    */
   async compare(
@@ -113,7 +113,7 @@ export class PairValidation {
     return { ...validated, a, b };
   }
 
-  /** The last that found equal what are the sides now; null without one. */
+  /** The last validation that found the current sides equal; null if there is none. */
   lastOf({ primary, mirror }: PairEngine): Validated | null {
     const last = this.#last;
     const isOfThese =
@@ -127,7 +127,7 @@ export class PairValidation {
     this.#kept = null;
   }
 
-  /** What is known of both sides at the cut; what is found from now on is added to it. */
+  /** The parts known to be equal at the cut. Later findings are added to it. */
   #keep(engine: PairEngine, pinned: PinnedPair, readWithinSeconds: number | null): Kept {
     const known = this.#knownOf(pinned, readWithinSeconds);
     this.forget();
@@ -140,7 +140,7 @@ export class PairValidation {
     return kept;
   }
 
-  /** Null when all of both must be read. */
+  /** Null if both sides must be read in full. */
   #knownOf(
     { primary, sides }: PinnedPair,
     readWithinSeconds: number | null,

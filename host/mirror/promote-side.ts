@@ -1,10 +1,10 @@
 /**
- * Continues a replica from one side of its pair alone (DUAL-5, CUT-5). An operator decides this
- * when the primary is gone or damaged, or when recovery refuses to make both sides equal.
+ * Continues a replica from only one side of its pair (DUAL-5, CUT-5). An operator decides this when
+ * the primary is gone or damaged, or when recovery refuses to make both sides equal.
  *
  * It is safe without a comparison, for three reasons:
  *
- * - The record says that the side was in dual write to the last, so nothing was acknowledged
+ * - The record says that the side was in dual write until the end, so nothing was acknowledged
  *   without it.
  * - The side holds everything up to the watermark.
  * - Its stamp says that it is the instance that the record means.
@@ -48,12 +48,11 @@ export interface Promotion {
 const mostBehind = 2;
 
 /**
- * Nobody serves the replica. Durable when resolved: the journal's line, then the record, then the
- * stamp. A migration that owns it ends with it, as abandoned.
- * @returns where the primary lies now
- * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound`, what
- * opening the side
- *   throws: nothing has changed then; `instance.locked`
+ * The replica must not be served. Durable when resolved, in the order journal line, record, stamp.
+ * A migration that owns the replica ends as abandoned.
+ * @returns the location of the new primary
+ * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound` and
+ *   errors from opening the side, all before any change; `instance.locked`
  */
 export async function promoteSide(
   options: ServedReplicaOptions,
@@ -116,7 +115,10 @@ function sidesOf(store: RecordStore, promotion: Promotion, record: BindingRecord
   return { record, chosen: mirror.ref, other: primary, otherWasPrimary: true };
 }
 
-/** That the chosen side is the instance that the record means, and holds what was acknowledged. */
+/**
+ * Checks that the chosen side is the instance that the record means, and holds what was
+ * acknowledged.
+ */
 async function requireHolds(
   store: RecordStore,
   { files, families, replica }: ServedReplicaOptions,

@@ -26,7 +26,7 @@ export interface NamingOptions {
 
 /**
  * Does nothing if it is named already. Removes fences that an ended migration of this replica left
- * at the places.
+ * at the paths.
  * @throws `record.conflict`, `record.superseded`, `instance.not-empty`, `instance.named-by-record`,
  *   `uri.invalid`, `fence.unexpected`
  */
@@ -57,7 +57,10 @@ export async function nameMirror(
   });
 }
 
-/** Nobody else names the places, and they can be fenced when the mirror is left. */
+/**
+ * Checks that no other record names the paths, and that they can be fenced when the mirror is
+ * detached.
+ */
 async function requireFree(
   { families, store, stateDir }: NamingOptions,
   { primary, former }: BindingRecord,
@@ -74,7 +77,7 @@ async function requireFree(
   const places = ownPaths(families, uris);
   const sources = ownPaths(families, urisNow(families, primary));
   await requireSeparate(files, [...sources, ...places]);
-  // Behind its fences the primary lies elsewhere; they are its own.
+  // These are the primary's own fences. Behind them, it is stored elsewhere.
   const behind = primary.parkedTag === null ? [] : ownPaths(families, primary.uris);
   await requireSeparate(files, [...behind, ...places]);
   const unfenced = [];
@@ -84,7 +87,9 @@ async function requireFree(
   for (const path of [...sources, ...unfenced]) await requireFenceable(files, path);
 }
 
-/** Nothing is at the places but fences of ours, which are removed: or they stand as before. */
+/**
+ * Requires that the paths hold only this replica's fences, and removes them. On refusal they stay.
+ */
 async function takePlaces({ families, store }: NamingOptions, uris: InstanceUris): Promise<void> {
   const { files } = store;
   const removed: (readonly [string, Fence])[] = [];
@@ -101,7 +106,7 @@ async function takePlaces({ families, store }: NamingOptions, uris: InstanceUris
   throw fail('instance.not-empty', { action: 'bootstrap into', instance: uris.log, actual });
 }
 
-/** A fence whose migration of this replica has ended: its record names nothing there any more. */
+/** A fence of an ended migration of this replica, whose record no longer names anything there. */
 async function endedFence({ files, replica }: RecordStore, path: string): Promise<Fence | null> {
   const fence = await readFence(files, path);
   return fence?.replica === replicaText(replica) ? fence : null;

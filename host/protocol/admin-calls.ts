@@ -53,7 +53,8 @@ export function storageHostAdminCalls({
       const caller = callerOf(call.request.caller);
       const target = uris === undefined ? requestedUris(families, uri) : instanceUris(uris);
       const byHand = bytesPerSecond === 0n ? null : Number(bytesPerSecond);
-      // A client that does not read it misses it: the copy does not wait, and fails by itself.
+      // A client that does not read this message misses it. The copy does not wait, and fails by
+      // itself.
       const report = (progress: TransferProgress) =>
         void send(call, progressMessage(progress)).catch(() => {});
       await mirror.inTurn(() =>
@@ -129,7 +130,7 @@ async function asBulkWork<Result>(
   asked: {
     readonly call: ServerWritableStream<unknown, unknown>;
     readonly caller: Caller;
-    /** Bytes per second of an operator's; null is no limit. */
+    /** An operator's throttle in bytes per second; null is no limit. */
     readonly byHand: number | null;
     readonly report: (progress: TransferProgress) => void;
     readonly appendGuard: AppendGuardLimits | null;
@@ -146,10 +147,10 @@ async function asBulkWork<Result>(
   return withPace(served.store.files, served.store.directory, ({ rateLimit }) => atRate(rateLimit));
 }
 
-/** How often whoever has asked hears of the same phase. */
+/** How often the caller gets a progress message for the same phase. */
 const reportEveryMs = 100;
 
-/** A message for each batch would take as long as a part of the copying. */
+/** A message for each batch would noticeably slow the copy. */
 function nowAndThen(report: (progress: TransferProgress) => void) {
   let last: { readonly phase: string; readonly at: number } | null = null;
   return (progress: TransferProgress): void => {
@@ -177,7 +178,7 @@ function callerOf(caller: wire.Caller | undefined): Caller {
   return { by, claim: caller?.claim === undefined ? null : claimOf(caller.claim) };
 }
 
-/** Who asks, where only an operator may. @throws `session.invalid-request` */
+/** The caller of a call that only an operator may make. @throws `session.invalid-request` */
 function operatorOf(caller: wire.Caller | undefined, reason: string, what: string): string {
   const { by, claim } = callerOf(caller);
   if (claim === null && reason !== '') return by;

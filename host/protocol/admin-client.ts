@@ -20,7 +20,7 @@ import type {
 
 export interface AdminClientOptions {
   readonly socket: string;
-  /** Ends the call that is under way, and what the host does for it. */
+  /** Cancels the running call, and the storage host's work for it. */
   readonly signal?: AbortSignal;
 }
 
@@ -28,13 +28,13 @@ type Ask<Response> = (
   answer: (error: ServiceError | null, response: Response) => void,
 ) => ClientUnaryCall;
 
-/** What is asked of a replica's mirror, and by whom. */
+/** A request about a replica's mirror, and its caller. */
 export interface Asked {
   readonly replica: string;
   readonly caller: Caller;
 }
 
-/** Every failure is the host's own error, `host.unreachable`, or the signal's reason. */
+/** Every failure is the storage host's own error, `host.unreachable`, or the signal's reason. */
 export class AdminClient {
   readonly #client: StorageHostAdminClient;
   readonly #signal: AbortSignal | undefined;
@@ -105,7 +105,7 @@ export class AdminClient {
     return this.#streamed(this.#client.mirror(request), onProgress);
   }
 
-  /** @param asked.readWithinSeconds as in the protocol; null: as the host is configured */
+  /** @param asked.readWithinSeconds as in the protocol; null uses the storage host's setting */
   async prove(
     { readWithinSeconds, ...asked }: Asked & { readonly readWithinSeconds: number | null },
     onProgress: (progress: Progress) => void,
@@ -120,12 +120,12 @@ export class AdminClient {
     throw new Error("the storage host's response ended without a proof");
   }
 
-  /** @param asked.digest of the proof that it is to rest on; empty: the last one */
+  /** @param asked.digest the digest of the proof to rely on; empty for the last proof */
   cutOver(asked: Asked & { readonly digest: string }): Promise<CutOverResponse> {
     return this.#asked((answer) => this.#client.cutOver(asked, answer));
   }
 
-  /** @returns where what was primary lies now */
+  /** @returns the new location of the former primary */
   async finalize(
     asked: Asked & Pick<FinalizeRequest, 'deletes' | 'parks' | 'lost'>,
   ): Promise<readonly string[]> {
@@ -135,7 +135,7 @@ export class AdminClient {
     return retired;
   }
 
-  /** @returns where the primary lies now */
+  /** @returns the location of the new primary */
   async promote(
     asked: Asked & { readonly reason: string; readonly side: 'primary' | 'mirror' },
   ): Promise<string> {
@@ -159,7 +159,7 @@ export class AdminClient {
     return uris;
   }
 
-  /** @returns what was not deleted, and why, in words */
+  /** @returns a description of what was not deleted, and why */
   async delete(asked: Asked & { readonly reason: string }): Promise<readonly string[]> {
     const { kept } = await this.#asked<DeleteResponse>((answer) =>
       this.#client.delete(asked, answer),

@@ -1,12 +1,12 @@
 /**
- * The HTTP/2 connection on which a call came. grpc-js has no public way to it, so what is not where
- * it should be counts as unknown.
+ * The HTTP/2 connection of a call. grpc-js has no public API for it, so if its internals are not as
+ * expected, the connection counts as unknown.
  */
 import { EventEmitter } from 'node:events';
 
 export type ClientConnection = EventEmitter;
 
-/** One listener for each connection: a Raft process has many groups on one. */
+/** One listener for each connection, because a Raft process has many groups on one. */
 const closing = new WeakMap<ClientConnection, Set<() => void>>();
 
 export function connectionOf(call: object): ClientConnection | null {

@@ -1,6 +1,6 @@
 /**
- * The socket of the host's clients: gRPC, and write connections. The first bytes of a connection
- * say which it is.
+ * The socket of the storage host's clients: gRPC, and write connections. The first bytes of a
+ * connection say which it is.
  */
 import { createServer, type Server as SocketServer, type Socket } from 'node:net';
 
@@ -15,7 +15,7 @@ export interface ClientListenerOptions extends WriteConnectionOptions {
 
 export class ClientListener {
   readonly #server: SocketServer;
-  /** All but those that gRPC has. */
+  /** All sockets except those that gRPC has taken over. */
   readonly #sockets = new Set<Socket>();
 
   constructor(grpc: Server, options: ClientListenerOptions) {
@@ -48,13 +48,13 @@ export class ClientListener {
     this.#server.close();
   }
 
-  /** Ends the write connections, once what was answered has been sent. */
+  /** Ends the write connections, once their pending responses have been sent. */
   end(): void {
     for (const socket of this.#sockets) socket.destroySoon();
   }
 }
 
-/** Reads the preface of a write connection; leaves every byte of another one to be read. */
+/** Reads the preface of a write connection. For any other connection, leaves all bytes unread. */
 function whenBegun(socket: Socket, begun: (isWrites: boolean) => void): void {
   const look = () => {
     const first = socket.read(writePreface.length) as Buffer | null;

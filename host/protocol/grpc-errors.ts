@@ -1,4 +1,6 @@
-/** Our errors as gRPC statuses: the status says what kind, trailing metadata says exactly which. */
+/**
+ * Maps registry errors to gRPC statuses. The status gives the kind, and trailing metadata the code.
+ */
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 
 import { errorRegistry } from '../../core/error-registry.ts';
@@ -8,9 +10,11 @@ import { systemFailure } from '../../storage/files/system-errors.ts';
 /** Trailing metadata of a failed call: our code, and whether the same call may succeed later. */
 export const codeKey = 'quorumshift-code';
 export const retryableKey = 'quorumshift-retryable';
-/** The error's details as JSON, in URI encoding: metadata is ASCII. */
+/** The error's details as JSON, in URI encoding, because metadata is ASCII. */
 const detailsKey = 'quorumshift-details';
-/** Of a text in a status, in characters: one too large is never sent, and its call never ends. */
+/**
+ * The limit of a status text, in characters. An oversized status is never sent, and its call hangs.
+ */
 const maxTextLength = 1000;
 
 const byCode: Partial<Record<ErrorCode, status>> = {
@@ -30,13 +34,15 @@ const byHttpStatus: Readonly<Record<number, status>> = {
   503: status.UNAVAILABLE,
 };
 
-/** A status for any error: a failed system call is `io.failed`, what is not ours INTERNAL. */
+/**
+ * A status for any error: a failed system call is `io.failed`, and an unknown error is INTERNAL.
+ */
 export function grpcError(error: unknown): ServiceError {
   const metadata = new Metadata();
   const cause = systemFailure(error) ?? (error instanceof Error ? error : new Error(String(error)));
   if (!(cause instanceof QuorumshiftError)) {
     const details = sendable(cause.message);
-    // A new one: of some errors, as of an aborted signal's, nothing can be changed.
+    // Create a new error, because some errors, such as an aborted signal's, are immutable.
     return Object.assign(new Error(details, { cause }), {
       code: status.INTERNAL,
       details,
@@ -54,13 +60,15 @@ export function grpcError(error: unknown): ServiceError {
   return Object.assign(new Error(message, { cause }), { code: kind, details, metadata });
 }
 
-/** Cut to its limit; half a character, as a cut leaves it, would make grpc-js throw. */
+/** Truncates to the limit. A lone surrogate left by the truncation would make grpc-js throw. */
 function sendable(text: string): string {
   const short = text.length > maxTextLength ? `${text.slice(0, maxTextLength)}…` : text;
   return short.toWellFormed();
 }
 
-/** The error that a failed call was ended with, as the host made it; or that no host answers. */
+/**
+ * Rebuilds the storage host's error from a failed call, or reports that no storage host responds.
+ */
 export function fromGrpcError(error: unknown, socket: string): unknown {
   if (!(error instanceof Error) || !('metadata' in error)) return error;
   const { metadata, details } = error as ServiceError;

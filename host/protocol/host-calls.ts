@@ -34,13 +34,13 @@ import { answer, answered, streamed } from './unary-calls.ts';
 import { sessionWindowBytes } from './write-session.ts';
 import { serveWrites } from './write-stream.ts';
 
-/** Canonical entries of one mutation; hashicorp/raft recommends to stay far below. */
+/** The limit of canonical entry bytes in one mutation. hashicorp/raft recommends far less. */
 export const maxWriteBytes = 64 * 1024 * 1024;
 
 export interface HostCallsOptions {
   readonly hosted: HostedReplicas;
   readonly processes: ProcessReplicas;
-  /** Where a replica that registers itself may lie. */
+  /** Where a replica that registers itself may be stored. */
   readonly places: AllowedRoots;
   /** An absolute path. */
   readonly stateDir: string;

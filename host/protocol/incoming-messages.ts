@@ -1,18 +1,20 @@
 /**
- * A call's messages as an iteration that leaves the call open at its end: Node's own iteration of a
- * stream destroys it, and with it the answer that is still to be sent.
+ * Iterates over a call's messages, and leaves the call open at the end. Node's own iterator
+ * destroys the stream, and with it the response that is still to be sent.
  */
 import type { Readable } from 'node:stream';
 
 import { fail } from '../../core/errors.ts';
 
-/** Messages taken from the stream before they are asked for, and their bytes; one is always. */
+/**
+ * The limit of messages, and of their bytes, that are read ahead. One message is always allowed.
+ */
 const mostWaiting = 64;
 const mostWaitingBytes = 1024 * 1024;
 
 /**
- * @param bytesOf roughly what a message holds
- * @param idleMs how long a message may be waited for; null: for ever
+ * @param bytesOf the approximate size of a message
+ * @param idleMs how long to wait for a message; null waits forever
  * @throws when the client has cancelled; `session.stream-idle`
  */
 export async function* incoming<Message>(

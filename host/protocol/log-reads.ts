@@ -1,4 +1,4 @@
-/** Reads of the log that answer less than all of it: a bounded batch, or configurations alone. */
+/** Reads of the log that return less than all of it: a bounded batch, or configurations alone. */
 import {
   canonicalBytes,
   EntryType,
@@ -16,7 +16,7 @@ import type {
 import type { ServedReplica } from '../replicas/served-replica.ts';
 import { invalidRequest } from './messages.ts';
 
-/** Of a request that gives no bound. */
+/** The limit for a request that sets none. */
 const usualBytes = 1024 * 1024;
 
 export interface Range {
@@ -47,7 +47,7 @@ export async function readBatch(
   return { first, canonical: only ?? Buffer.concat(parts) };
 }
 
-/** Its first entries, up to so many bytes. */
+/** The batch's first entries, up to the given number of bytes. */
 function fitting(batch: EntryBatch, room: number): Buffer {
   const start = offsetAt(batch, 0);
   let count = batch.count;
@@ -56,8 +56,8 @@ function fitting(batch: EntryBatch, room: number): Buffer {
 }
 
 /**
- * What a Raft library needs of the whole log at its start: the CONFIGURATION entries, and where
- * each term begins. A part of the answer for each part of the log that has one of them.
+ * Reads what a Raft library needs from the whole log at startup: the CONFIGURATION entries, and
+ * where each term begins. Yields a response for each part of the log that contains either.
  * @throws `log.out-of-range`, `data.corrupt`
  */
 export async function* readConfigurations(
@@ -76,7 +76,7 @@ export async function* readConfigurations(
       configurations.push(batch.bytes.subarray(offsetAt(batch, i), offsetAt(batch, i + 1)));
     }
     if (terms.length === 0 && configurations.length === 0) continue;
-    // Copied: the log's reader uses the batch's memory again.
+    // Copy it, because the log's reader reuses the batch's memory.
     yield { canonical: Buffer.concat(configurations), terms };
   }
 }

@@ -1,4 +1,4 @@
-/** Takes messages out of a stream of bytes, each with its length before it (u32, big-endian). */
+/** Splits a byte stream into messages, each prefixed with its length (u32, big-endian). */
 import { buffersSpent } from '../../storage/bulk/buffer-collection.ts';
 import { invalidRequest } from './messages.ts';
 
@@ -9,9 +9,9 @@ const nothing = Buffer.alloc(0);
 
 export class MessageFrames {
   readonly #mostBytes: number;
-  /** From the next message on. */
+  /** The unread bytes, starting at the next message. */
   #rest: Buffer = nothing;
-  /** A message of which only a part was there: what follows goes to its place at once. */
+  /** A partly received message. Further bytes are copied directly into it. */
   #begun: { readonly message: Buffer; filled: number } | null = null;
 
   constructor(mostBytes: number) {
@@ -22,14 +22,15 @@ export class MessageFrames {
     const begun = this.#begun;
     const taken = begun === null ? 0 : chunk.copy(begun.message, begun.filled);
     if (begun !== null) begun.filled += taken;
-    // The chunks of a long message would lie beside it until they are collected.
+    // The chunks of a long message would stay in memory beside it until they are collected.
     if (begun !== null && begun.message.length > longBytes) buffersSpent(taken);
     const left = chunk.subarray(taken);
     this.#rest = this.#rest.length === 0 ? left : Buffer.concat([this.#rest, left]);
   }
 
   /**
-   * The next message, a view of what was pushed where it came in one piece; null until it is whole.
+   * The next message, or null until it is complete. If it arrived in one piece, it is a view of
+   * that piece.
    * @throws `session.invalid-request` when it is too large
    */
   next(): Buffer | null {

@@ -28,9 +28,9 @@ import type { SessionOpener } from '../replicas/served-replica.ts';
 export const protocolMajor = 1;
 /**
  * 1: an opener names itself, and may resume. 2: bounded reads, configurations alone, registration,
- * the end of a session, deletion. 3: a process gives its storage to the host, and takes it back. 5:
- * where the replicas' directories are. 6: write connections. 7: a process says why it does not give
- * its storage yet. 8: a snapshot's whole tree.
+ * the end of a session, deletion. 3: a process hands its storage over to the storage host, and
+ * takes it back. 5: where the replicas' directories are. 6: write connections. 7: a process says
+ * why it cannot hand over yet. 8: a snapshot's whole tree.
  */
 export const protocolMinor = 8;
 

@@ -1,15 +1,15 @@
 /**
- * Answers with entries are copied once on their way out, into gRPC's frame. The generated code
+ * Responses with entries are copied once on their way out, into gRPC's frame. The generated code
  * would copy them twice before that, which counts for an entry of 60 MiB.
  */
 import { WireType } from '@bufbuild/protobuf/wire';
 
 import { ReadResponse, StorageHostService } from '../proto/gen/storage_host.ts';
 
-/** Of `canonical`, the last field of ReadResponse. */
+/** The number of `canonical`, the last field of ReadResponse. */
 const canonicalField = 2;
 
-/** All that grpc-js asks of a message (`serializeMessage` in its server-interceptors.ts). */
+/** All that grpc-js needs from a message (`serializeMessage` in its server-interceptors.ts). */
 type Serialized = Pick<Buffer, 'byteLength' | 'copy'>;
 
 function responseSerialize(response: ReadResponse): Buffer {
@@ -28,7 +28,7 @@ function responseSerialize(response: ReadResponse): Buffer {
   return serialized as Buffer;
 }
 
-/** The protocol's service, as the host serves it. */
+/** The protocol's service, as the storage host serves it. */
 export const servedService = {
   ...StorageHostService,
   read: { ...StorageHostService.read, responseSerialize },

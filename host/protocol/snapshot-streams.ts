@@ -1,4 +1,4 @@
-/** Snapshots as streams: whole at their end, or nothing. */
+/** Streams snapshots. A snapshot is either complete at the end of its stream, or discarded. */
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 
@@ -45,8 +45,8 @@ export interface SnapshotCalls {
 }
 
 /**
- * @throws what beginning, writing or publishing it throws, `session.stream-idle`; nothing of it is
- *   seen then
+ * @throws errors from beginning, writing or publishing the snapshot, and `session.stream-idle`. No
+ *   part of the snapshot is then visible
  */
 export async function writeSnapshot(
   call: ServerReadableStream<WriteSnapshotRequest, WriteResponse>,
@@ -68,7 +68,7 @@ export async function writeSnapshot(
         if (!writing.hasFile && (part.value.length > 0 || !writing.isWholeTree)) {
           throw invalidRequest('bytes must follow the header of their file');
         }
-        // An empty part says that the client is there: its state machine computes.
+        // An empty part is a keep-alive, sent while the client's state machine computes.
         if (part.value.length > 0) await writing.pipe.push(part.value);
         continue;
       }
@@ -98,7 +98,7 @@ async function begin(served: ServedReplica, message: SnapshotBegin): Promise<Wri
   return { served, epoch, pipe, tree: new IncomingTree(), isWholeTree, hasFile: false };
 }
 
-/** Of the one part that may be large. */
+/** The size of the only part of a message that may be large. */
 function partBytes({ part }: WriteSnapshotRequest): number {
   return part?.$case === 'bytes' ? part.value.length : 0;
 }
@@ -113,14 +113,14 @@ async function publish(
   try {
     await served.apply(epoch, { ...rest, snapshot });
   } catch (error) {
-    // Of a failure whose outcome is unknown, opening again decides.
+    // If the outcome of a failure is unknown, the next opening decides it.
     if (isRefusal(error) && !served.isPoisoned) await snapshot.abort();
     throw error;
   }
   return { sequence };
 }
 
-/** Of what is refused before its first effect nothing else is waiting for the snapshot. */
+/** After a refusal, which precedes any effect, nothing else is waiting for the snapshot. */
 function isRefusal(error: unknown): boolean {
   if (hasCode(error, 'session.fenced')) return true;
   return error instanceof QuorumshiftError && /^(snapshot|log|meta|limit)\./.test(error.code);
@@ -155,15 +155,15 @@ export async function readSnapshot(
   }
 }
 
-/** What of a call takes messages. */
+/** The part of a call that accepts messages. */
 interface Taker<Message> extends Writable {
   readonly cancelled: boolean;
   write(message: Message): boolean;
 }
 
 /**
- * Writes one message, and waits while the client has not taken what came before.
- * @param idleMs how long; null: for ever
+ * Writes one message, and waits while the client has not read the earlier ones.
+ * @param idleMs how long to wait; null waits forever
  * @throws `session.stream-idle`
  */
 export async function send<Message>(
@@ -178,7 +178,7 @@ export async function send<Message>(
     const taken = [once(call, 'drain', { signal }), once(call, 'cancelled', { signal })];
     await inTime(Promise.race(taken), idleMs);
   } finally {
-    // Takes their listeners away: a slow client would gather them.
+    // Remove their listeners, which would accumulate with a slow client.
     awaited.abort();
   }
 }

@@ -1,4 +1,4 @@
-/** Calls as functions that answer or throw; what they throw becomes the call's status. */
+/** Implements calls as functions that return or throw. A thrown error becomes the call's status. */
 import type { sendUnaryData, ServerUnaryCall, ServerWritableStream } from '@grpc/grpc-js';
 
 import { grpcError } from './grpc-errors.ts';

@@ -1,6 +1,6 @@
 /**
  * Converts between the protocol's description of a snapshot's tree and the contract's. A client
- * calls everything unlisted that its library does not list. The contract has one form for each
+ * marks everything that its library does not list as unlisted. The contract has one form for each
  * tree, so that every family reads back the same (storage/snapshots/snapshot-path.ts). The content
  * of a listed directory belongs to that directory, and other directories appear only if empty.
  */

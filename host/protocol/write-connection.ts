@@ -17,12 +17,12 @@ import { framed, MessageFrames } from './message-frames.ts';
 import { invalidRequest } from './messages.ts';
 import { WriteSession, type FindReplica, type WriteAnswers } from './write-session.ts';
 
-/** Its first bytes; those of HTTP/2 are "PRI". */
+/** The first bytes of a write connection. Those of HTTP/2 are "PRI". */
 export const writePreface = Buffer.from('QSW1', 'latin1');
 
 export interface WriteConnectionOptions {
   readonly find: FindReplica;
-  /** Of one request. */
+  /** The size limit of one request. */
   readonly maxMessageBytes: number;
 }
 
@@ -48,13 +48,17 @@ export class WriteConnection {
   }
 
   #received(chunk: Buffer): void {
-    // What follows a failure is dropped: the client reads the answer only after it has sent all.
+    // Data after a failure is dropped, because the client reads the response only after sending
+    // everything.
     if (!this.#socket.writable) return;
     this.#frames.push(chunk);
     if (!this.#isTaking) void this.#take();
   }
 
-  /** Requests that came together are given together, so that one sync makes all of them durable. */
+  /**
+   * Requests that arrived together are submitted together, so that one sync makes all of them
+   * durable.
+   */
   async #take(): Promise<void> {
     this.#isTaking = true;
     try {
@@ -88,7 +92,7 @@ function answersOn(socket: Socket): WriteAnswers {
   const writer = new BinaryWriter();
   const send = (answer: WriteAnswer) => {
     if (!socket.writable) return;
-    // Those of one group leave in one call.
+    // The responses of one group are sent in one call.
     if (socket.writableCorked === 0) {
       socket.cork();
       process.nextTick(() => socket.uncork());

@@ -1,7 +1,7 @@
 /**
  * The mutations that a client sends on one stream or write connection. Each is answered after it is
  * durable, in the order of the requests. A window limits what is unanswered. When it is full the
- * host reads nothing more, and the client's sends wait.
+ * storage host reads nothing more, and the client's sends wait.
  */
 import type { ReplicaName } from '../../core/ids.ts';
 import { Pipeline } from '../../storage/replication/group-commit.ts';
@@ -11,9 +11,9 @@ import { invalidRequest, mutationOf, replicaOf } from './messages.ts';
 
 export type FindReplica = (replica: ReplicaName) => ServedReplica;
 
-/** What a session may have unanswered, in bytes; one larger mutation is let through. */
+/** The limit of a session's unanswered bytes. A single larger mutation is let through. */
 export const sessionWindowBytes = 8 * 1024 * 1024;
-/** Of the smallest request, until it is answered: about what it holds in memory. */
+/** The minimum size counted for an unanswered request, which is about its memory use. */
 const requestBytes = 256;
 
 /** The client's end: gets an answer for each request, or one failure, and nothing after it. */
@@ -38,11 +38,11 @@ export class WriteSession {
   #lastSequence = 0n;
   #lastName: ReplicaName | null = null;
   #hasFailed = false;
-  /** Whether a request was refused before it came to its replica: none after it is taken. */
+  /** Whether a request was refused before it reached its replica. No later request is accepted. */
   #hasRefused = false;
   #answered: Promise<void> = Promise.resolve();
   #room: (() => void) | null = null;
-  /** Sessions whose mutations came here; `end` tells each that the stream has ended. */
+  /** The sessions whose mutations arrived here. `end` notifies each that the stream has ended. */
   readonly #sessions = new Map<ServedReplica, { epoch: bigint; end: () => void }>();
 
   constructor(answers: WriteAnswers, find: FindReplica) {
@@ -50,7 +50,7 @@ export class WriteSession {
     this.#find = find;
   }
 
-  /** Whether the window has room for the request: until then it must not be taken. */
+  /** Whether the window has room for the request, which must not be taken before that. */
   hasRoomFor(request: WriteRequest): boolean {
     return this.#unanswered === 0 || this.#unanswered + bytesOf(request) <= sessionWindowBytes;
   }
@@ -60,7 +60,7 @@ export class WriteSession {
     await new Promise<void>((resolve) => (this.#room = resolve));
   }
 
-  /** Gives one request to its replica; false once the session has failed. */
+  /** Submits one request to its replica; false once the session has failed. */
   take(request: WriteRequest): boolean {
     const bytes = bytesOf(request);
     if (this.#hasFailed || this.#hasRefused) return false;
@@ -91,7 +91,7 @@ export class WriteSession {
   fail(error: unknown): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    // What is refused before it reaches the replica ends the pipeline too.
+    // A request that is refused before it reaches the replica also ends the pipeline.
     this.#pipeline.failure ??= { error };
     this.#answers.fail(error);
   }
@@ -122,7 +122,9 @@ export class WriteSession {
     return served.apply(epoch, mutationOf(mutation), this.#pipeline);
   }
 
-  /** A stream names the same replica all the time: checking the name anew takes longer. */
+  /**
+   * Cached, because a stream always names the same replica, and checking the name again is slower.
+   */
   #nameOf(replica: WriteRequest['replica']): ReplicaName {
     const last = this.#lastName;
     if (last !== null && replica?.cluster === last.cluster && replica.member === last.member) {

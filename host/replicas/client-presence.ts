@@ -1,7 +1,7 @@
 /**
- * Whether the client of a replica's last session is still there, as far as its host can tell: until
- * it closes the session, or the connection of its last call ends, or the last stream in which it
- * sent mutations.
+ * Tracks whether the client of a replica's last session is still present, as far as the storage
+ * host can tell. It is present until it closes the session, or until the connection of its last
+ * call or its last stream of mutations ends.
  */
 import { whenClosed, type ClientConnection } from '../protocol/client-connection.ts';
 
@@ -15,7 +15,7 @@ export class ClientPresence {
     return this.#isThere;
   }
 
-  /** @param connection null: not known */
+  /** @param connection null if unknown */
   opened(epoch: bigint, connection: ClientConnection | null): void {
     this.#epoch = epoch;
     this.#streams = 0;

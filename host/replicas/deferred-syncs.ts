@@ -1,7 +1,7 @@
 /**
- * Syncs that are waited for together. Whoever opens storage syncs many files and directories, one
- * after the other, though it changes nothing between them. Here a sync only begins, and the next
- * change waits for all that have begun: so every order that a crash could show is kept.
+ * Syncs that are awaited together. Opening storage syncs many files and directories one after
+ * another, with no change in between. Here a sync is only started, and the next change waits for
+ * all started syncs. This preserves every ordering that a crash could reveal.
  */
 import type { FileHandle, FileLayer, OpenHow } from '../../storage/files/file-layer.ts';
 
@@ -18,7 +18,7 @@ export class LateSyncs {
   }
 
   /**
-   * Everything is durable when resolved. From now on the layer is as the one below it.
+   * Everything is durable when resolved. From now on the layer behaves like the one below it.
    * @throws why a sync has failed
    */
   async end(): Promise<void> {
@@ -42,7 +42,7 @@ export class LateSyncs {
     return Promise.resolve();
   }
 
-  /** A change, after all syncs that came before it. */
+  /** Runs a change after all earlier syncs. */
   #after<Result>(change: () => Promise<Result>): Promise<Result> {
     return this.#isOver && this.#begun.size === 0 ? change() : this.#settled().then(change);
   }

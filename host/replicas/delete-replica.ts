@@ -1,9 +1,9 @@
 /**
  * Deletes a replica with all its data. This is also how an operator wipes a node on purpose
- * (CUT-14). The journal, which stays, says first who deletes it, and what is not deleted (CUT-13).
- * The record goes last: if a crash interrupts this, the host refuses the replica, and deleting it
- * again completes it. The epoch stays too, because no session of the deleted replica may write to
- * one that is made under its name later (CUT-3).
+ * (CUT-14). The journal, which stays, first records who deletes it, and what is not deleted
+ * (CUT-13). The record is removed last. After a crash, the storage host refuses the replica, and
+ * deleting it again completes the deletion. The epoch stays too, because no session of the deleted
+ * replica may write to a later replica of the same name (CUT-3).
  */
 import { join } from 'node:path';
 
@@ -34,7 +34,7 @@ export interface Deletion {
   /** For the journal: who requested it, and why. */
   readonly by: string;
   readonly reason: string;
-  /** An operator may also make the host forget a replica that was released, or is lost. */
+  /** An operator may also make the storage host forget a replica that was released, or is lost. */
   readonly isOperator?: boolean;
 }
 
@@ -51,9 +51,9 @@ interface Where {
 }
 
 /**
- * Nobody serves the replica. Durable when resolved.
- * @returns what was not deleted, and why, in words
- * @throws `replica.in-use`: nothing has changed then; `instance.locked`
+ * The replica must not be served. Durable when resolved.
+ * @returns a description of what was not deleted, and why
+ * @throws `replica.in-use`, before any change; `instance.locked`
  */
 export function deleteReplica(
   store: RecordStore,

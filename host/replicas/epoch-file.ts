@@ -9,7 +9,7 @@ import { fail } from '../../core/errors.ts';
 import { readWhole, writeDurably } from '../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 
-/** An epoch, then the opener's name where it has one. */
+/** An epoch, followed by the opener's name if it gave one. */
 const form = /^(\d{1,19})(?: ([A-Za-z0-9._-]{1,64}))?\n$/;
 
 export class EpochFile {
@@ -43,7 +43,7 @@ export class EpochFile {
     return this.#epoch;
   }
 
-  /** Of the present epoch; empty when it gave no name. */
+  /** The opener of the current epoch; empty if it gave no name. */
   get opener(): string {
     return this.#opener;
   }

@@ -1,7 +1,8 @@
 /**
- * Snapshots that a Raft process keeps by itself, beside the log in its storage host. No copy has
- * them, and no other place of the state could start without them. So such a replica is served, but
- * not moved, and a place with snapshots of somebody else's is not put away.
+ * Snapshots that a Raft process keeps itself, outside the storage host that has its log. No copy
+ * includes them, and the state could not start from another location without them. Such a replica
+ * is therefore served but not migrated, and a location with another process's snapshots is not
+ * moved aside or deleted.
  */
 import { fail, hasCode } from '../../core/errors.ts';
 import { describeHolders, findHolders } from '../../storage/binding/fences/open-files.ts';
@@ -19,13 +20,14 @@ export interface OwnSnapshots {
 }
 
 /**
- * The instance, of which no snapshot is being published, has the snapshot that its log follows.
+ * Checks that the instance has the snapshot that its log follows. No snapshot may be in the middle
+ * of being published.
  * @throws `snapshot.kept-elsewhere`
  */
 export async function requireOwnSnapshots(given: OwnSnapshots, instance: Instance): Promise<void> {
   const state = instance.state();
   await requireNoNewerSnapshot(given, instance.uris, state.snapshot?.lastIncludedIndex ?? 0n);
-  // Without a place for snapshots it was said that they are elsewhere.
+  // An instance without a snapshot location has declared that its snapshots are elsewhere.
   const missing = instance.uris.snapshot === '' ? null : missingEntries(cutOf(state));
   if (missing === null) return;
   const { action, replica } = given;
@@ -40,7 +42,7 @@ export async function requireNoNewerSnapshot(
 ): Promise<void> {
   const looked = families.familyOf(uris).newerSnapshot?.(uris, index, { files });
   const path = await looked?.catch((error: unknown) => {
-    // An interrupted attempt has put it away already, and nobody writes behind a fence.
+    // An interrupted attempt has already moved it aside, and no process writes behind a fence.
     if (hasCode(error, 'instance.fenced')) return null;
     throw error;
   });
@@ -49,7 +51,7 @@ export async function requireNoNewerSnapshot(
   throw fail('snapshot.kept-elsewhere', { action, replica, actual });
 }
 
-/** @throws `instance.locked` while another process has files open at the places */
+/** @throws `instance.locked` while another process has files open at the paths */
 export async function requireClosed(
   places: readonly string[],
   { action, replica }: Pick<OwnSnapshots, 'action' | 'replica'>,

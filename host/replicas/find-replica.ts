@@ -1,4 +1,4 @@
-/** The replicas of a host by name: each is served, or has the reason why it is not. */
+/** Looks up a storage host's replicas by name. Each is served, or has a reason why it is not. */
 import { fail } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { ServedReplica } from './served-replica.ts';

@@ -1,7 +1,7 @@
 /**
- * Replicas that are named for the first time while the host runs. Each must find its places unnamed
- * under one lock of the machine, after all records were read. A Raft process with many groups
- * registers them all at once, so those that wait are done together, after one reading.
+ * Batches the replicas that get their first record while the storage host runs. Each must check,
+ * under a machine-wide lock and after all records were read, that no record names its paths. A Raft
+ * process with many groups registers them all at once, so waiting replicas share one read.
  */
 import {
   NamedPlaces,
@@ -28,7 +28,9 @@ export class NamingBatches {
     this.#patience = patience;
   }
 
-  /** @throws what `naming` throws; `instance.locked` when another process names for long */
+  /**
+   * @throws what `naming` throws; `instance.locked` if another process holds the lock for too long
+   */
   run<Result>(naming: (named: NamedPlaces) => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ run: (named) => naming(named).then(resolve, reject), reject });

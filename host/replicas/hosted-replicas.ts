@@ -1,6 +1,6 @@
 /**
- * The replicas that a host has, of its configuration and registered: served, or refused each for
- * its own reason.
+ * A storage host's configured and registered replicas. Each is served, or refused for its own
+ * reason.
  */
 import { assert, fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
@@ -26,9 +26,9 @@ import { prepareTaking } from './replica-record.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 import { ServedReplica } from './served-replica.ts';
 
-/** Replicas opened, or closed, at a time: opening reads every segment's headers. */
+/** How many replicas are opened or closed at a time. Opening reads every segment's headers. */
 const atOnce = 4;
-/** How long one whose disk does not answer keeps the others waiting. */
+/** How long a replica whose disk does not respond keeps the others waiting. */
 const usualPatienceMs = 10_000;
 
 export interface HostedReplicasOptions {
@@ -37,16 +37,16 @@ export interface HostedReplicasOptions {
   readonly stateDir: string;
   readonly log: Log;
   readonly replicas: readonly HostedReplica[];
-  /** One that its process registers later. */
+  /** Builds a replica that its process registers later. */
   readonly hostedOf: (registration: Registration) => HostedReplica;
-  /** How long a replica that does not answer delays the others; absent: 10 s. */
+  /** How long a replica that does not answer delays the others; 10 s by default. */
   readonly patienceMs?: number | undefined;
 }
 
-/** One of the configuration, or a registered one. */
+/** A configured or registered replica. */
 export interface HostedReplica {
   readonly replica: ReplicaName;
-  /** @throws what is wrong with its configuration, which concerns it alone */
+  /** @throws errors in its configuration, which affect only this replica */
   readonly options: () => ServedReplicaOptions;
 }
 
@@ -59,10 +59,10 @@ export class HostedReplicas {
   readonly #replicas: Map<string, HostedReplica>;
   readonly #all = new Map<string, ServedReplica | Error>();
   readonly #patience: Patience;
-  /** Resolve when each has been opened, or refused. */
+  /** Each resolves when its replica has been opened or refused. */
   readonly #starting = new Map<string, Promise<void>>();
   readonly #naming: NamingBatches;
-  /** Of each replica, one decision at a time. */
+  /** Serializes the decisions about each replica. */
   readonly #turns = new Map<string, Promise<unknown>>();
 
   private constructor(options: HostedReplicasOptions) {
@@ -73,8 +73,9 @@ export class HostedReplicas {
   }
 
   /**
-   * Opens all of them. One that cannot be served safely is refused alone, and the reason is logged.
-   * One whose disk does not answer is refused until it is open. The others are served.
+   * Opens all replicas. A replica that cannot be served safely is refused, and the reason is
+   * logged. A replica whose disk does not respond is refused until it is open. The others are
+   * served.
    */
   static async open(options: HostedReplicasOptions): Promise<HostedReplicas> {
     const { files } = options;
@@ -123,8 +124,8 @@ export class HostedReplicas {
   }
 
   /**
-   * Closes all of them, also if one fails or does not answer.
-   * @returns those that do not answer. Their unacknowledged operations may be lost
+   * Closes all replicas, even if one fails or does not answer.
+   * @returns the replicas that do not answer. Their unacknowledged operations may be lost
    */
   async close(): Promise<readonly string[]> {
     const late = await eachInTime([...this.#all.keys()], this.#patience, (name) =>
@@ -155,7 +156,7 @@ export class HostedReplicas {
     return this.storeOf(this.#find(name).replica);
   }
 
-  /** The same, also of a replica that the host does not have. */
+  /** The same, even for a replica that this storage host does not have. */
   storeOf(replica: ReplicaName): RecordStore {
     const { files, stateDir } = this.#options;
     return new RecordStore({ files, stateDir, replica, now: () => new Date() });
@@ -164,8 +165,8 @@ export class HostedReplicas {
   /**
    * Promotes one side of a replica that cannot be served (host/mirror/promote-side.ts), and serves
    * it.
-   * @returns where its primary lies now
-   * @throws `session.unknown-replica`, `promotion.refused` of one that is served; why it cannot be
+   * @returns the location of its new primary
+   * @throws `session.unknown-replica`, `promotion.refused` if it is served; why it cannot be
    *   promoted; why it still cannot be served
    */
   promote(name: string, promotion: Promotion): Promise<InstanceRef> {
@@ -194,8 +195,9 @@ export class HostedReplicas {
   }
 
   /**
-   * Serves a replica from now on, also after a restart. One that is served already stays as it is.
-   * One that was refused is tried again, where its configuration or record names it.
+   * Serves a replica from now on, even after a restart. A replica that is already served is
+   * unchanged. A refused replica is retried at the location where its configuration or record names
+   * it.
    * @returns where its storage is
    * @throws why it cannot be served
    */
@@ -223,7 +225,7 @@ export class HostedReplicas {
 
   /**
    * Deletes a replica and its data (delete-replica.ts).
-   * @returns what was not deleted, and why, in words
+   * @returns a description of what was not deleted, and why
    * @throws `session.unknown-replica`, `replica.in-use`, `replica.opening`
    */
   delete(name: string, deletion: Deletion): Promise<string[]> {
@@ -277,7 +279,7 @@ export class HostedReplicas {
     }
   }
 
-  /** From now on it is a replica of this host, also after a restart. It is not opened. */
+  /** Adds the replica to this storage host, persistently, without opening it. */
   async add(registration: Registration): Promise<void> {
     const name = replicaText(registration.replica);
     if (this.#replicas.has(name)) return;
@@ -286,38 +288,38 @@ export class HostedReplicas {
     this.#replicas.set(name, this.#options.hostedOf(registration));
   }
 
-  /** Makes ready to take it from its process, which has it still (`prepareTaking`). */
+  /** Prepares to take the replica over from its process, which still owns it (`prepareTaking`). */
   async prepare(name: string): Promise<void> {
     const { options } = this.#find(name);
     if ((await this.recordOf(name).read()) !== null) await prepareTaking(options());
     else await this.#naming.run((named) => prepareTaking({ ...options(), named }));
   }
 
-  /** Opens what its process gives, or notes why not. */
+  /** Opens the storage that its process hands over, or records why that failed. */
   async take(name: string, how: Taking = {}): Promise<ServedReplica | Error> {
     await this.#startAlone(name, { takes: true, ...how });
     return this.#all.get(name) ?? fail('session.unknown-replica', { replica: name, served: '' });
   }
 
-  /** Notes why it is not served. */
+  /** Records why it is not served. */
   refuse(name: string, reason: Error): void {
     this.#all.set(name, reason);
   }
 
-  /** It is no replica of this host any more, also after a restart. Its storage stays. */
+  /** Removes the replica from this storage host, persistently. Its storage stays. */
   async leave(name: string): Promise<void> {
     await removeRegistration(this.#options, this.#find(name).replica);
     this.forget(name);
   }
 
-  /** It is no replica of this process any more. */
+  /** Removes the replica from this process's memory. */
   forget(name: string): void {
     this.#replicas.delete(name);
     this.#all.delete(name);
     this.#starting.delete(name);
   }
 
-  /** Of each replica, one decision at a time. */
+  /** Serializes the decisions about each replica. */
   inTurn<Result>(name: string, decide: () => Promise<Result>): Promise<Result> {
     const done = (this.#turns.get(name) ?? Promise.resolve()).then(decide);
     const settled = done.then(
@@ -331,7 +333,7 @@ export class HostedReplicas {
     return done;
   }
 
-  /** One that has no record yet names its places while nobody else names any. */
+  /** A replica without a record names its paths while no other replica names any. */
   async #startAlone(name: string, how: Start = {}): Promise<void> {
     if ((await this.recordOf(name).read()) !== null) await this.#start(name, how);
     else await this.#naming.run((named) => this.#start(name, { ...how, named }));
@@ -366,7 +368,7 @@ export class HostedReplicas {
       const code = cause instanceof QuorumshiftError ? cause.code : null;
       const parts = { replica: name, code };
       log(`${name} is not served: ${cause.message}${remedy}`, parts, 'error');
-      // One that cannot be read is a reason of its own, and was reported.
+      // An unreadable record is a separate reason for refusal, which has been reported.
       const record = await this.recordOf(name)
         .read()
         .catch(() => null);

@@ -32,7 +32,7 @@ export interface OpenStore extends Pair {
 export interface Opening {
   readonly record: BindingRecord;
   readonly latencies: PairLatencies;
-  /** The store that stood here before, closed; null: there was none. */
+  /** The previous store, now closed; null if there was none. */
   readonly before: OpenStore | null;
 }
 
@@ -50,7 +50,7 @@ export async function openStore(
   const primary = await openRef(options, record.primary);
   let mirror: Instance | null = null;
   try {
-    // A kill may have come between the record and them (CUT-2).
+    // A kill may have come between writing the record and the stamps (CUT-2).
     const alone = { ...record, mirror: null };
     if (record.generation > 0) await stampNamed({ files, families, record: alone });
     const watermark = await Watermark.open(files, store.directory.watermark);
@@ -93,9 +93,9 @@ async function openRef(
 }
 
 /**
- * Null when it cannot be opened and the policy is to go on without it (DUAL-8).
- * @throws `pair.below-watermark` when it cannot be opened and is the one that holds what was
- *   acknowledged: then it stays the mirror
+ * Null when it cannot be opened and the policy is to continue without it (DUAL-8).
+ * @throws `pair.below-watermark` when it cannot be opened and holds the acknowledged state. It then
+ *   remains the mirror
  */
 async function openMirror(
   store: RecordStore,
@@ -105,7 +105,7 @@ async function openMirror(
     record: BindingRecord;
     primary: Instance;
     watermark: Watermark;
-    /** This process has it open still: it has not returned from what it was given. */
+    /** This process still has it open, because its earlier operations have not returned. */
     isLate: boolean;
   },
 ): Promise<Instance | null> {
@@ -119,7 +119,8 @@ async function openMirror(
     return mirror;
   } catch (error) {
     await mirror?.close().catch(() => {});
-    // Another process that holds it may be a host like this one. The mirror has not failed then.
+    // Another process that holds it may be another storage host. In that case the mirror has not
+    // failed.
     const isFailure = isLate || !hasCode(error, 'instance.locked');
     if (policy.onFailure === 'fail' || !isFailure) throw error;
     await requireAcknowledged(primary, watermark.state);
@@ -129,15 +130,15 @@ async function openMirror(
   }
 }
 
-/** Nothing is given to it anew before it has returned from what it was given. */
+/** It gets no new operations until its earlier ones have returned. */
 function lateMirror({ uris }: InstanceRef): Error {
   const holder = 'this storage host, whose writes to it have not returned';
   return fail('instance.locked', { action: 'open', instance: uris.log, holder });
 }
 
 /**
- * Marks the mirror as stale, durably, before the primary goes on alone (I3). The stamp rises too,
- * so that a restored older record is refused: it would take the instance for a mirror again
+ * Marks the mirror as stale, durably, before the primary continues alone (I3). The stamp rises too,
+ * so that a restored older record is refused, which would treat the instance as a mirror again
  * (CUT-2).
  */
 async function leaveMirror(
@@ -148,7 +149,7 @@ async function leaveMirror(
   const record = await store.locked(async ({ record: current, write, confirm }) => {
     const named = current?.mirror ? urisNow(families, current.mirror.ref) : null;
     if (current === null || named === null || !sameUris(named, uris)) {
-      // Left already, by another call that failed on it.
+      // Already detached by another call that failed on it.
       await confirm();
       return current;
     }
@@ -167,7 +168,7 @@ async function leaveMirror(
   log(line, { replica: name, alarm: alarm ?? null }, alarm ? 'error' : 'warn');
 }
 
-/** After a cutover it was what a rollback needs. */
+/** After a cutover, this mirror was the instance that a rollback needs. */
 function leftOf({ ref, wasPrimary }: MirrorState): Omit<FormerMirror, 'tag' | 'next' | 'why'> {
   return { ref, wasPrimary, ...(wasPrimary && { alarm: 'rollback target lost' as const }) };
 }

@@ -1,18 +1,18 @@
 /**
- * Opens or closes many replicas, a few at a time, and waits for each of them only so long. So a
- * disk that does not answer holds up its own replica alone.
+ * Opens or closes many replicas, a few at a time, with a time limit for each. A disk that does not
+ * respond therefore delays only its own replica.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
 export interface Patience {
   readonly atOnce: number;
-  /** How long one keeps the others, and the caller, waiting. */
+  /** How long one item may keep the others, and the caller, waiting. */
   readonly patienceMs: number;
 }
 
 /**
- * Does `work`, which must not reject, for each item.
- * @returns the items whose work has not ended in time, with that work: it goes on
+ * Runs `work`, which must not reject, for each item.
+ * @returns the items whose work has not ended in time, with that work, which continues
  */
 export async function eachInTime<Item>(
   items: readonly Item[],

@@ -1,6 +1,6 @@
 /**
- * Compares the location that a process registers with the one that the host knows (CUT-14). They
- * differ after a migration, because the process is still configured with the source. They also
+ * Compares the location that a process registers with the one that the storage host knows (CUT-14).
+ * They differ after a migration, because the process is still configured with the source. They also
  * differ after an operator has moved the directory, and when a new node reuses a name. The process
  * must then get neither an empty directory nor the state of another node.
  */
@@ -78,7 +78,7 @@ async function isEarlierLocation(locating: Locating, given: InstanceUris): Promi
   }
   const [path] = ownPaths(families, given);
   const fence = path === undefined ? null : await readFence(files, path);
-  // A fence that was moved with its directory names a parked directory elsewhere.
+  // A fence that was moved with its directory points to a parked directory elsewhere.
   return fence?.replica === replicaText(store.replica) && fence.parked.startsWith(`${path}.`);
 }
 
@@ -95,7 +95,7 @@ async function identityOf({ store, families }: Hands, uris: InstanceUris): Promi
   return path === undefined ? uris.log : realLocation(store.files, path);
 }
 
-/** Why state at another location is not taken for the replica's own; null if it is. */
+/** Why state at another location is not accepted as the replica's own; null if it is. */
 async function whyNotMoved({ store, places }: Locating, known: InstanceUris) {
   if ((await missingStorage(places, known)) === null) return 'both locations have state';
   const record = await store.read();

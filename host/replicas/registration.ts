@@ -1,7 +1,7 @@
 /**
  * Replicas that their own processes have registered. Each has a file in its directory, beside its
- * record, so that the host serves it after a restart too. The file appears only after the replica
- * was served for the first time: a wrong URI leaves nothing.
+ * record, so that the storage host serves it after a restart too. The file appears only after the
+ * replica was served for the first time, so a wrong URI leaves nothing behind.
  */
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -19,10 +19,10 @@ export interface Registration {
   readonly replica: ReplicaName;
   /**
    * Where its storage is as long as no record names it.
-   * @throws `data.corrupt` when its file is damaged, which concerns this replica alone
+   * @throws `data.corrupt` when its file is damaged, which affects only this replica
    */
   readonly uris: () => InstanceUris;
-  /** Whether an empty instance is made where nothing is. */
+  /** Whether an empty instance is created if none exists. */
   readonly create: boolean;
 }
 
@@ -38,7 +38,7 @@ const registrationSchema = z.object({
   uris: instanceUrisSchema,
 });
 
-/** All that were registered and not deleted since. */
+/** All replicas that were registered and not deleted since. */
 export async function readRegistrations({ files, stateDir }: Place): Promise<Registration[]> {
   const found: Registration[] = [];
   for (const { replica } of await knownReplicas(files, stateDir)) {

@@ -15,7 +15,7 @@ export interface Advised {
   readonly refusal: Error | null;
   /** Whether a cutover could rest on the last proof. */
   readonly holdsProof: boolean;
-  /** What its primary has lost while it is served, in words. */
+  /** Describes what its primary has lost while being served. */
   readonly loss?: string | null;
 }
 
@@ -63,12 +63,12 @@ function damaged(advised: Advised): Told {
   const promote = command(advised, 'promote', '--reason "…"');
   return {
     situation: `${found} Repair it and restart the storage host, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
-    // A migration that waits notices the promotion only then.
+    // A waiting migration detects the promotion only then.
     next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
   };
 }
 
-/** Its migration has to be steered, not the host. `--local` works without Temporal too. */
+/** Its migration has to be steered, not the storage host. `--local` works without Temporal too. */
 function owned({ name }: Advised, { id, phase }: NonNullable<BindingRecord['migration']>): Told {
   return {
     situation: `Migration ${id} owns it, in phase ${phase}. The storage host accepts only that migration's steps.`,
@@ -160,7 +160,7 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   };
 }
 
-/** Whether the refusal names a place of this instance. */
+/** Whether the refusal names a path of this instance. */
 function concerns(refusal: QuorumshiftError, ref: InstanceRef): boolean {
   const path = shortForm(ref).replace(/^[a-z-]+:\/\//, '');
   return Object.values(refusal.details).some((text) =>
@@ -168,7 +168,7 @@ function concerns(refusal: QuorumshiftError, ref: InstanceRef): boolean {
   );
 }
 
-/** As commands take it, where its three URIs have one; else the log's. */
+/** The short URI that commands accept, if the three URIs have one; otherwise the log's URI. */
 function shortForm({ uris: { log, meta } }: InstanceRef): string {
   const base = log.replace(/\/log$/, '');
   return meta === `${base}/raft_meta` ? base : log;

@@ -1,6 +1,6 @@
 /**
- * What a host does with a replica's record before it serves it: finds it, or writes the first one,
- * under the lock of whoever writes to the replica's instances.
+ * Finds a replica's record, or writes the first one, before the storage host serves the replica.
+ * This runs under the lock that the writer of the replica's instances holds.
  */
 import { fail, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -22,8 +22,8 @@ import { prepareFences, requireStorage, takeFromProcess } from '../handover/hand
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /**
- * Writes everything into the record that may be there before its process gives the replica, so that
- * the process waits less.
+ * Writes everything to the record that can be written before the handover, so that the process
+ * waits less.
  */
 export async function prepareTaking(options: ServedReplicaOptions): Promise<void> {
   const { files, families, stateDir, replica, by } = options;
@@ -42,7 +42,7 @@ export async function lockReplica(store: RecordStore): Promise<PathLock> {
   return lockInstance(files, { instance, path, kind: 'exclusive', action: 'serve' });
 }
 
-/** Runs it under that lock. @throws `instance.locked` */
+/** Runs the work under that lock. @throws `instance.locked` */
 export async function underReplicaLock<Result>(
   store: RecordStore,
   run: () => Promise<Result>,
@@ -56,9 +56,10 @@ export async function underReplicaLock<Result>(
 }
 
 /**
- * The record, or the first one; it must leave the replica to its process, and its primary must be
- * there. Nothing is written at a location before this has resolved (CUT-13).
- * @param mirrorIsLate its disk does not answer: this process has had it open, as the record says
+ * Returns the record, or writes the first one. The record must leave the replica to its process,
+ * and its primary must exist. Nothing is written at a location before this has resolved (CUT-13).
+ * @param mirrorIsLate the mirror's disk does not respond, and this process has had it open, as the
+ *   record says
  */
 export async function recordOf(
   store: RecordStore,
@@ -71,7 +72,7 @@ export async function recordOf(
       requireFamilies(families, record);
       requireFree(record);
       await requirePrimary(store, options, record.primary.uris);
-      // A restored record from before a promotion would take its primary for a mirror.
+      // A restored record from before a promotion would treat its primary as a mirror.
       const mirror = record.mirror?.stage === 'dual' && !mirrorIsLate ? record.mirror : null;
       const named = mirror === null ? [] : [urisNow(families, mirror.ref)];
       await requireNotNewer({ files, families, replica, record, named });
@@ -82,7 +83,7 @@ export async function recordOf(
     const named = options.named ?? (await NamedPlaces.read({ families, files, stateDir }));
     await named.claim(replica, uris);
     await requireNotNewer({ files, families, replica, record, named: [uris] });
-    // One that its process gives was there, and the process may have it open still.
+    // A replica that is handed over existed, and its process may still have it open.
     if (options.takes === true) await requireStorage({ store, families }, uris);
     else await makePrimary(options);
     const next = firstRecord(replica, uris);
@@ -112,8 +113,8 @@ function requireFree({ replica, migration }: BindingRecord): void {
 }
 
 /**
- * Completes what a kill left of a detached mirror. Its failure does not prevent serving. The
- * primary must have been opened before (CUT-11).
+ * Finishes the cleanup of a detached mirror that a kill interrupted. A failure does not prevent
+ * serving. The primary must have been opened before (CUT-11).
  */
 export async function settleLeft(store: RecordStore, options: ServedReplicaOptions): Promise<void> {
   const { families, by, log } = options;
@@ -127,17 +128,19 @@ export async function settleLeft(store: RecordStore, options: ServedReplicaOptio
 }
 
 /**
- * Made, or found, before the record names it: a record never names one that was never there.
+ * Creates or finds the primary before the record names it, so that a record never names an instance
+ * that never existed.
  * @throws what opening it throws
  */
 async function makePrimary(options: ServedReplicaOptions): Promise<void> {
   const { families, files, uris, create } = options;
   const family = families.familyOf(uris);
   const isMade = create && (await family.occupied(uris, { files })) === null;
-  // Whoever reads all of it later has it checked then.
+  // It is checked later, when it is read in full.
   const context = { files, readsAll: true };
   if (isMade) {
-    // Beside the storage of another family, an empty one would be a node that has forgotten all.
+    // Beside another family's storage, an empty instance would be a node that has forgotten
+    // everything.
     await requireOwnName(families, uris, context);
     await (await family.open(uris, 'create', context)).close();
   } else await (await openNamed(families, uris, context)).close();

@@ -18,7 +18,7 @@ export function replicaStatuses(hosted: HostedReplicas): Promise<ReplicaStatus[]
   );
 }
 
-/** Of one that is refused: what its record says, where that can be read. */
+/** The status of a refused replica, from its record if that is readable. */
 async function refusedStatus(
   hosted: HostedReplicas,
   name: string,

@@ -1,4 +1,4 @@
-/** What a storage host is given to serve one replica. */
+/** The options with which a storage host serves one replica. */
 import type { ReplicaName } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { NamedPlaces } from '../../storage/binding/record/named-instances.ts';
@@ -16,27 +16,31 @@ export interface ServedReplicaOptions {
   readonly replica: ReplicaName;
   /** Its instance where no record names one yet. */
   readonly uris: InstanceUris;
-  /** Whether the instance is made where nothing is; never where a record says that it was there. */
+  /** Whether a missing instance is created. It never is if a record says that it existed. */
   readonly create: boolean;
-  /** Its process gives it to the host: it is taken, if nobody has it open. */
+  /** Its process hands it over to the storage host, which takes it if no process has it open. */
   readonly takes?: boolean;
-  /** Whose session begins next: its epoch rises while the storage opens. */
+  /** The client whose session begins next. Its epoch is raised while the storage opens. */
   readonly opener?: string;
   /** What was checked of its storage before ({@link Family.checkAhead}). */
   readonly checked?: Map<string, unknown>;
-  /** What the records name, where that was read for many replicas; absent: it is read. */
+  /**
+   * The paths that the records name, if already read for many replicas. If absent, they are read.
+   */
   readonly named?: NamedPlaces;
-  /** What is done about a mirror that fails (DUAL-8). */
+  /** The policy for a mirror that fails (DUAL-8). */
   readonly policy: MirrorPolicy;
-  /** How often a validation reads all of both sides, in seconds; 0: each does. */
+  /** How often a validation reads all of both sides, in seconds. With 0, every one does. */
   readonly fullValidationEverySeconds: number;
-  /** Shows that a mirror restarts; absent where no other process can see the instances. */
+  /**
+   * Verifies that a mirror can be restarted; absent where no other process can see the instances.
+   */
   readonly digestElsewhere?: DigestElsewhere;
   /** Shows what a restart would find; absent likewise. */
   readonly reopenElsewhere?: ReopenElsewhere;
   /** For the journal: what serves it. */
   readonly by: string;
-  /** Told how long each append took, in milliseconds. */
+  /** Receives how long each append took, in milliseconds. */
   readonly appended?: (ms: number) => void;
   readonly log: Log;
 }

@@ -36,11 +36,11 @@ import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /** Who opens a session. */
 export interface SessionOpener {
-  /** Names the client's life; empty when it never resumes. */
+  /** Identifies this run of the client; empty if it never resumes. */
   readonly opener: string;
-  /** The epoch of its own session that it goes on with; 0 when it begins anew. */
+  /** The epoch of its own session that it resumes; 0 for a new session. */
   readonly resumes: bigint;
-  /** On which it came; null or absent: not known. */
+  /** The connection of the call; null or absent if unknown. */
   readonly connection?: ClientConnection | null;
 }
 
@@ -59,7 +59,10 @@ export interface ReplicaReport {
   readonly appendedEntries: bigint;
 }
 
-/** Of the process that has given the replica: its epoch rises while the storage opens. */
+/**
+ * The session of the process that has handed the replica over. Its epoch is raised while the
+ * storage opens.
+ */
 interface FirstSession {
   readonly opener: string;
   readonly epoch: Promise<bigint>;
@@ -68,19 +71,21 @@ interface FirstSession {
 /** The figures of {@link ServedReplica.latencies}, for the last minute. */
 const recentMs = 60_000;
 
-/** `append`: from taking one to its acknowledgement; the others: on each side alone. */
+/**
+ * `append` is the time from receiving an append to acknowledging it. The others are for one side.
+ */
 export type ReplicaLatencies = Readonly<
   Record<'append' | 'primary' | 'mirror' | 'lag', LatencySummary>
 >;
 
-/** How long things take, in the life of the process. */
+/** Latencies over the lifetime of the process. */
 class Latencies extends PairLatencies {
   readonly append: LatencyWindow = new LatencyWindow();
 }
 
 export class ServedReplica {
   readonly replica: ReplicaName;
-  /** Its second instance: making it, cutting over, and going back. */
+  /** Manages the second instance: creation, cutover and rollback. */
   readonly mirror: LiveMirror;
   readonly #options: ServedReplicaOptions;
   readonly #store: RecordStore;
@@ -90,13 +95,13 @@ export class ServedReplica {
   #serving: OpenStore;
   /** Until another session has begun. */
   #first: FirstSession | null;
-  /** Of the session that may write; 0 until one opens. */
+  /** The epoch of the session that may write; 0 until one opens. */
   #admitted = 0n;
   readonly #presence = new ClientPresence();
   #opening: Promise<unknown> = Promise.resolve();
   /** Why the store, having failed, could not be opened again. */
   #refusal: Error | null = null;
-  /** Another process has written the storage; the watermark knows nothing of that. */
+  /** Another process has written the storage; the watermark does not reflect that. */
   #isRewritten = false;
   readonly #rate = new EntryRate();
   #writtenBytes = 0;
@@ -142,14 +147,14 @@ export class ServedReplica {
    *   holds it stopped, `record.stamp-newer`, what opening the instance throws
    */
   static async start(given: ServedReplicaOptions): Promise<ServedReplica> {
-    // Its process waits: many syncs take as long as one.
+    // The process is waiting, and concurrent syncs take only as long as one.
     const late = given.takes === true ? new LateSyncs(given.files) : null;
     const options = late === null ? given : { ...given, files: late.layer };
     const { files, stateDir, replica, takes = false, opener } = options;
     const store = new RecordStore({ files, stateDir, replica, now: () => new Date() });
     await makeDirectories(files, store.directory.root);
     const hands = { store, families: options.families, by: options.by };
-    // Its process may hold the lock: who has it is what counts.
+    // Its process may hold the lock, but the holder file decides who owns the replica.
     if (!takes) await requireWithHost(hands);
     const lock = await lockReplica(store);
     let first: FirstSession | null = null;
@@ -175,10 +180,11 @@ export class ServedReplica {
   }
 
   /**
-   * Begins a session (CUT-3). Earlier sessions can give no more operations. Those that they gave
-   * are finished, then the epoch rises, durably. After a failure the disk is read again first
-   * (LOG-8).
-   * @throws `session.fenced` to a client that resumes after another one has opened: nothing changes
+   * Begins a session (CUT-3). Earlier sessions can submit no more operations. Those already
+   * submitted are finished, then the epoch rises, durably. After a failure the disk is read again
+   * first (LOG-8).
+   * @throws `session.fenced` to a client that resumes after another one has opened; nothing changes
+   *   then
    */
   open({ opener, resumes, connection = null }: SessionOpener): Promise<OpenedSession> {
     const opened = this.#opening.then(async () => {
@@ -187,7 +193,7 @@ export class ServedReplica {
       this.#admitted = 0n;
       await this.#serving.commits.drained();
       const first = this.#first?.opener === opener ? this.#first : null;
-      // Another one rises after it.
+      // The epoch is raised again after this one.
       await this.#first?.epoch.catch(() => {});
       this.#first = null;
       if (resumes === 0n && first === null) await this.#requireAsLeft();
@@ -204,7 +210,7 @@ export class ServedReplica {
   }
 
   /**
-   * Ends all sessions, and reads the disk again if the storage is not as the host has left it.
+   * Ends all sessions, and reads the disk again if the storage is not as the storage host left it.
    * @returns why it cannot be served then
    */
   lookAtDisk(): Promise<Error | null> {
@@ -230,7 +236,7 @@ export class ServedReplica {
 
   /**
    * One mutation of the session, durable when resolved; in the order of the calls.
-   * @param pipeline of those that are not to be applied after one of them has failed
+   * @param pipeline groups mutations that must not be applied after one of them has failed
    * @throws `session.fenced`, and what {@link Instance.apply} throws
    */
   apply(epoch: bigint, mutation: Mutation, pipeline?: Pipeline): Promise<void> {
@@ -249,7 +255,7 @@ export class ServedReplica {
     this.#options.appended?.(took);
   }
 
-  /** Of the last minute. */
+  /** The latencies of the last minute. */
   latencies(): ReplicaLatencies {
     const { append, primary, mirror, lag } = this.#latencies;
     const since = performance.now() - recentMs;
@@ -261,12 +267,12 @@ export class ServedReplica {
     };
   }
 
-  /** For who makes room for them. */
+  /** For bulk work that yields to appends. */
   get appends(): WatchedAppends {
     return { latency: this.#latencies.append, bytes: () => this.#writtenBytes };
   }
 
-  /** Whether a client has it open, as far as its host can tell. */
+  /** Whether a client has it open, as far as the storage host can tell. */
   get hasSession(): boolean {
     return this.#presence.isThere;
   }
@@ -339,7 +345,7 @@ export class ServedReplica {
     return this.#serving.instance.snapshots.latest();
   }
 
-  /** Makes the watermark follow what was acknowledged; called now and then. */
+  /** Advances the watermark to the acknowledged state. Called periodically. */
   async advanceWatermark(): Promise<void> {
     this.#rate.note(this.appendedEntries);
     if (!this.#serving.instance.isPoisoned) await this.#serving.engine.watermark.advance();
@@ -347,7 +353,7 @@ export class ServedReplica {
 
   /**
    * Ends every session, finishes all operations, and closes everything.
-   * @param last what is still done under the replica's lock, with its storage closed
+   * @param last runs under the replica's lock, with its storage closed
    */
   async close(last: () => Promise<void> = async () => {}): Promise<void> {
     if (this.#closed) return;
@@ -357,7 +363,7 @@ export class ServedReplica {
     try {
       await this.mirror.stop();
       await this.#serving.commits.drained();
-      // One that lies behind is safe.
+      // A watermark that lags is safe.
       await this.advanceWatermark().catch(() => {});
       await this.#serving.instance.close();
       await last();
@@ -367,9 +373,9 @@ export class ServedReplica {
   }
 
   /**
-   * Before a new client: the one before may have run without the host for a while, and written the
-   * storage itself. Then what is on disk counts, and not what the host remembers. Storage that was
-   * wiped or restored meanwhile must still hold what the watermark says (CUT-12).
+   * Runs before a new client opens. The previous client may have run without the storage host for a
+   * while, and written the storage itself. The state on disk then counts, not the state in memory.
+   * Storage that was wiped or restored meanwhile must still hold what the watermark says (CUT-12).
    */
   async #requireAsLeft(): Promise<void> {
     const { engine, instance } = this.#serving;

@@ -16,8 +16,8 @@ export const anyPeerText = '0.0.0.0:0:0:0';
 
 const number = String.raw`:+${cBlanks}([+-]?\d+)`;
 /**
- * As lenient as braft's scanf: blanks before numbers and before the address, runs of colons, a rest
- * that is ignored.
+ * As lenient as braft's scanf: blanks before numbers and before the address, runs of colons, and
+ * trailing text that is ignored.
  */
 const lenient = new RegExp(`^${cBlanks}([^:]+)${number}(?:${number}(?:${number})?)?`);
 
@@ -26,7 +26,7 @@ const strict = /^\d+\.\d+\.\d+\.\d+:\d+(:\d+(:[01])?)?$/;
 /** The highest known role, witness; a higher one is refused by braft. */
 const maxRole = 1;
 
-/** What braft makes of the text; null when it refuses it. */
+/** Parses the text as braft does; null if braft refuses it. */
 export function parsePeerId(text: string): PeerId | null {
   const match = lenient.exec(text);
   const ip = match?.[1];
@@ -41,7 +41,7 @@ export function isSamePeer(a: PeerId, b: PeerId): boolean {
   return a.ip === b.ip && a.port === b.port && a.idx === b.idx;
 }
 
-/** Whether braft takes the peer for nobody. */
+/** Whether braft treats the peer as "nobody". */
 export function isAnyPeer(peer: PeerId): boolean {
   return peer.ip === '0.0.0.0' && peer.port === 0 && peer.idx === 0;
 }

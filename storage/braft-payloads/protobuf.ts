@@ -4,7 +4,9 @@
  * parsers do; groups too.
  */
 
-/** A field as it lies in a message; exactly one of `varint` and `bytes` matches its wire type. */
+/**
+ * A field as it is stored in a message; exactly one of `varint` and `bytes` matches its wire type.
+ */
 export type WireField =
   | { readonly number: number; readonly kind: 'varint'; readonly varint: bigint }
   | { readonly number: number; readonly kind: 'bytes'; readonly bytes: Buffer }

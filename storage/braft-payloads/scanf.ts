@@ -1,6 +1,6 @@
 /**
- * Numbers as C's scanf reads them: braft takes indexes from file names and peers from text so, and
- * what it reads decides, not what was meant.
+ * Parses numbers as C's scanf does. braft reads indexes from file names and peers from text this
+ * way, and its result counts, whatever was intended.
  */
 
 /** C's blanks, for a regular expression: `\s` has many more. */

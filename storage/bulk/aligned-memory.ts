@@ -1,6 +1,6 @@
 /**
- * Memory for writes past the page cache, in huge pages where the kernel has some. The disk then
- * gets 2 MiB as one piece instead of 512, which many take only in several requests.
+ * Memory for direct writes, in huge pages if the kernel has any. The disk then gets 2 MiB as one
+ * piece instead of 512 pieces, for which many disks need several requests.
  */
 import koffi from 'koffi';
 
@@ -11,12 +11,12 @@ const MADV_HUGEPAGE = 14;
 
 const madvise = koffi.load('libc.so.6').func('int madvise(void *at, size_t bytes, int advice)');
 
-/** One huge page of memory, not cleared. What lies around it is never touched. */
+/** One huge page of memory, not cleared. The memory around it is never touched. */
 export function hugePage(): Uint8Array {
   const around = Buffer.allocUnsafeSlow(2 * hugePageBytes);
   const start = hugePageBytes - Number(koffi.address(around) % BigInt(hugePageBytes));
   const page = around.subarray(start, start + hugePageBytes);
-  // Only advice: where it is not taken, the memory has small pages.
+  // This is only advice. If the kernel ignores it, the memory has small pages.
   madvise(page, page.length, MADV_HUGEPAGE);
   return page;
 }

@@ -7,7 +7,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Between two collections: small beside the memory bound of 140 MB, large beside one batch. */
+/**
+ * The bytes between two collections: small next to the 140 MB memory limit, large next to a batch.
+ */
 const collectEveryBytes = 4 * 1024 * 1024;
 
 type Collect = (options?: { readonly type: 'minor' }) => void;
@@ -15,7 +17,7 @@ type Collect = (options?: { readonly type: 'minor' }) => void;
 let collect: Collect | null = null;
 let spentBytes = 0;
 
-/** Tells that `bytes` of buffers have passed through this thread. */
+/** Reports that `bytes` of buffers have passed through this thread. */
 export function buffersSpent(bytes: number): void {
   spentBytes += bytes;
   if (spentBytes < collectEveryBytes) return;
@@ -24,13 +26,16 @@ export function buffersSpent(bytes: number): void {
   collect({ type: 'minor' });
 }
 
-/** Of this thread; it takes milliseconds, so not on one that answers appends. */
+/**
+ * Collects this thread's whole heap. It takes milliseconds, so avoid it on a thread that serves
+ * appends.
+ */
 export function collectEverything(): void {
   collect ??= exposeCollector();
   collect();
 }
 
-/** Node gives the collector to those who ask V8 for it by flag, in contexts made afterwards. */
+/** Node exposes the collector in contexts that are created after the V8 flag is set. */
 function exposeCollector(): Collect {
   setFlagsFromString('--expose-gc');
   const exposed: unknown = runInNewContext('gc');

@@ -1,10 +1,10 @@
 /**
- * Memory for the pieces of bulk that a reader gives on, used again when its consumer is done with
+ * A pool of buffers for the pieces that a reader yields, reused when the consumer is done with
  * them. Fresh buffers would cost page faults.
  */
 import { buffersSpent } from './buffer-collection.ts';
 
-/** Pieces given last that a consumer may still look at when it asks for the next. */
+/** How many of the latest pieces a consumer may still be reading when it requests the next. */
 const stillLookedAt = 2;
 
 /**
@@ -14,7 +14,7 @@ const stillLookedAt = 2;
 export class PieceSlots {
   readonly #slotBytes: number;
   readonly #free: ArrayBufferLike[] = [];
-  /** Of the pieces given last: the consumer may still look at them. */
+  /** The buffers of the latest pieces, which the consumer may still be reading. */
   readonly #given: ArrayBufferLike[] = [];
 
   constructor(slotBytes: number) {
@@ -27,7 +27,7 @@ export class PieceSlots {
     return Buffer.from(slot, 0, bytes);
   }
 
-  /** It goes to the consumer, which is then done with the piece before the previous one. */
+  /** Hands a piece to the consumer, which is then done with the piece before the previous one. */
   give({ buffer }: Buffer): void {
     if (buffer.byteLength !== this.#slotBytes) return;
     this.#given.push(buffer);
@@ -37,7 +37,7 @@ export class PieceSlots {
     this.#free.push(oldest);
   }
 
-  /** Nobody looks at it any more, or ever has. */
+  /** Returns a buffer that is no longer in use, or never was. */
   putBack({ buffer }: Buffer): void {
     if (buffer.byteLength === this.#slotBytes) this.#free.push(buffer);
   }

@@ -1,6 +1,6 @@
 /**
  * Connects a writer that pushes bytes with a reader that pulls them. It holds one piece at a time:
- * `push` resolves when the reader has taken the piece. A piece keeps its bytes.
+ * `push` resolves when the reader has taken the piece. A piece's memory is not reused.
  */
 export class BytePipe {
   #asked: { give: (bytes: Buffer | null) => void; refuse: (error: unknown) => void } | null = null;

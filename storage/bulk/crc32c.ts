@@ -9,7 +9,9 @@
 import { nativePart } from './native-addon.ts';
 import { crc32c } from './native-packages.ts';
 
-/** CRC-32C of much: the native part takes a third of the time of the package's function. */
+/**
+ * CRC-32C of large inputs. The native addon takes a third of the time of the package's function.
+ */
 export function bulkCrc32c(bytes: Uint8Array): number {
   return nativePart === null ? crc32c(bytes) : nativePart.crc32c(bytes);
 }
@@ -108,11 +110,11 @@ export function combineCrc32c(crcOfA: number, crcOfB: number, bytesOfB: number):
 
 /**
  * Whether two CRCs differ as they do when one bit of the last `bytes` bytes is flipped. Bytes that
- * a crash has left half written pass for it once in 2^32 / (8 * `bytes`) times.
+ * a crash has left half written are mistaken for that once in 2^32 / (8 * `bytes`) times.
  */
 export function isOneBitApart(crc: number, other: number, bytes: number): boolean {
   const difference = (crc ^ other) >>> 0;
-  // The effect of each bit of a byte, first of the last one, then of one before after the other.
+  // The effect of each bit of a byte, starting at the last byte and moving backwards.
   const effects = Uint32Array.from({ length: 8 }, (_, bit) => tables[1 << bit] as number);
   for (let left = bytes; left > 0; left -= 1) {
     if (effects.includes(difference)) return true;

@@ -1,5 +1,5 @@
 /**
- * An object while its optional fields are set one by one. For what is made for every batch or
- * append: spreading them in takes microseconds.
+ * A mutable object whose optional fields are set one by one. This is for objects that are created
+ * for every batch or append, where spread syntax would take microseconds.
  */
 export type Draft<Made> = { -readonly [Field in keyof Made]: Made[Field] };

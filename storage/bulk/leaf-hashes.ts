@@ -1,6 +1,6 @@
 /**
- * Hashes of leaves of the state digest (storage/image/digest/digest-tree.ts), as entries bring them
- * along.
+ * Hashes of leaves of the state digest (storage/image/digest/digest-tree.ts), carried along with
+ * the entries.
  */
 
 /** Indexes of a leaf: 64 KiB of 1 KiB entries, one hash call. */
@@ -13,12 +13,12 @@ export function leafAt(index: bigint): bigint {
 }
 
 /**
- * Hashes of whole leaves by their first index: of two logs that hold the same bytes there, the
- * second need not hash them again.
+ * Hashes of whole leaves by their first index. If two logs hold the same bytes there, the second
+ * need not hash them again.
  */
 export type LeafHashes = Map<bigint, Buffer>;
 
-/** @param hashes back to back, of all the leaves that lie whole in a run from `firstIndex` on */
+/** @param hashes the concatenated hashes of all complete leaves in a run from `firstIndex` on */
 export function leafHashesFrom(firstIndex: bigint, hashes: Uint32Array): LeafHashes {
   const { buffer, byteOffset, byteLength } = hashes;
   const found: LeafHashes = new Map();

@@ -1,7 +1,7 @@
 /**
- * Pieces of bulk in LZ4: a little-endian u32 of the content's size and one LZ4 block, as lz4-napi
- * makes it. One call of libuv's threads compresses a piece, so several can be under way at once. A
- * piece is decompressed into the buffer that its reader gets, without a copy.
+ * Pieces of bulk data in LZ4: a little-endian u32 of the content's size and one LZ4 block, as
+ * lz4-napi makes it. One call of libuv's threads compresses a piece, so several can be in progress
+ * at once. A piece is decompressed into the buffer that its reader gets, without a copy.
  */
 
 import { buffersSpent } from './buffer-collection.ts';
@@ -9,15 +9,18 @@ import { nativePart } from './native-addon.ts';
 import { lz4Package } from './native-packages.ts';
 
 /**
- * Content is worth decompressing if it is smaller by a sixteenth: headers alone make incompressible
+ * Content is worth decompressing if it shrinks by a sixteenth. Headers alone make incompressible
  * entries smaller by a hundredth.
  */
 const worthwhile = 15 / 16;
 
-/** What is tried of the content before all of it is compressed. Less is left as it is. */
+/**
+ * The size of the sample that is tried before compressing everything. Smaller content is left as it
+ * is.
+ */
 const probeBytes = 16 * 1024;
 
-/** Whether a part of the content says that compressing gains. */
+/** Whether a sample of the content suggests that compression is worthwhile. */
 export function isCompressible(content: Buffer): boolean {
   if (content.length < probeBytes) return false;
   const middle = (content.length - probeBytes) >>> 1;
@@ -39,12 +42,14 @@ function takeTarget(bytes: number): Buffer {
   return Buffer.allocUnsafeSlow(bytes);
 }
 
-/** What {@link pack} gave is not read any more: its memory may be used again. */
+/** Marks a result of {@link pack} as no longer read, so that its memory may be reused. */
 export function doneWith(packed: Buffer): void {
   if (nativePart !== null && spare.length < maxSpare) spare.push(Buffer.from(packed.buffer));
 }
 
-/** By libuv's threads; null where it would gain little. It depends on the content alone. */
+/**
+ * Compresses on libuv's threads; null if that would gain little. This depends only on the content.
+ */
 export async function pack(content: Buffer, native = nativePart): Promise<Buffer | null> {
   if (native !== null) {
     const target = takeTarget(native.roomForPacked(content.length));

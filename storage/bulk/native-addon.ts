@@ -1,8 +1,8 @@
 /**
- * The native part (`native/`, in Rust) does bulk work on a megabyte of entries in one call. It is
- * optional: where it is missing, the TypeScript beside each call does the same, and whatever the
- * native part refuses is looked at again there, so that both give the same errors.
- * `npm run build:native` builds it; a packed release brings it for x64 Linux with glibc.
+ * The native addon (`native/`, in Rust) does bulk work on a megabyte of entries in one call. It is
+ * optional: where it is missing, the TypeScript beside each call does the same, and any input that
+ * the addon refuses is checked again there, so that both give the same errors. `npm run
+ * build:native` builds it; a packed release includes it for x64 Linux with glibc.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -16,7 +16,7 @@ export interface WantedRun {
   readonly firstIndex: bigint;
   /** Below 2^32. */
   readonly maxCount: number;
-  /** As of ReadOptions. */
+  /** As in ReadOptions. */
   readonly statesPayloads: boolean;
   readonly hashesLeaves: boolean;
 }
@@ -25,15 +25,15 @@ export interface WantedRun {
 export interface NativeRun {
   readonly count: number;
   /**
-   * Where each begins, and the end of the last; `crcCount` CRC-32C of payloads; hashes of the
-   * digest's leaves that lie whole among them, if asked for.
+   * The offset of each entry and the end of the last; `crcCount` CRC-32C values of payloads; and,
+   * if requested, the hashes of the digest's complete leaves among the entries.
    */
   readonly numbers: Uint32Array;
-  /** 0 where another checksum is among them. */
+  /** 0 if any entry has another type of checksum. */
   readonly crcCount: number;
   /** Whether they were compared with the payloads. */
   readonly checked: boolean;
-  /** As of EntryBatch. */
+  /** As in EntryBatch. */
   readonly oneTerm: boolean;
   readonly plainNoOps: boolean;
   readonly hasConfiguration: boolean;
@@ -45,16 +45,16 @@ export interface RecordPlace {
   readonly position: number;
 }
 
-/** Records that two segments hold alike; the bytes are those of canonical entries. */
+/** Records that are equal in two segments; the bytes are those of canonical entries. */
 export interface EqualRecords {
   readonly count: number;
   readonly bytes: number;
-  /** Hashes of the digest's leaves that lie whole among them, back to back. */
+  /** The concatenated hashes of the digest's complete leaves among the records. */
   readonly leaves: Uint8Array;
-  /** What lies before the first leaf that begins there, and behind the last that ends there. */
+  /** The bytes before the first leaf that begins there, and after the last leaf that ends there. */
   readonly head: Uint8Array;
   readonly tail: Uint8Array;
-  /** Positions of the entries with another term than the one before, and these terms. */
+  /** The positions at which the term changes, and the new terms. */
   readonly termsFrom: Uint32Array;
   readonly terms: BigInt64Array;
   /** Payloads of CONFIGURATION entries, not parsed. */
@@ -65,7 +65,7 @@ export interface EqualRecords {
 export interface NativePart {
   /**
    * Fills `target` from an open file, and makes canonical entries of the whole records there. Null
-   * for a refusal: `target` is then in no state to be used.
+   * for a refusal: `target` is then unusable.
    */
   readonly readRecords: (
     file: number,
@@ -74,7 +74,7 @@ export interface NativePart {
   ) => Promise<NativeRun | null>;
   /**
    * Reads records of two segments, checks them and compares them, up to the first that differs or
-   * that has to be looked at in TypeScript. Null for a refusal.
+   * that has to be checked in TypeScript. Null for a refusal.
    */
   readonly compareRecords: (
     one: RecordPlace,
@@ -95,7 +95,7 @@ export interface NativePart {
   readonly copyRecords: (
     bytes: Uint8Array,
     offsets: Uint32Array,
-    /** Of the payloads; empty: to be computed. */
+    /** The payloads' checksums. If empty, they are computed. */
     crcs: Uint32Array,
     target: Uint8Array,
   ) => boolean;
@@ -110,7 +110,7 @@ export interface NativePart {
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
 const interfaceVersion = 6;
 
-/** For a comparison, or in trouble: `off`. */
+/** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';
 
 const platform = `${process.platform}-${process.arch}`;
@@ -123,15 +123,15 @@ interface Loaded {
 
 const loaded = load();
 
-/** Null where TypeScript does its work. */
+/** Null if TypeScript does the work instead. */
 export const nativePart = loaded.part;
 
 /** Why there is no {@link nativePart}; null when it is there. */
 export const nativePartMissing = loaded.missing;
 
 /**
- * Where the native part puts offsets of entries, at most so many: those of 1 MiB of the smallest.
- * What has more is looked at in TypeScript.
+ * Room for the entry offsets that the native addon returns, enough for 1 MiB of the smallest
+ * entries. Input with more entries is handled in TypeScript.
  */
 export const offsetRoom = new Uint32Array(44 * 1024);
 

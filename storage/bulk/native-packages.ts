@@ -1,6 +1,6 @@
 /**
- * Packages in native code, from one place. Their loaders are long, and an `import` of each searches
- * its loader for the names of exports: that was a sixth of the time of a short command.
+ * Loads all native packages in one place. Their loaders are long, and an `import` scans each loader
+ * for export names, which would take a sixth of the time of a short command.
  */
 import { createRequire } from 'node:module';
 
@@ -16,5 +16,5 @@ export const { Blake3Hasher } = blake;
 export type Blake3Hasher = blakeHash.Blake3Hasher;
 export const { crc32, crc32c } = load('@node-rs/crc32') as typeof checksums;
 
-/** Loaded where it is used: the native part does most of its work. */
+/** Loaded on first use, because the native addon does most of its work. */
 export const lz4Package = () => load('lz4-napi') as typeof lz4;

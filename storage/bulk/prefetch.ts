@@ -1,4 +1,6 @@
-/** Reads one item ahead: the next is being made while the consumer works on the present one. */
+/**
+ * Reads one item ahead, so that the next is produced while the consumer works on the current one.
+ */
 export async function* prefetch<Item>(source: AsyncIterable<Item>): AsyncGenerator<Item> {
   const iterator = source[Symbol.asyncIterator]();
   let pending = start(iterator);

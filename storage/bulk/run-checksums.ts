@@ -12,9 +12,9 @@ export interface RunChecksums {
 }
 
 /**
- * The whole's checksum follows from those of headers and payloads: no byte of a payload is passed
- * over twice. Null where the bytes are not entries back to back by their lengths; nothing else of
- * the headers is looked at.
+ * The checksum of the whole is combined from those of headers and payloads, so no payload byte is
+ * read twice. Null if the lengths show that the bytes are not consecutive entries. No other header
+ * field is checked.
  */
 export function runChecksums(bytes: Buffer): RunChecksums | null {
   const payloads: number[] = [];

@@ -13,7 +13,7 @@ export class BatchJoiner {
   #held: EntryBatch[] = [];
   #bytes = 0;
 
-  /** @param maxBytes of a batch that it gives, one larger entry aside */
+  /** @param maxBytes the size limit of an output batch, except for a single larger entry */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }
@@ -29,7 +29,7 @@ export class BatchJoiner {
     return complete;
   }
 
-  /** What it still holds: one batch, or none. */
+  /** The remaining entries, as one batch or none. */
   rest(): EntryBatch[] {
     const held = this.#held;
     this.#held = [];

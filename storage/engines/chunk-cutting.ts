@@ -12,8 +12,8 @@ import type { NewChunk, StoredChunk } from './chunk-store.ts';
 import { cutLargeEntry } from './large-entries.ts';
 
 /**
- * Bytes of a chunk. Larger ones gain little in bulk work; cutting a suffix rewrites at most one.
- * What comes packed from an image keeps that one's size, 512 KiB.
+ * Bytes of a chunk. Larger ones gain little in bulk work; cutting a suffix rewrites at most one. A
+ * chunk that arrives packed from an image keeps its size, 512 KiB.
  */
 export const chunkBytes = 256 * 1024;
 
@@ -21,8 +21,8 @@ export const chunkBytes = 256 * 1024;
 const alignment = 64n;
 
 /**
- * The batch in chunks: at most {@link chunkBytes} each, one larger entry aside, ending at a
- * multiple of 64 where one lies inside. An entry that is large comes in pieces.
+ * The batch in chunks: at most {@link chunkBytes} each, except for a single larger entry, ending at
+ * a multiple of 64 if the chunk spans one. A large entry is split into pieces.
  */
 export function cutChunks(batch: EntryBatch): NewChunk[] {
   const chunks: NewChunk[] = [];
@@ -49,7 +49,7 @@ function chunkEnd(batch: EntryBatch, start: number): number {
 }
 
 /**
- * The entries of a stored chunk; the batch shares its bytes. Null when its bytes are no run of
+ * The entries of a stored chunk; the batch shares its bytes. Null when its bytes are not a run of
  * canonical entries that begins at its key.
  */
 export function parseChunk({ bytes, firstIndex }: StoredChunk): EntryBatch | null {

@@ -13,7 +13,7 @@ import { encodeMeta, encodeRange, encodeSnapshot, type EngineState } from './eng
 import { PieceJoiner } from './large-entries.ts';
 import type { VoteFile } from './vote-file.ts';
 
-/** What the database is asked for at a time; it lies in memory four times on its way. */
+/** How much is read from the database at a time. Four copies of it are in memory on the way. */
 const groupBytes = 512 * 1024;
 /** Beyond every index: removal "to the end". */
 export const endOfIndexes = 2n ** 63n - 1n;
@@ -21,11 +21,13 @@ export const endOfIndexes = 2n ** 63n - 1n;
 export interface ChunkEngineOptions {
   readonly store: ChunkStore;
   readonly trees: SnapshotTrees;
-  /** Null: open for reading. */
+  /** Null if the store is open read-only. */
   readonly votes: VoteFile | null;
-  /** What every write with pieces of large entries writes besides. */
+  /** The extra records of every write that contains pieces of large entries. */
   readonly piecesFormat: ReadonlyMap<string, Buffer>;
-  /** What is written instead, and with the snapshot, while that has unlisted or absent files. */
+  /**
+   * The records written instead, and with the snapshot, while that has unlisted or absent files.
+   */
   readonly listingFormat?: ReadonlyMap<string, Buffer>;
   readonly state: EngineState;
   /** For messages. */
@@ -35,7 +37,9 @@ export interface ChunkEngineOptions {
   readonly close: () => Promise<void>;
 }
 
-/** A read under way; `overtaken` when a mutation has changed what it had still to read. */
+/**
+ * A read in progress. It is `overtaken` if a mutation has changed entries that it has yet to read.
+ */
 interface ReadCursor {
   next: bigint;
   readonly to: bigint;
@@ -96,7 +100,7 @@ export class ChunkEngine implements StoreEngine {
     const joined = new BatchJoiner(maxBytes);
     try {
       for await (const group of await this.#groups(cursor, maxBytes)) {
-        // A live replica may have a row for each entry: nothing is awaited for one.
+        // A live replica may have a row for each entry, so nothing is awaited per row.
         for (const stored of group) {
           const chunk = pieces.add(stored);
           if (chunk === null) continue;
@@ -128,7 +132,7 @@ export class ChunkEngine implements StoreEngine {
     return store.chunks({ first, to: cursor.to, maxBytes: Math.min(maxBytes, groupBytes) });
   }
 
-  /** The chunk's part of what the cursor reads; moves the cursor behind it. */
+  /** The chunk's part of what the cursor reads; moves the cursor past it. */
   #take(chunk: StoredChunk, cursor: ReadCursor): EntryBatch {
     const batch = parseChunk(chunk);
     const follows =
@@ -158,9 +162,9 @@ export class ChunkEngine implements StoreEngine {
   }
 
   /**
-   * Writes the pieces of large entries one by one, so that the database never holds a whole entry;
-   * what is left to write makes them count. Where something is removed, it may lie at their place:
-   * then everything is one write.
+   * Writes the pieces of large entries one by one, so that the database never holds a whole entry.
+   * The remaining write makes them valid. If the plan removes anything, that may overlap their
+   * keys, so everything is then one write.
    */
   async #withoutPieces(write: StoreWrite, next: EngineState): Promise<StoreWrite> {
     const { store } = this.#options;
@@ -235,12 +239,15 @@ export class ChunkEngine implements StoreEngine {
   }
 }
 
-/** Beside the range, which every write has. */
+/** Whether only metadata changes, apart from the range, which every write has. */
 function isMetaAlone({ remove, chunks, records }: StoreWrite): boolean {
   return remove === undefined && chunks.length === 0 && records.size === 2 && records.has('meta');
 }
 
-/** Whether `plan` changes what the read has still to give; it ends with `log.out-of-range` then. */
+/**
+ * Whether `plan` changes entries that the read has yet to return. It then ends with
+ * `log.out-of-range`.
+ */
 function overtakes({ resetTo, firstKept, lastKept }: MutationPlan, cursor: ReadCursor): boolean {
   return (
     resetTo !== undefined ||

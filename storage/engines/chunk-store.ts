@@ -5,19 +5,19 @@
  * A chunk is a run of canonical entries back to back, exactly as in {@link EntryBatch}: one
  * database row for many entries. A replica that appends one entry at a time has rows of one entry;
  * an import writes rows of some hundred, which spares the database most of its work. Chunks never
- * overlap, and lie without gaps from the one that holds the first index to the last index. Only a
- * large entry lies in several pieces (large-entries.ts).
+ * overlap, and have no gaps from the one that holds the first index to the last index. Only a large
+ * entry is stored in several pieces (large-entries.ts).
  */
 
 export interface StoredChunk {
   readonly firstIndex: bigint;
-  /** 0 for a chunk; from 1 on for the pieces of a large entry behind its chunk. */
+  /** 0 for a chunk; from 1 on for the pieces of a large entry after its chunk. */
   readonly piece: number;
   readonly bytes: Buffer;
 }
 
 export interface NewChunk extends StoredChunk {
-  /** The same as lz4.ts packs it, if it is there already. */
+  /** The same bytes as packed by lz4.ts, if already available. */
   readonly packed?: Buffer;
 }
 
@@ -43,9 +43,9 @@ export interface ChunkStore {
   /** Key of the chunk with the greatest first index that is at most `index`; null when none is. */
   chunkAt(index: bigint): Promise<bigint | null>;
   /**
-   * The chunks whose first index is within `first..to`, each with its pieces behind it, in order,
-   * in groups of at most `maxBytes`, one larger chunk aside. Nobody else holds the buffers. Pieces
-   * that belong to no chunk may be among them.
+   * The chunks whose first index is within `first..to`, each with its pieces after it, in order, in
+   * groups of at most `maxBytes`, except for a single larger chunk. Nobody else holds the buffers.
+   * Pieces that belong to no chunk may be among them.
    */
   chunks(range: { first: bigint; to: bigint; maxBytes: number }): AsyncIterable<StoredChunk[]>;
   close(): Promise<void>;
@@ -55,6 +55,6 @@ export interface StoreOpenOptions {
   /** Directory for the database's own files; made durable before opening it with `create`. */
   readonly path: string;
   readonly mode: 'read-only' | 'read-write' | 'create';
-  /** Whether it is being filled by an import: large writes, durable only now and then. */
+  /** Whether it is being filled by an import: large writes, durable only at checkpoints. */
   readonly bulk: boolean;
 }

@@ -1,6 +1,7 @@
 /**
- * Reads the records of engine-records.ts. A file of its own, imported by who has records to read:
- * zod takes a tenth of a second to load, which an import into a new database need not wait for.
+ * Reads the records of engine-records.ts. This is a separate file, imported only when there are
+ * records to read, because zod takes a tenth of a second to load, which an import into a new
+ * database need not wait for.
  */
 import { z } from 'zod';
 
@@ -76,7 +77,8 @@ export function decodeState(file: string, records: ReadonlyMap<string, Buffer>):
   const snapshot = stored
     ? recordOf(decode(file, { name: 'snapshot', stored, schema: snapshotSchema }))
     : null;
-  // A version without numbers may have published another since: never none.
+  // A version without write numbers may have published another snapshot since, but never removed
+  // it.
   if (range.snapshot != null && snapshot === null) {
     throw damagedRecord(file, { name: 'snapshot', fault: 'is missing' });
   }

@@ -7,7 +7,7 @@
  *     <directory>/quorumshift-checkpoint.json its last checkpoint (engine-staging.ts)
  *
  * An instance is created as an import of nothing: under the marker, which is removed last. So a
- * crash at any point leaves nothing, a staging place, or a whole instance.
+ * crash at any point leaves nothing, a staging directory, or a whole instance.
  */
 import { join } from 'node:path';
 
@@ -48,13 +48,20 @@ export interface EngineDefinition {
   /** Name and URI scheme. */
   readonly name: string;
   readonly formatVersion: string;
-  /** Opened too, and made the present one by the first opening for writing. */
+  /**
+   * Formats that can also be opened. The first opening for writing upgrades them to the current
+   * one.
+   */
   readonly earlierVersions?: readonly string[];
-  /** Of a database that has had a large entry, in pieces (large-entries.ts). Absent: the same. */
+  /**
+   * The version of a database that has had a large entry, in pieces (large-entries.ts). Defaults to
+   * the normal version.
+   */
   readonly piecesVersion?: string;
   /**
-   * Of a database whose snapshot has had unlisted or absent files; the highest version. Absent:
-   * that of pieces, which suits a family whose readers have always known such snapshots.
+   * The version of a database whose snapshot has had unlisted or absent files. It is the highest
+   * version. Defaults to the version for pieces, which suits a family whose readers have always
+   * known such snapshots.
    */
   readonly listingVersion?: string;
   readonly limits: FamilyLimits;
@@ -123,7 +130,7 @@ async function occupiedPlace(files: FileLayer, path: string): Promise<string | n
   return name === undefined ? null : `it contains "${name}"`;
 }
 
-/** One opening of one place. If anything fails, it is closed in reverse order. */
+/** One opening of one directory. If anything fails, its parts are closed in reverse order. */
 class EnginePlace {
   readonly #definition: EngineDefinition;
   readonly #uris: InstanceUris;
@@ -224,7 +231,7 @@ class EnginePlace {
     return this.#manage(store, { state, votes });
   }
 
-  /** @param options.votes null: for reading alone */
+  /** @param options.votes null for read-only access */
   #manage(
     store: ChunkStore,
     { state, votes }: { state: EngineState; votes: VoteFile | null },
@@ -251,7 +258,8 @@ class EnginePlace {
   }
 
   /**
-   * Holds the place and marks it as staging; its marker as it was, or undefined when it was empty.
+   * Locks the directory and marks it as staging. Returns its previous marker, or undefined if it
+   * was empty.
    */
   async #holdEmptyOrStaging(
     action: string,
@@ -350,7 +358,7 @@ class EnginePlace {
     return new Map([['format', Buffer.from(this.#formatNamed(listingVersion))]]);
   }
 
-  /** What replaces the format of an earlier version; empty where that is of today. */
+  /** The records that replace an earlier version's format; empty if the format is current. */
   #formatAfter(records: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer> {
     const { earlierVersions = [] } = this.#definition;
     const format = this.#formatOf(records);
@@ -385,7 +393,7 @@ class EnginePlace {
     }
   }
 
-  /** Lets go of everything, the lock last; then throws what failed, if anything did. */
+  /** Releases everything, the lock last, and then throws the failure, if there was one. */
   async #letGo(): Promise<void> {
     const failures: unknown[] = [];
     for (const release of this.#held.splice(0).toReversed()) {

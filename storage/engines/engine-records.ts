@@ -10,14 +10,15 @@
  * A snapshot with unlisted or absent files has `tree` in place of `files`, so that a release that
  * does not know `listing` cannot read it.
  *
- * Each but the first ends in a checksum of what precedes it (sealed-record.ts). Versions before the
- * checksums read such records, and write theirs without `write`, `snapshot` and checksum.
+ * Each record but the first ends in a checksum of what precedes it (sealed-record.ts). Versions
+ * before the checksums read such records, and write theirs without `write`, `snapshot` and
+ * checksum.
  *
- * The range is the truth: entries outside it do not count. `write` is the number of the database's
- * last write; vote-file.ts says what it is for. While an import has not ended the state
- * of its last checkpoint lies instead in the file `quorumshift-checkpoint.json` beside the
- * database: the three and the progress. (A record that is written again and again among millions of
- * new chunks would make RocksDB sort all of them anew.)
+ * The range is authoritative, so entries outside it do not count. `write` is the number of the
+ * database's last write; vote-file.ts explains its purpose. During an import, the state of the last
+ * checkpoint is instead stored in the file `quorumshift-checkpoint.json` beside the database: the
+ * three records and the progress. (A record that is rewritten repeatedly among millions of new
+ * chunks would make RocksDB sort all of them again.)
  *
  * decode-records.ts reads them.
  */
@@ -41,7 +42,7 @@ export interface EngineState {
   readonly snapshot: SnapshotRecord | null;
 }
 
-/** Until an import is published nothing of it counts: its database's writes have no numbers. */
+/** Nothing of an import counts until it is published, so its database writes have no numbers. */
 export interface StagingCheckpoint extends Omit<EngineState, 'write'> {
   readonly progress: StagingProgress;
 }
@@ -96,7 +97,7 @@ export function encodeSnapshot(record: SnapshotRecord): Buffer {
   return encode(jsonSnapshot(record));
 }
 
-/** Beside a tree that is prepared under a tag, and that no record names. */
+/** Stored beside a tree that is prepared under a tag, and that no record names. */
 export function encodePreparedTree(tag: string, record: SnapshotRecord): Buffer {
   return encode({ tag, record: jsonSnapshot(record) });
 }

@@ -2,7 +2,7 @@
  * Imports into a database family. Entries go to the database as they arrive. The draft of range,
  * metadata and snapshot stays in memory. A checkpoint makes the entries durable, then writes the
  * draft and the progress to a file of its own, from which a resumed import continues. The marker
- * file only says that this is a staging place, and how far the import is.
+ * file only says that this is a staging directory, and how far the import is.
  */
 import { join } from 'node:path';
 
@@ -29,13 +29,16 @@ import type { ChunkStore, NewChunk } from './chunk-store.ts';
 import { encodeCheckpoint, encodeState, type EngineState } from './engine-records.ts';
 import { VoteFile } from './vote-file.ts';
 
-/** The last checkpoint, in the instance's directory; without meaning where no marker is. */
+/** The last checkpoint, in the instance's directory. It means nothing without the marker. */
 export const checkpointName = 'quorumshift-checkpoint.json';
 
-/** Bytes of one write to the engine, one larger entry aside. */
+/** Bytes of one write to the engine, except for a single larger entry. */
 const writeBytes = 1024 * 1024;
 
-/** Writes under way while the next batch is made: with one, each side waits for the other. */
+/**
+ * The writes in progress while the next batch is built. With only one, each side would wait for the
+ * other.
+ */
 const maxWrites = 2;
 
 export interface EngineStagingOptions {
@@ -68,7 +71,7 @@ export class EngineStaging implements StagingInstance {
   readonly #writes = new WorkBehind();
   #hasPieces = false;
   #closed = false;
-  /** What failed on the way to the disk: nothing is made durable by this handle after it. */
+  /** The error of a failed write. After it, this handle makes nothing durable. */
   #poison: Error | null = null;
 
   constructor(options: EngineStagingOptions) {
@@ -91,7 +94,7 @@ export class EngineStaging implements StagingInstance {
       throw fail('log.gap', { instance: this.uris.log, last: range.last, after });
     }
     checkLimits(this.#options, batch);
-    // Given on in parts, the engine's copies of a large batch stay small.
+    // Passing a large batch on in parts keeps the engine's copies small.
     for (const part of splitBatch(batch, writeBytes)) {
       const keepsPacked = this.#options.store.keepsPacked && part.packed !== undefined;
       const chunks = keepsPacked ? [chunkOf(part)] : cutChunks(part);
@@ -107,7 +110,7 @@ export class EngineStaging implements StagingInstance {
     const { store, piecesFormat } = this.#options;
     await this.#writes.atMost(maxWrites - 1);
     const isFirstPiece = !this.#hasPieces && chunks.some(({ piece }) => piece > 0);
-    // Once: among chunks, records cost an import time.
+    // Only once, because records among the chunks slow an import down.
     const records = isFirstPiece ? piecesFormat : new Map<string, Buffer>();
     this.#hasPieces ||= isFirstPiece;
     this.#writes.add(store.write({ chunks, records, durable: false }));
@@ -178,7 +181,10 @@ export class EngineStaging implements StagingInstance {
     await this.#options.release();
   }
 
-  /** After a failure nothing more is taken (LOG-8): {@link close}, then stage the place again. */
+  /**
+   * After a failure nothing more is accepted (LOG-8): {@link close}, then stage the directory
+   * again.
+   */
   async #orPoison<Result>(work: () => Promise<Result>): Promise<Result> {
     try {
       return await work();

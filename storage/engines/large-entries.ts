@@ -8,15 +8,17 @@
  * A database with such an entry has a format version of its own, which earlier releases refuse.
  * Databases without one keep theirs.
  *
- * A live instance writes the pieces before the chunk. What a crash leaves of them belongs to no
- * chunk: readers pass over it, and it is removed with the entries around it.
+ * A live instance writes the pieces before the chunk. Pieces that a crash leaves belong to no
+ * chunk. Readers skip them, and they are removed with the entries around them.
  */
 import { canonicalBytes, entryHeaderBytes, type EntryBatch } from '../entry-batch.ts';
 import type { StoredChunk } from './chunk-store.ts';
 
-/** Far above what Raft libraries write, so that hardly a database needs the newer format. */
+/** Far above what Raft libraries write, so that hardly any database needs the newer format. */
 const maxWholeBytes = 8 * 1024 * 1024;
-/** Each is synced by itself in a live instance, and lies in memory up to nine times. */
+/**
+ * In a live instance each piece is synced separately, and up to nine copies of it are in memory.
+ */
 const pieceBytes = 2 * 1024 * 1024;
 
 /** No family takes a larger payload. A header that says more is damaged. */
@@ -25,7 +27,7 @@ const mostBytes = entryHeaderBytes + 2 ** 30;
 /** Where a canonical header has the payload's length. */
 const lengthOffset = 12;
 
-/** @param batch of one entry; null where that is not large */
+/** @param batch a batch of one entry; the result is null if that entry is not large */
 export function cutLargeEntry(batch: EntryBatch): StoredChunk[] | null {
   const bytes = canonicalBytes(batch);
   if (batch.count !== 1 || bytes.length <= maxWholeBytes) return null;
@@ -51,7 +53,7 @@ export class PieceJoiner {
   #entry: { readonly firstIndex: bigint; readonly bytes: Buffer; filled: number } | null = null;
   #nextPiece = 0;
 
-  /** The chunk that is whole with this one; null while pieces are missing. */
+  /** The chunk that this piece completes; null while pieces are missing. */
   add(chunk: StoredChunk): StoredChunk | null {
     const { firstIndex, piece, bytes } = chunk;
     if (piece === 0) {

@@ -3,13 +3,13 @@
  *
  *     {"first":"1","last":"9","crc32c":"0f1e2d3c"}
  *
- * It is the CRC-32C of all bytes before `,"crc32c"`. Readers that know nothing of it pass over it.
+ * It is the CRC-32C of all bytes before `,"crc32c"`. Readers that know nothing of it ignore it.
  */
 import { crc32c } from '../bulk/native-packages.ts';
 
 const sealBytes = ',"crc32c":"00000000"}'.length;
 
-/** @param json of an object with a member or more */
+/** @param json an object with at least one member */
 export function sealRecord(json: Buffer): Buffer {
   const body = json.subarray(0, -1);
   return Buffer.concat([body, Buffer.from(sealOf(body))]);
@@ -20,8 +20,9 @@ function sealOf(body: Buffer): string {
 }
 
 /**
- * `absent`: written before records had checksums. Then it has no member that their time did not
- * know, which the reader must require: a seal that is damaged beyond recognition is one.
+ * `absent` means that the record predates checksums. The reader must then require that it has only
+ * the members of that time, because a seal that is damaged beyond recognition looks like an unknown
+ * member.
  */
 export function checkSeal(record: Buffer): 'right' | 'wrong' | 'absent' {
   const seal = record.subarray(-sealBytes).toString('latin1');

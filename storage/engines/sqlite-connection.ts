@@ -1,15 +1,15 @@
 /**
- * Connections of libsql that are closed once. Where a connection outlives its statements, libsql
- * 0.5.29 closes it twice. The second time it reads freed memory, which can end the process
- * (https://github.com/tursodatabase/libsql/issues/2251). Where a statement is the last to go, it is
- * closed once. So each connection has one that stays until it has been closed.
+ * Ensures that libsql connections are closed only once. If a connection outlives its statements,
+ * libsql 0.5.29 closes it twice. The second time it reads freed memory, which can crash the process
+ * (https://github.com/tursodatabase/libsql/issues/2251). If a statement is the last to go, it is
+ * closed once. So each connection keeps one statement alive until it has been closed.
  */
 import Database from 'libsql';
 
 const lastStatements = new WeakMap<Database.Database, Database.Statement>();
 
 /**
- * Whoever keeps the connection must `close()` it, and not leave that to the collector.
+ * The caller must `close()` the connection, and not leave that to the collector.
  * @param begin its first use; if that throws, the connection is closed
  */
 export function connect<Result>(name: string, begin: (db: Database.Database) => Result): Result {

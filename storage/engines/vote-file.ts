@@ -1,16 +1,16 @@
 /**
- * Term and vote a second time, beside the database's own files: `quorumshift-vote`, with a checksum
- * (storage/files/checksummed-json.ts). An engine that finds the end of its log damaged takes it for
- * a write that a crash has torn, and opens at the state before; nothing in the database says that
- * it had been acknowledged. This file does:
+ * A second copy of term and vote, beside the database's own files: `quorumshift-vote`, with a
+ * checksum (storage/files/checksummed-json.ts). An engine that finds the end of its log damaged
+ * treats that as a write that a crash has torn, and opens at the state before; nothing in the
+ * database says that it had been acknowledged. This file does:
  *
  *     { "meta": { "term": "7", "votedFor": "<base64>" or null, "auxiliary": { … } },
  *       "write": 57, "acknowledged": 56 }
  *
  * `meta` is that of the database's write of this number, and the newer of the two counts. A change
- * of the metadata alone is written here first. One that comes with entries, a truncation or a
- * snapshot must be there whole or not at all, so the database's write comes first, and the file is
- * written before the acknowledgement.
+ * of the metadata alone is written here first. A change that comes with entries, a truncation or a
+ * snapshot must be atomic, so the database's write comes first, and the file is written before the
+ * acknowledgement.
  *
  * A database that ends before the write `acknowledged` has lost something, and is refused. The
  * number is raised with each change of term or vote, with each opening for writing and each close:
@@ -51,7 +51,7 @@ export class VoteFile {
   readonly #directory: string;
   #stored: StoredVote | null = null;
 
-  /** @param directory the database's */
+  /** @param directory the database's directory */
   constructor(files: FileLayer, directory: string) {
     this.#files = files;
     this.#directory = directory;
@@ -60,13 +60,13 @@ export class VoteFile {
   /** @throws `data.corrupt` */
   async load(): Promise<void> {
     const path = join(this.#directory, voteFileName);
-    // Of the shape that `save` wrote: its checksum is right.
+    // It has the shape that `save` wrote, because its checksum is correct.
     const json = (await readSealed(this.#files, path, format)) as VoteJson | null;
     this.#stored = json && { ...json, meta: metaFromJson(json.meta) };
   }
 
   /**
-   * The number and the metadata of the last write, of those in the database and here.
+   * The number and the metadata of the last write, whether that is in the database or in this file.
    * @param found what the database holds; `write` is null where a version without numbers wrote
    * last
    * @throws `data.corrupt` when it has lost what was acknowledged, `meta.conflict`
@@ -86,7 +86,7 @@ export class VoteFile {
     return write < stored.write ? stored : { write, meta };
   }
 
-  /** A higher term wins; in one term a vote over none. */
+  /** A higher term wins. Within a term, a vote wins over no vote. */
   #newerVote(found: RaftMeta, stored: RaftMeta): RaftMeta {
     if (found.term !== stored.term) return found.term > stored.term ? found : stored;
     if (stored.votedFor === null || sameVote(found.votedFor, stored.votedFor)) return found;

@@ -8,9 +8,9 @@ import { digestInstance, type DigestOptions } from './state-digest.ts';
 export type ProofVerdict =
   /** The whole state is the one that was proven. */
   | 'as-proven'
-  /** Up to the cut the log is; the replica has been written since. */
+  /** The log is as proven up to the cut, and the replica has been written since. */
   | 'log-as-proven'
-  /** Entries of the cut have been dropped behind a snapshot since: nothing can be said. */
+  /** Entries of the cut have since been compacted into a snapshot, so no verdict is possible. */
   | 'trimmed'
   /** Entries of the cut were replaced since, by a leader, or are damaged. */
   | 'log-differs';

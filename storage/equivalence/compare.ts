@@ -30,7 +30,7 @@ export type Comparison =
       readonly equal: true;
       readonly a: StateDigest;
       readonly b: StateDigest;
-      /** Read of both. */
+      /** The bytes read from both sides. */
       readonly bytesRead: number;
     }
   | { readonly equal: false; readonly report: EquivalenceReport };
@@ -41,7 +41,9 @@ export interface JudgedOptions extends TransferOptions {
 }
 
 export interface CompareOptions extends JudgedOptions {
-  /** Of these two as they are: what is in it is not read, what is found equal is added. */
+  /**
+   * What is known about these two instances. Known parts are not read, and equal parts are added.
+   */
   readonly readBack?: ReadBack;
   /** The rule to compare by, if it is not the newest. */
   readonly digestVersion?: DigestVersion;
@@ -59,7 +61,7 @@ export async function compareInstances(
   const before = { a: a.state(), b: b.state() };
   const isSameRange =
     before.a.firstIndex === before.b.firstIndex && before.a.lastIndex === before.b.lastIndex;
-  // Of two that do not even hold the same indexes everything is read, for the report.
+  // If the two do not even hold the same indexes, everything is read, for the report.
   const given = isSameRange ? readBack : undefined;
   const equal = given ?? new ReadBack();
   const isFresh = isSameRange && equal.isEmpty;
@@ -70,9 +72,10 @@ export async function compareInstances(
   const read = { passing: true, ...known, ...(digestVersion && { digestVersion }) };
   const made: MadeLeaf[] = [];
   const leafMade = (firstIndex: bigint, hash: Buffer) => void made.push({ firstIndex, hash });
-  // Families keep checksums of different kinds: only one's own can be those of the other side.
+  // Families keep different kinds of checksums, so only sides of the same family can have equal
+  // ones.
   const statesPayloads = a.family === b.family;
-  // The hashes of one side serve both: the side that leaves payloads unchecked has less to do.
+  // The hashes of one side serve both, so the side that leaves payloads unchecked has less to do.
   const hashesLeaves = !statesPayloads;
   const sides = {
     a: new Side({
@@ -134,7 +137,7 @@ interface Sides {
 interface CompareSidesOptions extends TransferOptions {
   /** All entries that both have passed so far are the same. */
   readonly passedEqual?: () => void;
-  /** Nothing more is read, whether all of it was or not. */
+  /** Nothing more is read, whether or not the end was reached. */
   readonly ended?: () => void;
 }
 
@@ -193,7 +196,7 @@ async function passBoth(
   return difference;
 }
 
-/** Passes what lies below the other side's first index. */
+/** Passes the entries below the other side's first index. */
 async function passBelow([side, lower, higher]: [Side, EntryBatch, EntryBatch]): Promise<void> {
   const gap = higher.firstIndex - lower.firstIndex;
   await side.pass(gap > BigInt(lower.count) ? lower.count : Number(gap));
@@ -203,7 +206,7 @@ function differenceIn(a: EntryBatch, b: EntryBatch): EntryPair | null {
   for (let i = 0; i < a.count; i += 1) {
     const pair = { a: sliceBatch(a, i, i + 1), b: sliceBatch(b, i, i + 1) };
     if (canonicalBytes(pair.a).equals(canonicalBytes(pair.b))) continue;
-    // The memory of what passes is used again.
+    // The memory of passed entries is reused.
     return { index: lastIndexOf(pair.a), a: ownCopy(pair.a), b: ownCopy(pair.b) };
   }
   return null;
@@ -237,7 +240,7 @@ class PairMeter {
     await this.#pacer.moved(this.#bytesDone - before);
   }
 
-  /** Entries of both sides, as the bytes are. */
+  /** Counts the entries of both sides, like the bytes. */
   report(phase: TransferProgress['phase']): void {
     const [a, b] = this.#sides;
     this.#bytesDone = a.bytes + b.bytes;

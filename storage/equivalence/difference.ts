@@ -1,4 +1,4 @@
-/** The earliest difference of each part of two states, in words (EQ-4). */
+/** Describes the earliest difference in each part of two states (EQ-4). */
 
 import type { Difference } from '../../schemas/equivalence-report.ts';
 import { Blake3Hasher } from '../bulk/native-packages.ts';
@@ -19,7 +19,7 @@ const remedies: Readonly<Record<Kind, string>> = {
   freshness: 'One side is behind. Make sure that nothing writes to the source, then copy again.',
 };
 
-/** The first entry that differs, one to a batch; null where one side has none. */
+/** The first entry that differs, as a batch of one for each side; null where one side has none. */
 export interface EntryPair {
   readonly index: bigint;
   readonly a: EntryBatch | null;

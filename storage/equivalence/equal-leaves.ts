@@ -1,6 +1,7 @@
 /**
- * Goes ahead of a comparison where the two instances know a faster way to compare their logs. What
- * it finds equal is read back already; the comparison reads the rest, and says what differs.
+ * Runs ahead of a comparison if the two instances have a faster way to compare their logs. The
+ * parts that it finds equal count as read back. The comparison reads the rest, and reports
+ * differences.
  */
 import { leafAt, leafIndexes } from '../bulk/leaf-hashes.ts';
 import type { EqualRun, Instance } from '../contracts.ts';
@@ -30,7 +31,7 @@ export async function readEqualLeaves(
   { readBack, judge, ...options }: EqualLeavesOptions,
 ): Promise<ReadAhead> {
   const read = { entries: 0, bytes: 0 };
-  // Its calls are too large for a process that others wait for, or that has a limit.
+  // Its calls are too large for a process that others wait for, or that is throttled.
   const isFree = () => (options.rateLimit?.bytesPerSecond ?? null) === null;
   const runs = options.giveWay === undefined && isFree() ? a.equalRuns?.(b) : null;
   if (!runs) return read;
@@ -54,10 +55,10 @@ export async function readEqualLeaves(
   return read;
 }
 
-/** Leaves of runs that follow each other, also those that lie in several. */
+/** The leaves of consecutive runs, including leaves that span several runs. */
 class JoinedLeaves {
   readonly #parts = new LeafHasher(digestContexts.leaf);
-  /** Whether the present leaf has its first entry; that of the log's beginning may not. */
+  /** Whether the current leaf has its first entry. The leaf at the log's beginning may not. */
   #isWhole: boolean;
 
   constructor(firstIndex: bigint) {

@@ -1,6 +1,6 @@
 /**
- * Proof files: made only of two equal digests, written durably, checked when read. Beside them lie
- * the reports of comparisons that found a difference.
+ * Proof files. A proof is made only from two equal digests, written durably, and checked when read.
+ * The reports of comparisons that found a difference are stored beside them.
  */
 import { assert, fail } from '../../core/errors.ts';
 import type { EquivalenceReport } from '../../schemas/equivalence-report.ts';
@@ -29,7 +29,7 @@ export interface ProofInput {
   readonly target: ProvenSide;
   /** ISO 8601, UTC. */
   readonly createdAt: string;
-  /** Nothing was read back before then; absent: all of it just before `createdAt`. */
+  /** The time of the oldest read. If absent, everything was read just before `createdAt`. */
   readonly readSince?: string;
 }
 
@@ -57,13 +57,13 @@ export function makeProof(input: ProofInput): Proof {
   };
 }
 
-/** Durable when resolved; replaces an earlier file of the name, whole. */
+/** Durable when resolved; atomically replaces an earlier file of that name. */
 export async function writeProof(files: FileLayer, path: string, proof: Proof): Promise<void> {
   const bytes = Buffer.from(`${JSON.stringify(proofSchema.parse(proof), null, 2)}\n`);
   await writeDurably(files, path, bytes);
 }
 
-/** Durable when resolved; replaces an earlier file of the name, whole. */
+/** Durable when resolved; atomically replaces an earlier file of that name. */
 export async function writeReport(
   files: FileLayer,
   path: string,
@@ -74,7 +74,7 @@ export async function writeReport(
 
 /**
  * The proof in the file; null when there is none.
- * @throws `data.corrupt` when it is no proof, or its two digests differ
+ * @throws `data.corrupt` when it is not a proof, or its two digests differ
  */
 export async function readProof(files: FileLayer, path: string): Promise<Proof | null> {
   const bytes = await readWhole(files, path, maxProofBytes);

@@ -8,17 +8,17 @@ import type { SnapshotFile } from '../contracts.ts';
 import type { DigestedFile } from '../image/digest/digest-tree.ts';
 import { LeafRun } from '../image/digest/leaf-run.ts';
 
-/** A leaf's first index and its hash, which those of the next leaves may follow. */
+/** A leaf's first index and its hash, which the hashes of the next leaves may follow. */
 export interface MadeLeaf {
   readonly firstIndex: bigint;
   readonly hash: Buffer;
 }
 
-/** What has become of both instances since they were read back. */
+/** The changes to both instances since they were read back. */
 export interface ChangesSince {
   /** Where the log begins now. */
   readonly firstIndex: bigint;
-  /** Nothing below was rewritten; null: nothing at all. */
+  /** Nothing below this index was rewritten. Null if nothing was rewritten at all. */
   readonly lowestIndex: bigint | null;
   readonly snapshotReplaced: boolean;
 }
@@ -43,12 +43,12 @@ export class ReadBack {
     return Buffer.compare(found.userMeta ?? empty, userMeta ?? empty) === 0 ? found : null;
   };
 
-  /** Of both sides, which hold the same in them. */
+  /** Adds leaves that are equal on both sides. */
   addLeaves(made: readonly MadeLeaf[]): void {
     for (const { firstIndex, hash } of made) this.leaves.add(firstIndex, hash);
   }
 
-  /** Those files of the two sides that are the same. */
+  /** Adds the files that are equal on both sides. */
   addFiles(a: readonly DigestedFile[], b: readonly DigestedFile[]): void {
     const others = new Map(b.map((file) => [file.path, file]));
     for (const file of a) {
@@ -56,7 +56,7 @@ export class ReadBack {
     }
   }
 
-  /** What of it still holds of both. */
+  /** The part that is still valid for both sides. */
   unchanged({ firstIndex, lowestIndex, snapshotReplaced }: ChangesSince): ReadBack {
     const { leaves } = this;
     const kept = leaves.within(firstIndex, lowestIndex ?? leaves.nextIndex);

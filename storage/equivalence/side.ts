@@ -8,7 +8,7 @@ import type { StateDigest, StateSection } from '../image/state-section.ts';
 import type { ReadAhead } from './equal-leaves.ts';
 import { statesChecksumsOf } from './stated-payloads.ts';
 
-/** What is known of entries whose bytes were found to be those of the other side's. */
+/** What is known about entries whose bytes equal those of the other side. */
 export interface EqualEntries {
   readonly twin: EntryBatch;
   /** One hash serves both sides. */
@@ -18,11 +18,11 @@ export interface EqualEntries {
 export interface SideOptions {
   readonly name: string;
   readonly open: (digester: StateDigester) => AsyncGenerator<StateSection>;
-  /** Checks payloads that `open` may leave unchecked; absent: it leaves none. */
+  /** Checks payloads that `open` may leave unchecked. Absent if it checks all of them. */
   readonly check?: (entries: EntryBatch) => Promise<void>;
-  /** What of it need not be read. */
+  /** The parts that need not be read. */
   readonly digest?: StateDigesterOptions;
-  /** Of that, what this comparison has read before. */
+  /** How much of that this comparison has already read ahead. */
   readonly ahead?: ReadAhead;
 }
 
@@ -50,7 +50,7 @@ export class Side {
     this.entriesTotal = entries;
   }
 
-  /** What has passed of the snapshot's files, whole. */
+  /** The snapshot files that have been read completely. */
   get files(): readonly DigestedFile[] {
     return this.#digester.files;
   }
@@ -65,7 +65,7 @@ export class Side {
     return this.#batch;
   }
 
-  /** Digests and drops the first `count` of the present entries. */
+  /** Digests and drops the first `count` of the current entries. */
   async pass(count: number, equal: EqualEntries | null = null): Promise<void> {
     assert(this.#batch !== null && count <= this.#batch.count, 'only what was read is passed');
     const { count: held } = this.#batch;

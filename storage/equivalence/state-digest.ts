@@ -17,9 +17,9 @@ export interface DigestProgress extends TransferProgress {
 
 export interface DigestOptions extends Omit<TransferOptions, 'onProgress'> {
   readonly onProgress?: (progress: DigestProgress) => void;
-  /** From an earlier attempt's progress, of this same, unchanged instance. */
+  /** The checkpoint from an earlier attempt on the same, unchanged instance. */
   readonly resume?: LogDigestState;
-  /** Sees what passes. */
+  /** Receives the state as it is read. */
   readonly judge?: StateJudge;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Avoids checking the payloads of two equal logs twice. If the bytes of one side equal bytes that
  * were checked, its headers only have to state the same checksums. Other bytes are checked as a
- * reader does it.
+ * reader would check them.
  */
 
 import { fail } from '../../core/errors.ts';
@@ -25,13 +25,13 @@ function bytesOf({ buffer, byteOffset, byteLength }: Uint32Array): Uint8Array {
 }
 
 /**
- * Checks what `batch`, read from `instance`, only states.
- * @throws `data.corrupt` naming the place
+ * Verifies the checksums that `batch`, read from `instance`, only states.
+ * @throws `data.corrupt` naming the position
  */
 export async function checkStated(instance: Instance, batch: EntryBatch): Promise<void> {
   const { statedCrc32c: stated } = batch;
   if (stated === undefined || stated.every((crc, i) => crc === crc32c(payloadAt(batch, i)))) return;
-  // Read again, and checked by the reader, which knows where it lies.
+  // Read it again with the reader's checks, because the reader knows the entry's position.
   for await (const again of instance.read(batch.firstIndex, lastIndexOf(batch))) void again;
   const reason = `a payload of ${batch.firstIndex}..${lastIndexOf(batch)} is damaged`;
   throw fail('data.corrupt', { file: instance.uris.log, offset: 0, reason });

@@ -1,7 +1,7 @@
 /**
- * Loads the code that the database families otherwise load at their first opening. For a process
- * that runs for long: by then its installation may have been upgraded under it, and appends would
- * wait for the loading.
+ * Loads the code that the database families otherwise load at their first opening. This is for
+ * long-running processes. By the first opening, their installation may have been upgraded, and
+ * appends would wait for the loading.
  */
 export async function loadEngines(): Promise<void> {
   await Promise.all([

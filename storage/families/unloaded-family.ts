@@ -1,7 +1,7 @@
 /**
- * Stands for a family whose module this process has not loaded. The control plane passes the URIs
- * of such a family on to a machine, which judges them. It knows only what holds for every family
- * of a module: one URI names the instance, and its path is the instance's directory.
+ * A stand-in for a family whose module this process has not loaded. The control plane passes the
+ * URIs of such a family on to a machine, which judges them. It knows only what holds for every
+ * family of a module: one URI names the instance, and its path is the instance's directory.
  */
 import { fail } from '../../core/errors.ts';
 import type { Family, InstanceUris } from '../contracts.ts';

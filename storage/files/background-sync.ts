@@ -16,14 +16,14 @@ export class SyncBehind {
   }
 
   /**
-   * To be awaited before the sync that counts. One that has failed stays here: the kernel reports a
-   * failure once, so a later sync would succeed (LOG-8).
+   * Await this before the final sync. A failed sync stays here, because the kernel reports a
+   * failure only once, so a later sync would succeed (LOG-8).
    */
   get running(): Promise<void> | null {
     return this.#running;
   }
 
-  /** @throws why a sync has failed: the rest would be written for nothing */
+  /** @throws why a sync has failed, because the rest would be written for nothing */
   written(bytes: number): void {
     if (this.#failure !== null) throw this.#failure.error;
     this.#unsyncedBytes += bytes;

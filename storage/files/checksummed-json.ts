@@ -1,6 +1,7 @@
 /**
- * Small files of our own beside braft's or a database's: one line `<format> <crc32c in hex>`, then
- * JSON, so that a damaged file is never believed. Bytes are base64 in it, int64 decimal strings.
+ * Quorumshift's small files beside braft's or a database's: one line `<format> <crc32c in hex>`,
+ * then JSON, so that a damaged file is never trusted. Bytes are base64 in it, int64 decimal
+ * strings.
  */
 
 import { fail } from '../../core/errors.ts';
@@ -10,7 +11,7 @@ import { readWhole, writeDurably } from './durable-files.ts';
 import type { FileLayer } from './file-layer.ts';
 import { refuseNewerFormat } from './format-name.ts';
 
-/** Auxiliary holds a library's few small keys; a larger file is no file of ours. */
+/** Auxiliary data is a library's few small keys. A larger file was not written by this code. */
 const maxFileBytes = 256 * 1024 * 1024;
 
 function checksumText(body: Uint8Array): string {

@@ -11,7 +11,8 @@ export function isErrno(error: unknown, code: string): boolean {
 
 /**
  * The whole file, or null when there is none.
- * @throws `data.corrupt` when larger than `maxBytes`: a length is bounded before it is believed
+ * @throws `data.corrupt` when larger than `maxBytes`, because a length is bounded before it is
+ *   trusted
  */
 export async function readWhole(
   files: FileLayer,
@@ -21,7 +22,7 @@ export async function readWhole(
   const file = await openIfThere(files, path);
   if (file === null) return null;
   try {
-    // Of the file that was opened: another one may take its name meanwhile.
+    // Use the size of the opened file, because another file may take its name meanwhile.
     const size = await file.size();
     if (size > maxBytes) {
       throw fail('data.corrupt', {
@@ -65,8 +66,8 @@ export async function writeDurably(
 }
 
 /**
- * {@link writeDurably} by a temporary file of this name, in the same directory: what a kill left
- * there is overwritten, so that one fixed name never gathers more than one file.
+ * {@link writeDurably} through a temporary file of this name, in the same directory. A leftover
+ * from a kill is overwritten, so temporary files never accumulate.
  */
 export async function replaceDurably(
   files: FileLayer,
@@ -78,7 +79,7 @@ export async function replaceDurably(
   await files.syncDirectory(dirname(path));
 }
 
-/** Makes or overwrites a file whose name is not durable yet; its bytes are. */
+/** Creates or overwrites a file. Its bytes are then durable, but its name is not yet. */
 export async function writeSynced(
   files: FileLayer,
   path: string,
@@ -95,7 +96,7 @@ export async function writeSynced(
 
 /** Removes the file, if it is there. Durable when resolved. */
 export async function removeDurably(files: FileLayer, path: string): Promise<void> {
-  // Whoever removed it before may have been killed before the sync.
+  // An earlier process that removed it may have been killed before the sync.
   if ((await files.stat(path)) !== null) await files.removeFile(path);
   await files.syncDirectory(dirname(path));
 }
@@ -104,7 +105,7 @@ export async function removeDurably(files: FileLayer, path: string): Promise<voi
 export async function makeDirectories(files: FileLayer, path: string): Promise<void> {
   const stat = await files.stat(path);
   const parent = dirname(path);
-  // Its maker may have been killed before this sync. Those above it were synced before.
+  // Its creator may have been killed before this sync. Its ancestors were synced before.
   if (stat?.kind === 'directory') return files.syncDirectory(parent);
   if (parent !== path) await makeDirectories(files, parent);
   try {
@@ -117,8 +118,8 @@ export async function makeDirectories(files: FileLayer, path: string): Promise<v
 }
 
 /**
- * Removes the file or tree, if there; not durable before its parent is synced. Another one
- * removing it at the same time is no failure.
+ * Removes the file or tree, if there; not durable before its parent is synced. A concurrent removal
+ * by another process is not an error.
  */
 export async function removeTree(files: FileLayer, path: string): Promise<void> {
   const stat = await files.stat(path);

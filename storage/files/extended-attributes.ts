@@ -19,7 +19,7 @@ const fsetxattr = libc.func(
   'int fsetxattr(int fd, const char *name, const void *value, size_t size, int flags)',
 );
 
-/** There is none to read: also where the file has gone, or this user may not read it. */
+/** The errors that mean that there is nothing to read, including a missing or unreadable file. */
 const nothingThere = new Set(['ENODATA', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENOENT', 'EACCES']);
 
 /** Null where the file does not have it. */

@@ -1,5 +1,5 @@
 /**
- * The text of a fence: the file at a place whose instance a migration or an import keeps elsewhere
+ * The text of a fence: the file at a path whose instance a migration or an import keeps elsewhere
  * (CUT-7). Families recognise it here; `storage/binding/fences/fence-file.ts` writes it.
  *
  * It is JSON and begins exactly with {@link fenceOpening}.
@@ -12,7 +12,7 @@ export interface Fence {
   /** `<cluster>/<member>`, for people. */
   readonly replica: string;
   readonly migration: string;
-  /** Where the instance lies while the fence stands at its path. */
+  /** Where the instance is stored while the fence is at its path. */
   readonly parked: string;
   /**
    * What the fence stands for. `nothing`: the path was absent when it was fenced, as a replica's
@@ -33,7 +33,7 @@ export async function readFence(files: FileLayer, path: string): Promise<Fence |
   const text = (await readWhole(files, path, maxFenceBytes))?.toString('utf8') ?? '';
   if (!text.startsWith(fenceOpening)) return null;
   try {
-    // Written whole by writeFence alone: its shape is its own.
+    // Only writeFence writes the file, and always in full, so its shape can be trusted.
     const { replica, migration, parked, holds } = JSON.parse(text) as Fence;
     return { replica, migration, parked, holds };
   } catch {
@@ -41,7 +41,7 @@ export async function readFence(files: FileLayer, path: string): Promise<Fence |
   }
 }
 
-/** For people. */
+/** Describes the data's location, for people. */
 export function whereData({ holds, parked }: Pick<Fence, 'holds' | 'parked'>): string {
   if (holds === 'directory') return `the data is in ${parked}`;
   return holds === 'nothing'

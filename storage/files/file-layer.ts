@@ -22,24 +22,24 @@ export const directAlignment = 4096;
 
 export interface OpenHow {
   /**
-   * Writes go past the page cache (O_DIRECT) where the file system can, and must be whole blocks
-   * of {@link directAlignment} from aligned memory: `streamed-file.ts` makes them so.
+   * Writes bypass the page cache (O_DIRECT) where the file system can, and must be whole blocks of
+   * {@link directAlignment} from aligned memory: `streamed-file.ts` makes them so.
    */
   readonly direct?: boolean;
   /**
-   * Each write makes its bytes durable, and the size that it needs (O_DSYNC): one call instead of
-   * a write and a {@link FileHandle.sync}. A write that has failed is as a failed sync.
+   * Each write makes its bytes durable, and the size that it needs (O_DSYNC): one call instead of a
+   * write and a {@link FileHandle.sync}. A write that has failed counts as a failed sync.
    */
   readonly synced?: boolean;
   /**
-   * A new file can be read by its owner alone, who is this process's user; without it, it belongs
+   * A new file is readable only by its owner, this process's user. Without this option, it belongs
    * to the owner of its directory.
    */
   readonly isPrivate?: boolean;
 }
 
 export interface FileHandle {
-  /** Of the operating system, for the native part; absent where there is none. */
+  /** The operating system's descriptor, for the native addon; absent if there is none. */
   readonly descriptor?: number;
   /**
    * Reads up to `length` bytes at `position` into `buffer` at `offset`; returns the bytes read, 0
@@ -66,7 +66,7 @@ export interface FileStat {
   readonly links?: number;
 }
 
-/** Of a directory: owner, group and permission bits. Files in it have no search bits. */
+/** A directory's owner, group and permission bits. Files in it have no search bits. */
 export interface PathAccess {
   readonly uid: number;
   readonly gid: number;
@@ -78,7 +78,7 @@ export interface PathAccess {
     readonly directory?: Attributes | undefined;
     readonly file?: Attributes | undefined;
   };
-  /** What only a part of the content has, and a copy therefore does not get. */
+  /** Entries that only a part of the content has, and that a copy therefore does not get. */
   readonly lost?: readonly AccessLoss[];
 }
 
@@ -114,7 +114,7 @@ export interface FileLayer {
   removeDirectory(path: string): Promise<void>;
   /** Replaces a file, or an empty directory by a directory. Durable after syncing both parents. */
   rename(from: string, to: string): Promise<void>;
-  /** Exchanges what lies at the two names, atomically (renameat2 RENAME_EXCHANGE). */
+  /** Exchanges the two names, atomically (renameat2 RENAME_EXCHANGE). */
   exchange(a: string, b: string): Promise<void>;
   /** Makes the names in the directory durable. */
   syncDirectory(path: string): Promise<void>;
@@ -124,14 +124,16 @@ export interface FileLayer {
    */
   lock(path: string, kind: 'exclusive' | 'shared'): Promise<PathLock | { readonly holder: string }>;
   /**
-   * Another process that has the file open for writing, in words; null where nobody has, or nobody
-   * can tell. Absent where no other process can see the files.
+   * Describes another process that has the file open for writing; null if there is none, or that is
+   * unknown. Absent if no other process can see the files.
    */
   readonly writerOf?: (path: string) => Promise<string | null>;
   /** Resolves symbolic links; rejects with ENOENT when nothing is there. */
   realPath(path: string): Promise<string>;
-  /** Who may use what lies in the directory. Absent where files have no owners. */
+  /** Who may use the directory's content. Absent where files have no owners. */
   readonly accessOf?: (directory: string) => Promise<PathAccess>;
-  /** Of the file, or the directory with all that lies in it. Durable when resolved. */
+  /**
+   * Sets the access of the file, or of the directory and all its content. Durable when resolved.
+   */
   readonly giveAccess?: (path: string, access: PathAccess) => Promise<void>;
 }

@@ -27,16 +27,21 @@ const groupBits = 0o070;
 const otherBits = 0o007;
 const permissionBits = 0o7777;
 
-/** So many files show whether others may read an instance; a log has thousands of one kind. */
+/**
+ * How many files are sampled to see whether others may read an instance. A log has thousands of one
+ * kind.
+ */
 const filesLookedAt = 1_000;
 
-/** Of this program's own files, such as stamps. Earlier releases made them without an ACL. */
+/**
+ * The names of this program's own files, such as stamps. Earlier releases made them without an ACL.
+ */
 const ownName = /^\.?quorumshift/;
 
 /** What a new file or directory takes from its directory: the mode to make it with, an owner. */
 export interface Inherited {
   readonly mode: number;
-  /** Null where the process's own are right, or it may give no others. */
+  /** Null if the process's own user and group are right, or if it may not set others. */
   readonly owner: Pick<PathAccess, 'uid' | 'gid'> | null;
   /** The users and groups that the directory's ACL names; absent where it has none. */
   readonly named?: NamedRights;
@@ -65,7 +70,9 @@ export function inheritAcl(fd: number, path: string, named: NamedRights): void {
   if (acl !== null) writeAttribute(fd, { name: accessAclName, value: acl });
 }
 
-/** Bits of the group, and of all others, where it may not do what `needed` (one digit) says. */
+/**
+ * The bits of the group, and of all others, if they lack the permissions in `needed` (one digit).
+ */
 function closedBits({ mode }: Pick<Stats, 'mode'>, needed: number): number {
   const isClosedTo = (shift: number) => ((mode >> shift) & needed) !== needed;
   return (isClosedTo(3) ? groupBits : 0) | (isClosedTo(0) ? otherBits : 0);
@@ -84,7 +91,7 @@ export async function accessOf(directory: string): Promise<PathAccess> {
   let closed = closedBits(top, 0o5);
   for (const found of above) {
     const reachable = closedBits(found, 0o1);
-    // Of another group's directory the group's members are others.
+    // In a directory of another group, the group's members count as others.
     const group = found.gid === gid ? reachable & groupBits : (reachable & otherBits) << 3;
     closed |= group | (reachable & otherBits);
   }
@@ -134,7 +141,7 @@ async function contentOf(directory: string): Promise<SeenAccess[]> {
       const found = lstatSync(path, { throwIfNoEntry: false });
       if (found === undefined || !(found.isFile() || found.isDirectory())) continue;
       const seen = seenAccess(path, found);
-      // One that has gone meanwhile would seem to have no ACL.
+      // A file that has just been removed would seem to have no ACL.
       if (existsSync(path)) content.push(seen);
       if (found.isDirectory()) waiting.push(path);
     }
@@ -166,7 +173,7 @@ export async function giveAccess(path: string, access: PathAccess): Promise<void
   const wanted = { ...access.attributes?.[kind], ...(acl !== null && { [accessAclName]: acl }) };
   const differs = Object.entries(wanted).some(([name, is]) => readAttribute(path, name) !== is);
   if (!isOwned || differs || (found.mode & permissionBits) !== mode) {
-    // Not by its name: a link that took its place would be followed.
+    // Not by path, because a link that has replaced the file would be followed.
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
     try {
       if (!isOwned) await file.chown(uid, gid);
@@ -196,14 +203,14 @@ function setAttributes(fd: number, path: string, attributes: Attributes): void {
 }
 
 /**
- * After an engine has written to a directory of others: they could not open what root has made
- * there.
+ * Restores ownership after an engine has written to another user's directory. That user could not
+ * open the files that root created there.
  */
 export async function giveBack(directory: string): Promise<void> {
   if (process.geteuid?.() === 0) await giveAccess(directory, await accessOf(directory));
 }
 
-/** Why this process cannot make files of this owner, in words; null when it can. */
+/** Why this process cannot create files for this owner; null when it can. */
 export function ownerProblem({ uid, gid }: PathAccess): string | null {
   const own = process.geteuid?.() ?? uid;
   const groups = [process.getegid?.() ?? gid, ...(process.getgroups?.() ?? [])];

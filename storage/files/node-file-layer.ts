@@ -1,5 +1,6 @@
 /**
- * The real file system. Linux: flock and renameat2 are called through koffi, Node has no binding.
+ * The real file system. Linux: flock and renameat2 are called through koffi, because Node has no
+ * binding.
  */
 import {
   close,
@@ -82,7 +83,7 @@ class NodeFileHandle implements FileHandle {
   readonly #path: string;
   #fd: number;
   #direct: boolean;
-  /** Closed with the file: a sync may still be on its way to one. */
+  /** Closed together with the file, because a sync of one of them may still be pending. */
   readonly #former: number[] = [];
 
   constructor(path: string, fd: number, direct: boolean) {
@@ -95,7 +96,7 @@ class NodeFileHandle implements FileHandle {
     return this.#fd;
   }
 
-  /** Node does not say which file a call on an open one was for. */
+  /** Adds the path to errors, which Node omits for calls on an open file. */
   readonly #named = (error: unknown): never => {
     throw error instanceof Error ? Object.assign(error, { path: this.#path }) : error;
   };
@@ -123,7 +124,7 @@ class NodeFileHandle implements FileHandle {
     }
   }
 
-  /** The same file through the page cache from now on. */
+  /** Switches to writing the same file through the page cache. */
   async #leaveDirect(): Promise<void> {
     const buffered = await openAsync(`/proc/self/fd/${this.#fd}`, constants.O_RDWR);
     this.#former.push(this.#fd);
@@ -164,7 +165,7 @@ async function openFile(path: string, mode: FileOpenMode, how?: OpenHow): Promis
       const fd = await openOwned(path, flags | constants.O_DIRECT, how);
       return new NodeFileHandle(path, fd, true);
     } catch (error) {
-      // The file may be there by now, but empty: an exclusive creation has happened.
+      // The file may exist by now, but is empty, because an exclusive creation has happened.
       if (!isErrno(error, 'EINVAL')) throw error;
       if (mode === 'create-exclusive') await unlinkAsync(path).catch(() => {});
     }
@@ -182,7 +183,7 @@ async function openOwned(path: string, flags: number, how?: OpenHow): Promise<nu
   try {
     fd = await openAsync(path, flags | constants.O_EXCL, mode);
   } catch (error) {
-    // One that is there keeps its owner.
+    // An existing file keeps its owner.
     if (!isErrno(error, 'EEXIST') || (flags & constants.O_EXCL) !== 0) throw error;
     return openAsync(path, flags, mode);
   }
@@ -250,7 +251,7 @@ async function exchange(a: string, b: string): Promise<void> {
 
 /**
  * Only the sync goes through a thread. The caller has just changed a name in the directory, so
- * opening it reads nothing, and each of three ways to a thread and back takes longer.
+ * opening it reads nothing, and each of three round trips to a thread would take longer.
  */
 async function syncDirectory(path: string): Promise<void> {
   const fd = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);

@@ -1,7 +1,7 @@
 /**
- * Marks a staging place on disk. While an import has not ended, a marker file is in the first
- * directory of the instance. It holds the last checkpoint. A place with a marker never opens as an
- * instance (BOOT-4). To publish the instance, the marker is removed, durably, in one step.
+ * Marks a staging directory on disk. While an import has not ended, a marker file is in the first
+ * directory of the instance. It holds the last checkpoint. A directory with a marker never opens as
+ * an instance (BOOT-4). To publish the instance, the marker is removed, durably, in one step.
  */
 import { join } from 'node:path';
 
@@ -51,7 +51,7 @@ export async function readStagingMarker(
 
 function parseMarker(path: string, bytes: Buffer): StagingMarker {
   try {
-    // Written whole by writeDurably, by this code alone: its shape is its own.
+    // Only this code writes the file, and always in full, so its shape can be trusted.
     const marker = JSON.parse(bytes.toString('utf8')) as StagingMarker;
     refuseNewerFormat(path, marker, 'quorumshift-staging/1');
     if (marker.format === 'quorumshift-staging/1') return marker;
@@ -81,7 +81,7 @@ export async function writeStagingMarker(
   await writeDurably(files, join(directory, stagingMarkerName), bytes);
 }
 
-/** The publishing step: durable when resolved; doing it twice is doing it once. */
+/** The publishing step: durable when resolved, and idempotent. */
 export async function removeStagingMarker(files: FileLayer, directory: string): Promise<void> {
   try {
     await files.removeFile(join(directory, stagingMarkerName));

@@ -1,13 +1,13 @@
 /**
- * Sequential writing of bulk data past the page cache. What was written is on the disk already, so
- * the sync that makes it durable is short. The page cache stays with the machine's other replicas,
- * and a validation afterwards reads the disk instead of the cache.
+ * Sequential writing of bulk data that bypasses the page cache. Written data is already on the
+ * disk, so the sync that makes it durable is short. The page cache stays with the machine's other
+ * replicas, and a validation afterwards reads the disk instead of the cache.
  *
- * A file that is opened `direct` takes only whole blocks from page-aligned memory: what is appended
- * is gathered in three aligned buffers, one being filled while the others are written, one after
- * the other. So the caller waits neither for a disk that is slow for a moment nor for the creation
- * of the file. The last block is padded with zeros and cut off again by a truncation. Where the
- * file system knows no O_DIRECT, the same writes go through its cache.
+ * A file that is opened `direct` takes only whole blocks from page-aligned memory. Appended data is
+ * gathered in three aligned buffers, one being filled while the others are written, one after the
+ * other. So the caller waits neither for a disk that is slow for a moment nor for the creation of
+ * the file. The last block is padded with zeros and cut off again by a truncation. Where the file
+ * system does not support O_DIRECT, the same writes go through its cache.
  */
 import { hugePage, hugePageBytes } from '../bulk/aligned-memory.ts';
 import { directAlignment, type FileHandle } from './file-layer.ts';
@@ -21,7 +21,7 @@ interface Buffer {
   free: Promise<void>;
 }
 
-/** What no file uses: aligned memory costs address space, so it is used again. */
+/** Unused buffers. Aligned memory costs address space, so it is reused. */
 const idle: (readonly Buffer[])[] = [];
 /** An import fills one segment while two are closed. */
 const maxIdle = 3;
@@ -39,7 +39,7 @@ export class StreamedFile {
   /** Where the buffer that is being filled begins in the file: a multiple of its size. */
   #position = 0;
   #filled = 0;
-  /** Everything begun: a failed write fails whatever comes after it. */
+  /** All writes that have been started. A failed write fails everything after it. */
   #written: Promise<void> = Promise.resolve();
 
   /** `file`: empty, opened `direct`, or being opened so; the caller syncs and closes it. */
@@ -55,7 +55,7 @@ export class StreamedFile {
   }
 
   /**
-   * Takes the bytes; they are the caller's again when it resolves. A failed write, or opening,
+   * Takes the bytes; the caller may reuse them when it resolves. A failed write, or opening,
    * rejects here or in {@link flush}.
    */
   async append(bytes: Uint8Array): Promise<void> {
@@ -114,7 +114,7 @@ export class StreamedFile {
     await (await this.#file).truncate(this.bytes);
   }
 
-  /** Gives the buffers back when no write is under way; nothing can be appended any more. */
+  /** Gives the buffers back when no write is in progress; nothing can be appended any more. */
   async release(): Promise<void> {
     await this.#written.catch(() => {});
     const buffers = this.#buffers;

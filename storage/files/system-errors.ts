@@ -1,4 +1,4 @@
-/** What the operating system refused, as errors of the registry: each with the remedy for it. */
+/** Converts operating system errors to registry errors, each with its remedy. */
 import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { isErrno } from './durable-files.ts';
 
@@ -12,7 +12,7 @@ export function systemFailure(error: unknown): QuorumshiftError | null {
     return fail('path.file-in-way', { path: subject }, { cause: error });
   }
   if (action === 'listen' || action === 'bind') return listenFailure(subject, error);
-  // Node's message goes on with the call and the path.
+  // Node's message continues with the call and the path.
   const [reason = error.message] = error.message.split(', ');
   const tooMany = isErrno(error, 'EMFILE') || isErrno(error, 'ENFILE');
   const code = tooMany ? 'io.too-many-open-files' : 'io.failed';

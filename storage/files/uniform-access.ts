@@ -16,7 +16,10 @@ export interface SeenAccess extends PathAccess {
 
 type Extended = Pick<PathAccess, 'named' | 'attributes' | 'lost'>;
 
-/** These describe one file's content, or belong to its file system. On another file they harm. */
+/**
+ * These describe one file's content, or belong to its file system. On another file they would do
+ * harm.
+ */
 const ofOneFile = [
   /^system\./,
   /^security\.(?!selinux$|SMACK64$)/,

@@ -1,6 +1,6 @@
 /**
- * Copies an instance directly into a staging place, as a migration does, without an image between.
- * After an interruption it reads only what is missing.
+ * Copies an instance directly into a staging directory, as a migration does, without an image
+ * between. After an interruption it reads only what is missing.
  */
 import { fail } from '../../core/errors.ts';
 import type { DurableState, Instance, StagingInstance } from '../contracts.ts';
@@ -21,7 +21,7 @@ export interface CopyOptions extends TransferOptions {
 /**
  * Copies the whole durable state of `source` into `staging` and makes it durable there; does not
  * publish. Checkpoints every 256 MiB or 5 s, and continues from the last one.
- * @throws `image.resume-mismatch` when the staging place holds the beginning of another source;
+ * @throws `image.resume-mismatch` when the staging directory holds the beginning of another source;
  *   `image.source-changed`, `data.corrupt`, `snapshot.file-missing`, `snapshot.unsupported-file`,
  *   `limit.exceeded`; the signal's reason
  */
@@ -81,7 +81,7 @@ async function resumeIndex(source: Instance, staging: StagingInstance): Promise<
 }
 
 /**
- * Refuses a staging place that does not hold everything yet; call it before publishing.
+ * Refuses a staging directory that does not hold everything yet; call it before publishing.
  * @throws `instance.staging`
  */
 export function requireWhole(staging: StagingInstance): void {

@@ -268,7 +268,7 @@ interface LargeEntry {
   filled: number;
 }
 
-/** Memory for the entry that `content` begins, if that is larger than itself. */
+/** Memory for the entry that `content` begins, if that is larger than `content`. */
 function beginLarge(frame: Frame, content: Buffer): LargeEntry | null {
   if (content.length < entryHeaderBytes) return null;
   const bytes = entryHeaderBytes + content.readUInt32BE(12);

@@ -1,4 +1,4 @@
-/** Where the bytes of an image go: a file, made whole or not at all, or a stream. */
+/** Where the bytes of an image go: a file, written atomically, or a stream. */
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import type { Writable } from 'node:stream';
@@ -8,15 +8,15 @@ import { SyncBehind } from '../files/background-sync.ts';
 import type { FileHandle, FileLayer, PathLock } from '../files/file-layer.ts';
 import { StreamedFile } from '../files/streamed-file.ts';
 
-/** Some disks take no write during a sync, so the export would wait for a longer one. */
+/** Some disks accept no writes during a sync, so a larger sync would stall the export. */
 const syncBehindBytes = 8 * 1024 * 1024;
 
 export interface ImageSink {
-  /** Takes the next bytes; they are the caller's again when it resolves. */
+  /** Takes the next bytes; the caller may reuse them when it resolves. */
   write(bytes: Uint8Array): Promise<void>;
   /** The image is whole: makes it durable and visible, where the sink can. */
   finish(): Promise<void>;
-  /** Lets go of what was written; nothing is visible. */
+  /** Discards what was written; nothing is visible. */
   abort(): Promise<void>;
 }
 
@@ -124,7 +124,10 @@ class FileSink implements ImageSink {
     }
   }
 
-  /** Once, also where a failed finish is aborted: its descriptor may be another file's by then. */
+  /**
+   * Closes only once, even if a failed finish is aborted, because the descriptor may have been
+   * reused by then.
+   */
   #close(): Promise<void> {
     return (this.#closed ??= this.#parts.file.close());
   }

@@ -6,7 +6,7 @@ import { corrupt, preambleBytes, readPreamble } from './format/image-format.ts';
 
 /** The bytes of one image in order; read once. */
 export interface ImageBytes {
-  /** Fills `target` with the next bytes; resolves to how many, fewer at the end alone. */
+  /** Fills `target` with the next bytes; resolves to how many, which is fewer only at the end. */
   read(target: Buffer): Promise<number>;
   close(): Promise<void>;
 }
@@ -75,8 +75,8 @@ export function streamBytes(pieces: AsyncIterable<Uint8Array>): ImageBytes {
 }
 
 /**
- * Looks at the beginning, so that nothing is made for a file that is missing, or is no image. The
- * result has all of it, the beginning included; close it, whether it was read or not.
+ * Checks the beginning, so that nothing is created for a file that is missing, or is not an image.
+ * The result yields the whole image, including the beginning. Close it, whether it was read or not.
  * @throws `instance.missing`, `image.corrupt`, `image.unsupported-version`
  */
 export async function beginImage(bytes: ImageBytes): Promise<ImageBytes> {

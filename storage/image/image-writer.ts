@@ -37,8 +37,8 @@ import type { ImageSink } from './image-sink.ts';
 import type { StateCounts, StateDigest, StateSection, StateStream } from './state-section.ts';
 
 /**
- * Frames being compressed, by libuv's threads, while another is written: two threads never wait for
- * this one to give them the next. More is more memory.
+ * How many frames libuv's threads compress while another is written. With this many, two threads
+ * never wait for the main thread. More would only use more memory.
  */
 const framesAhead = 3;
 
@@ -46,7 +46,7 @@ const framesAhead = 3;
 interface PendingFrame {
   readonly section: number;
   readonly content: Buffer;
-  /** Null: the content as it is. */
+  /** Null if the content is stored uncompressed. */
   readonly packed: Promise<Buffer | null>;
 }
 

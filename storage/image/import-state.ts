@@ -1,6 +1,6 @@
 /**
- * Fills a staging place from a stream of sections, checkpointing on the way, and continues where an
- * interrupted import stopped.
+ * Fills a staging directory from a stream of sections, checkpointing on the way, and continues
+ * where an interrupted import stopped.
  *
  * The note of a checkpoint says what was being imported: the outline of the source (range,
  * metadata), the hash of the last durable entry and, if the stream is digested, the digest of the
@@ -25,14 +25,14 @@ import { encodeSnapshotMeta } from './format/canonical-encoding.ts';
 import { SnapshotPipe } from './snapshot-pipe.ts';
 import type { StateSection, StateStream } from './state-section.ts';
 
-/** A checkpoint waits for all that was written: every 64 MiB that was a twentieth of the work. */
+/** A checkpoint waits for all written data. One every 64 MiB would cost a twentieth of the work. */
 const checkpointBytes = 256 * 1024 * 1024;
 /** On a slow source, no more than this is lost by a crash. */
 const checkpointMs = 5000;
 
 const noteFormat = 'quorumshift-import/1';
 
-/** The opaque part of a staging place's progress, as this importer writes it. */
+/** The opaque part of a staging directory's progress, as this importer writes it. */
 export interface ImportNote {
   readonly format: typeof noteFormat;
   readonly lastIndex: string;
@@ -56,10 +56,10 @@ export interface ImportOptions {
 }
 
 /**
- * Consumes the whole stream into the staging place and makes it durable; does not publish. What a
- * former attempt made durable is skipped.
- * @throws `image.resume-mismatch` when the staging place holds another source's beginning; whatever
- *   the stream or the staging place throws
+ * Consumes the whole stream into the staging directory and makes it durable; does not publish. What
+ * a former attempt made durable is skipped.
+ * @throws `image.resume-mismatch` when the staging directory holds another source's beginning;
+ *   whatever the stream or the staging directory throws
  */
 export async function importState(stream: StateStream, options: ImportOptions): Promise<void> {
   const importer = new StateImporter(options);
@@ -72,7 +72,7 @@ export async function importState(stream: StateStream, options: ImportOptions): 
   }
 }
 
-/** The note of an earlier attempt on this staging place; null at the start. */
+/** The note of an earlier attempt on this staging directory; null at the start. */
 export function importNote(staging: StagingInstance): ImportNote | null {
   const { progress } = staging;
   if (progress === null) return null;
@@ -164,7 +164,7 @@ class StateImporter {
     }
   }
 
-  /** What is durable already only passes the digest; the rest is appended. */
+  /** Entries that are already durable only go to the digest. The rest are appended. */
   async #addEntries(batch: EntryBatch): Promise<void> {
     const known = Math.min(batch.count, Number(this.#appended - batch.firstIndex) + 1);
     assert(known >= 0, 'entries come without a gap');

@@ -17,11 +17,11 @@ export class JudgedImage {
     return this.#judge?.problems ?? [];
   }
 
-  /** @throws `state.unsound` before the section that follows what shows it */
+  /** @throws `state.unsound` before yielding the section after the one that reveals the problem */
   async *sections(): AsyncGenerator<ImageSection> {
     for await (const section of this.#sections) {
       this.#see(section);
-      // What was left out comes behind the header.
+      // The section that lists what was left out follows the header.
       if (this.#requireSound && section.kind !== 'header') {
         this.#judge?.require('import', 'the image');
       }

@@ -14,13 +14,13 @@ export interface RateLimit {
 const maxSleepMs = 100;
 
 /**
- * How much bulk work does in one go before it gives way: about a millisecond of a processor. An
+ * How much bulk work does at a time before it yields: about a millisecond of processor time. An
  * append waits that long at most, not for the whole queue of bulk work, and the waiting itself
  * costs little beside it.
  */
 const giveWayEveryBytes = 512 * 1024;
 
-/** Resolves when the work that goes first is done. */
+/** Resolves when the work with higher priority is done. */
 export type GiveWay = () => Promise<void>;
 
 /** Unused allowance is kept for this long at most, so that a pause is not followed by a burst. */
@@ -62,7 +62,7 @@ export class Pacer {
     if (this.#sinceGivenWay < giveWayEveryBytes) return;
     this.#sinceGivenWay = 0;
     await this.#giveWay();
-    // Its answer leaves the process at the end of this turn of the event loop.
+    // The other work's response leaves the process at the end of this turn of the event loop.
     await setImmediate();
     this.#signal?.throwIfAborted();
   }

@@ -38,8 +38,8 @@ export class SnapshotPipe {
   }
 
   /**
-   * After a failure: ends the open file; what was written is replaced by a later attempt. What was
-   * prepared stays: an import's checkpoint that failed afterwards may be on the disk, and name it.
+   * After a failure: ends the open file, which a later attempt replaces. A prepared snapshot stays,
+   * because a checkpoint that failed afterwards may have reached the disk, and may name it.
    */
   async abandon(): Promise<void> {
     await this.#open?.pipe.push(null).catch(() => {});

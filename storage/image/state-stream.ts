@@ -3,7 +3,7 @@
  * what a digest hashes and what an import consumes.
  *
  * Order: range, meta, entries*, snapshot, (file, fileBytes*)*, end. Files come in the order of
- * their paths' bytes. A stream ends with `end` or it is not whole.
+ * their paths' bytes. A stream ends with `end` or it is incomplete.
  */
 import { fail } from '../../core/errors.ts';
 import { prefetch } from '../bulk/prefetch.ts';
@@ -37,14 +37,16 @@ export interface TransferOptions {
   readonly signal?: AbortSignal;
   /** May be changed by its owner meanwhile. */
   readonly rateLimit?: RateLimit;
-  /** Asked again and again: bulk work in a process that others wait for. */
+  /** Called repeatedly, so that bulk work yields in a process that others wait for. */
   readonly giveWay?: GiveWay;
 }
 
 export interface ExportOptions extends TransferOptions {
-  /** `passing` of ReadOptions: sections of entries are done with when the next is asked for. */
+  /**
+   * As in ReadOptions: the consumer is done with a section of entries when it requests the next.
+   */
   readonly passing?: boolean;
-  /** Sees what passes. */
+  /** Receives the state as it is read. */
   readonly judge?: StateJudge;
   /** Continues a digest from a checkpoint: entries before it are not read again. */
   readonly digester?: StateDigester;
@@ -77,20 +79,22 @@ export async function* exportState(
 export interface ReadStateOptions extends TransferOptions {
   /** First index to read; null for the whole log. */
   readonly from?: bigint | null;
-  /** `passing` of ReadOptions: sections of entries are done with when the next is asked for. */
+  /**
+   * As in ReadOptions: the consumer is done with a section of entries when it requests the next.
+   */
   readonly passing?: boolean;
   readonly skipSnapshotFiles?: boolean;
   /** Leaves out the files that this version of the digest does not cover. */
   readonly digestVersion?: DigestVersion;
-  /** Sees what passes. */
+  /** Receives the state as it is read. */
   readonly judge?: StateJudge;
   /** Leaves whose entries are not read. */
   readonly known?: LeafRun;
-  /** Of which files the bytes are not read. */
+  /** Identifies the files whose bytes are not read. */
   readonly knownFile?: KnownFile;
-  /** `statesPayloads` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly statesPayloads?: boolean;
-  /** `hashesLeaves` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly hashesLeaves?: boolean;
 }
 

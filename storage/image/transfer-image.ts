@@ -1,5 +1,5 @@
 /**
- * Export of an instance to an image, import of an image into a staging place, and its check alone.
+ * Exports an instance to an image, imports an image into a staging directory, or only verifies it.
  */
 import { assert } from '../../core/errors.ts';
 import { prefetch } from '../bulk/prefetch.ts';
@@ -108,7 +108,7 @@ export async function importImage(
 }
 
 /**
- * Reads the whole image and proves it whole.
+ * Reads the whole image and verifies that it is intact.
  * @throws `image.corrupt`, `image.unsupported-version`
  */
 export async function verifyImage(

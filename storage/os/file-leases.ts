@@ -1,8 +1,8 @@
 /**
  * Asks the kernel whether anybody has a file open, without inspecting a process. The kernel grants
  * a write lease only while no other open file description exists, in any process, user or
- * container, and a read lease only while none exists that is open for writing. One that only a
- * mapping keeps counts too (fcntl(2), "Leases"). Directories have no leases.
+ * container, and a read lease only while none exists that is open for writing. A description that
+ * only a mapping keeps alive counts too (fcntl(2), "Leases"). Directories have no leases.
  */
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -21,10 +21,10 @@ const errnoNames = new Map(Object.entries(koffi.os.errno).map(([name, value]) =>
 const fcntl = koffi.load('libc.so.6').func('int fcntl(int fd, int command, ...)');
 
 /**
- * Whether another open file description of the regular file exists. Whoever opens it at this very
- * moment waits for some microseconds.
+ * Whether another open file description of the regular file exists. A process that opens it at this
+ * very moment waits for some microseconds.
  * @throws Node's errors with EINVAL where the file system has no leases, and with EACCES where the
- *   file is neither this user's nor is there CAP_LEASE
+ *   file is not this user's and the process lacks CAP_LEASE
  */
 export function isOpenElsewhere(path: string): Promise<boolean> {
   return isLeaseRefused(path, F_WRLCK);
@@ -37,7 +37,8 @@ export function isOpenForWriting(path: string): Promise<boolean> {
 
 function isLeaseRefused(path: string, lease: number): Promise<boolean> {
   return withFile(path, (fd) => {
-    // Whoever opens the file now has this process sent a signal. SIGIO, the default, would end it.
+    // If another process opens the file now, this one gets a signal. SIGIO, the default, would kill
+    // it.
     ask(fd, F_SETSIG, SIGURG);
     const refusal = ask(fd, F_SETLEASE, lease);
     if (refusal === null) ask(fd, F_SETLEASE, F_UNLCK);
@@ -49,7 +50,7 @@ function isLeaseRefused(path: string, lease: number): Promise<boolean> {
  * Throws as {@link isOpenElsewhere} does, but takes no lease, so nobody who opens the file waits.
  */
 export async function requireLeases(path: string): Promise<void> {
-  // To give back a lease that was never taken is refused by the same rules as to take one.
+  // Releasing a lease that was never taken is refused by the same rules as taking one.
   await withFile(path, (fd) => isRefused(ask(fd, F_SETLEASE, F_UNLCK), path));
 }
 

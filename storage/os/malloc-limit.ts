@@ -11,7 +11,7 @@ const maxArenas = 2;
 
 let limited = false;
 
-/** Lets threads that are started from now on share two heaps; of the whole process. */
+/** Lets threads that are started from now on share two heaps. Affects the whole process. */
 export function shareNativeHeaps(): void {
   if (limited) return;
   limited = true;

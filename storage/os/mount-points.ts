@@ -6,7 +6,7 @@ import { readFile, realpath } from 'node:fs/promises';
 
 import { isErrno } from '../files/durable-files.ts';
 
-/** Whether something is mounted at `path`; not where nothing is. */
+/** Whether something is mounted at `path`; false if the path does not exist. */
 export async function isMountPoint(path: string): Promise<boolean> {
   try {
     const real = await realpath(path);

@@ -15,7 +15,7 @@ export interface ProcessStat {
   readonly startTicks: string;
 }
 
-/** Of `flags`, <linux/sched.h>. */
+/** A bit of `flags`, from <linux/sched.h>. */
 const PF_KTHREAD = 0x0020_0000;
 
 /** Null when the process has gone. */

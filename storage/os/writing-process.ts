@@ -9,8 +9,8 @@ import { programOf } from './process-info.ts';
 const accessModes = 0o3;
 
 /**
- * Names the process, or answers null: nobody has the file open for writing but this process, or the
- * kernel does not tell (it has no leases for this file system, or not for this user).
+ * Names the process, or returns null if no other process has the file open for writing, or if the
+ * kernel cannot tell (it has no leases for this file system, or not for this user).
  */
 export async function writerOf(path: string): Promise<string | null> {
   try {
@@ -37,7 +37,7 @@ async function writes(pid: number, file: { dev: number; ino: number }): Promise<
       if ((flags & accessModes) !== 0) return true;
     }
   } catch {
-    // It has ended, or may not be looked at.
+    // The process has exited, or may not be inspected.
   }
   return false;
 }

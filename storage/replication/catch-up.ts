@@ -14,9 +14,9 @@ import { copySnapshot, haveSameSnapshot } from './recovery/settle-snapshots.ts';
 export interface BringForwardOptions {
   /** `copy-if-other`: compares metadata and list of files. `require`: it must be the same. */
   readonly snapshot: 'copy' | 'copy-if-other' | 'require';
-  /** Of entries to copy; null for any number. */
+  /** The limit of entry bytes to copy; null for no limit. */
   readonly maxBytes: number | null;
-  /** Ends it between two batches: the next round goes on. */
+  /** Stops between two batches. The next round continues from there. */
   readonly signal?: AbortSignal;
 }
 
@@ -46,7 +46,10 @@ export async function bringForward(
   return true;
 }
 
-/** Leaves of the target's log what the source holds too; an empty one where the source begins. */
+/**
+ * Truncates the target's log to what the source also holds or, if nothing, resets it to where the
+ * source begins.
+ */
 async function cutToCommon(target: Instance, source: Instance): Promise<void> {
   const [has, wanted] = [target.state(), source.state()];
   if (has.firstIndex !== wanted.firstIndex) {

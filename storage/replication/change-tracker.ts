@@ -31,7 +31,7 @@ export class ChangeTracker {
 
   note({ snapshot, resetTo, lastKept, append }: MutationPlan): void {
     this.#snapshotReplaced ||= snapshot !== undefined;
-    // A reset leaves nothing of what was below it either.
+    // A reset also removes everything below its index.
     const changed = [resetTo === undefined ? undefined : 0n, append[0]?.firstIndex];
     if (lastKept !== undefined) changed.push(lastKept + 1n);
     for (const index of changed) {

@@ -55,7 +55,7 @@ export class GroupCommit {
     return this.#appendedEntries;
   }
 
-  /** Resolves when everything given before has been answered. */
+  /** Resolves when everything submitted earlier has been answered. */
   async drained(): Promise<void> {
     await this.#running;
   }
@@ -66,7 +66,7 @@ export class GroupCommit {
   }
 
   async #run(): Promise<void> {
-    // Those that are given in the same turn of the event loop belong together.
+    // Mutations that are submitted in the same turn of the event loop belong together.
     await Promise.resolve();
     while (this.#queue.length > 0) {
       this.#group = this.#applyGroup(this.#takeGroup());
@@ -122,7 +122,7 @@ export class GroupCommit {
   }
 }
 
-/** At once: mutations that depend on them must not be applied next. */
+/** Fails them at once, because mutations that depend on them must not be applied next. */
 function failAll(group: readonly Waiting[], error: unknown): void {
   for (const { pipeline, reject } of group) {
     pipeline.failure ??= { error };
@@ -134,7 +134,7 @@ function countOf({ entries }: Mutation): number {
   return (entries?.batches ?? []).reduce((sum, batch) => sum + batch.count, 0);
 }
 
-/** The batches of a mutation that only appends; null of any other. */
+/** The batches of a mutation that only appends; null for any other. */
 function appendOnly({ entries, ...rest }: Mutation): readonly EntryBatch[] | null {
   if (entries === undefined || entries.batches.length === 0) return null;
   return Object.keys(rest).length === 0 ? entries.batches : null;

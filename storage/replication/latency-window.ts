@@ -1,10 +1,13 @@
 /** How long one kind of operation has taken lately: percentiles of the last ones. */
 
-/** Of them p99 is the tenth highest; 16 KiB for a store that is written, none for an idle one. */
+/**
+ * With this many samples, p99 is the tenth highest. They take 16 KiB for an active store, and
+ * nothing for an idle one.
+ */
 const kept = 1024;
 
 export interface LatencySummary {
-  /** Operations that it is of. */
+  /** The number of operations that it covers. */
   readonly count: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -33,7 +36,7 @@ export class LatencyWindow {
     this.#noted = 0;
   }
 
-  /** Of those that ended at `since` or later, the last 1,024 at most. */
+  /** Summarizes the operations that ended at or after `since`, at most the last 1,024. */
   summary(since: number): LatencySummary {
     if (this.#ms === null) return nothing;
     const count = Math.min(this.#noted, kept);

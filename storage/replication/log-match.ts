@@ -1,4 +1,4 @@
-/** How far two logs hold the same entries, looked for from their ends. */
+/** Finds how far two logs hold the same entries, searching from their ends. */
 import { fail } from '../../core/errors.ts';
 import type { Instance } from '../contracts.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../entry-batch.ts';
 import { sameMeta } from '../meta-rules.ts';
 
-/** Entries compared first; twice as many each time that none of them is common. */
+/** How many entries are compared first. The number doubles each time none of them is common. */
 const firstStride = 64;
 
 /**
@@ -36,7 +36,7 @@ export async function lastCommon(
 
 /**
  * Requires both to hold the same from `from` on, and the same metadata.
- * @throws `pair.diverged`; `proof.stale` when that is more than `maxBytes`, null being any number
+ * @throws `pair.diverged`; `proof.stale` when that is more than `maxBytes`, unless that is null
  */
 export async function requireSameTail(
   { primary, mirror }: { readonly primary: Instance; readonly mirror: Instance },
@@ -93,7 +93,10 @@ async function highestSame(span: Span): Promise<bigint | null> {
 /** An entry with its canonical bytes. */
 type ReadEntry = LogEntry & { readonly bytes: Buffer };
 
-/** Reads both at once, and ends both reads: one left open holds back what its engine could free. */
+/**
+ * Reads both at once, and ends both reads, because a read that is left open holds on to what its
+ * engine could free.
+ */
 async function* sideBySide({
   a,
   b,

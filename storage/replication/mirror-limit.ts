@@ -10,8 +10,8 @@ export class MirrorLate extends Error {
 /**
  * The mirror's result; rejects with {@link MirrorLate} when it comes later than it may, and with
  * the primary's error when that has failed.
- * @param limitMs null: for ever
- * @param after the primary's part: the time counts from its end
+ * @param limitMs null waits forever
+ * @param after the primary's part; the time counts from its end
  */
 export function inTime<Result>(
   onMirror: Promise<Result>,

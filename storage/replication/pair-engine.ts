@@ -1,15 +1,15 @@
 /**
  * Dual write: one engine over a primary and its mirror (DUAL-1 to DUAL-8). A mutation is durable
  * when both have it. If a mirror fails or is too slow, the policy may detach it. That is durable
- * before the primary goes on alone.
+ * before the primary continues alone.
  *
  * Both sides get the same mutation at the same time, with two exceptions:
  *
  * - A mutation that publishes a snapshot or drops the beginning of the log goes to the primary
  *   first.
- * - A mutation that removes something is named in the watermark before, durably, and the name is
+ * - A mutation that removes something is named durably in the watermark beforehand, and the name is
  *   cleared afterwards. So recovery can complete it (storage/replication/recovery/recover-pair.ts).
- *   This is done without a mirror too, for one that comes later.
+ *   This is done without a mirror too, for the sake of a later mirror.
  */
 import { assert, fail, messageOf } from '../../core/errors.ts';
 import type { Instance, Mutation, ReadOptions } from '../contracts.ts';
@@ -26,19 +26,19 @@ import type { LogPosition, NamedLogChange, Watermark } from './recovery/watermar
 import { SlowMirrorWatch, type SlowMirrorLimit } from './slow-mirror.ts';
 import { PairSnapshots, preparedOn, tagOf } from './snapshots/pair-snapshots.ts';
 
-/** What is done about a mirror that fails or is too slow. */
+/** The policy for a mirror that fails or is too slow. */
 export interface MirrorPolicy {
   /**
-   * `detach`: the primary goes on alone, once {@link PairOptions.detached} has resolved. `fail`:
+   * `detach`: the primary continues alone, once {@link PairOptions.detached} has resolved. `fail`:
    * the operation fails, and nothing more is applied until the pair is opened again.
    */
   readonly onFailure: 'detach' | 'fail';
   /**
    * How long the mirror may take for one mutation, or for a part of a snapshot, beyond the primary;
-   * null: for ever.
+   * unlimited if null.
    */
   readonly limitMs: number | null;
-  /** With `detach`: when a mirror that is slow for long is detached; null or absent: never. */
+  /** With `detach`: when a persistently slow mirror is detached; never if null or absent. */
   readonly slow?: SlowMirrorLimit | null;
 }
 
@@ -57,9 +57,9 @@ export interface PairOptions {
   readonly policy: MirrorPolicy;
   /** Records durably that the mirror is detached, before anything is acknowledged without it. */
   readonly detached: (cause: Error, mirror: Instance) => Promise<void>;
-  /** Where they are noted; absent: nowhere but here. */
+  /** Where latencies are recorded. If absent, they are kept only here. */
   readonly latencies?: PairLatencies;
-  /** `leftIsClosed` of the pair that stood here before; absent: there was none. */
+  /** `leftIsClosed` of the previous pair; absent if there was none. */
   readonly leftBefore?: Promise<void>;
 }
 
@@ -77,7 +77,7 @@ export class PairEngine implements StoreEngine {
   readonly #options: PairOptions;
   readonly #trackers = new Set<ChangeTracker>();
   readonly #latencies: PairLatencies;
-  /** Of the present mirror. */
+  /** Watches the current mirror. */
   #slow: SlowMirrorWatch | null = null;
   #primary: Instance;
   #mirror: Instance | null;
@@ -107,7 +107,7 @@ export class PairEngine implements StoreEngine {
 
   /**
    * Learns of every mutation from now on, until it is {@link untrack}ed.
-   * @param like one that is tracking: as if begun with it
+   * @param like an active tracker, whose changes the new one starts with
    */
   track(like?: ChangeTracker): ChangeTracker {
     const tracker = new ChangeTracker(like);
@@ -119,7 +119,7 @@ export class PairEngine implements StoreEngine {
     this.#trackers.delete(tracker);
   }
 
-  /** Dual write begins: `mirror` holds what the primary holds, and nothing is being written. */
+  /** Dual write begins: `mirror` must equal the primary, and nothing may be in progress. */
   attach(mirror: Instance): void {
     assert(this.#mirror === null, 'a pair has one mirror');
     assert(!this.snapshots.areWritten, 'no snapshot is being written');
@@ -135,7 +135,7 @@ export class PairEngine implements StoreEngine {
     this.#slow = isWatched ? new SlowMirrorWatch(slow, this.#latencies.lag) : null;
   }
 
-  /** Primary and mirror change places: both hold the same, and nothing is being written. */
+  /** Exchanges primary and mirror. Both must be equal, and no write may be in progress. */
   swap(): void {
     assert(this.#mirror !== null, 'a cutover goes to the mirror');
     assert(!this.snapshots.areWritten, 'no snapshot is being written');
@@ -143,7 +143,7 @@ export class PairEngine implements StoreEngine {
     this.#watchMirror();
   }
 
-  /** Dual write ends: the mirror is the caller's to close. */
+  /** Ends dual write. The caller must close the mirror. */
   detach(): Instance {
     const mirror = this.#mirror;
     assert(mirror !== null, 'a mirror is there to be detached');
@@ -205,7 +205,7 @@ export class PairEngine implements StoreEngine {
     return this.#primary.read(from, to, options);
   }
 
-  /** Waits for the mirror, also for a detached one, no longer than for a mutation. */
+  /** Waits for the mirror, even a detached one, but no longer than for a mutation. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.snapshots.abandon();
@@ -257,7 +257,7 @@ export class PairEngine implements StoreEngine {
     if (entries !== undefined) await this.#noteAppend(primary.value, mirrored.value);
   }
 
-  /** Both sides have it. A mirror that has been slow for long is detached now. */
+  /** Called when both sides have the append. Detaches a mirror that has been persistently slow. */
   async #noteAppend(primaryMs: number, mirrorMs: number): Promise<void> {
     const { primary, mirror, lag } = this.#latencies;
     primary.note(primaryMs);

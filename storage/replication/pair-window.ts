@@ -8,7 +8,7 @@ import { rawVoteKeys } from '../meta-rules.ts';
 
 export interface PairWindow {
   readonly entries: number;
-  /** Of canonical entries; one larger entry is a window of its own. */
+  /** In bytes of canonical entries. A single larger entry is a window of its own. */
   readonly bytes: number;
 }
 
@@ -32,7 +32,7 @@ export function splitMutation(mutation: Mutation, window: PairWindow): Mutation[
   return Object.keys(head).length === 0 ? parts : [head, ...parts];
 }
 
-/** As nearly always: then there is nothing to slice. */
+/** This is nearly always true, and then nothing has to be sliced. */
 function isWithin(batches: readonly EntryBatch[], window: PairWindow): boolean {
   let [entries, bytes] = [0, 0];
   for (const batch of batches) {

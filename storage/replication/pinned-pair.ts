@@ -1,4 +1,4 @@
-/** Both sides of a pair held at one cut, while it is written on. */
+/** Pins both sides of a pair at one cut while writes continue. */
 import type { Instance } from '../contracts.ts';
 import type { ChangeTracker } from './change-tracker.ts';
 import type { Pair } from './open-pair.ts';
@@ -12,7 +12,7 @@ export interface PinnedPair {
   readonly sides: readonly Instance[];
   /** What has changed since the cut. */
   readonly since: ChangeTracker;
-  /** Returns a tracker that goes on afterwards. The caller ends it (`PairEngine.untrack`). */
+  /** Returns a tracker that continues afterwards. The caller ends it (`PairEngine.untrack`). */
   readonly keep: () => ChangeTracker;
 }
 

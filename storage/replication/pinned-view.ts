@@ -1,7 +1,7 @@
 /**
- * Shows an instance as it was at one cut, while it is written (IMG-1). It keeps the state and the
- * snapshot, and returns only entries that no mutation has rewritten since. Copies, catching up and
- * proofs all read through it.
+ * Shows an instance as it was at one cut, while it is being written (IMG-1). It keeps the state and
+ * the snapshot, and returns only entries that no mutation has rewritten since. Copies, catching up
+ * and proofs all read through it.
  */
 import { setImmediate } from 'node:timers/promises';
 
@@ -17,14 +17,14 @@ import { lastIndexOf, type EntryBatch } from '../entry-batch.ts';
 import type { ChangeTracker } from './change-tracker.ts';
 
 /**
- * Bytes of a batch, one larger entry aside. Whoever reads works on a batch in one turn of the event
- * loop, and appends of the same process wait for that: for milliseconds at the mebibyte that bulk
- * work reads otherwise.
+ * The size of a batch, except for a single larger entry. A reader processes a batch in one turn of
+ * the event loop, and the process's appends wait for that. With the mebibyte that bulk work
+ * otherwise reads, they would wait for milliseconds.
  */
 const mostBatchBytes = 128 * 1024;
 
 /**
- * Call it where nothing is being written; close it when done. Its reads throw
+ * Call it while nothing is being written, and close it when done. Its reads throw
  * `image.source-changed` once what they read was rewritten or dropped.
  */
 export async function pinView(instance: Instance, since: ChangeTracker): Promise<Instance> {

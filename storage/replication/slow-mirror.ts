@@ -1,13 +1,13 @@
 /**
- * Detects a mirror that is slow for long, which is then detached to protect the replica (DUAL-8).
- * It compares the mirror with the primary, because a busy machine makes both slow.
+ * Detects a mirror that is persistently slow, which is then detached to protect the replica
+ * (DUAL-8). It compares the mirror with the primary, because a busy machine makes both slow.
  */
 import type { LatencyWindow } from './latency-window.ts';
 
 export interface SlowMirrorLimit {
   /** How much longer than the primary it may take for 99 of 100 appends. */
   readonly p99Ms: number;
-  /** How long it may take longer than that. */
+  /** How long the mirror may exceed that limit. */
   readonly forMs: number;
 }
 
@@ -33,7 +33,8 @@ export class SlowMirrorWatch {
     if (now - this.#lookedAt < lookEveryMs) return null;
     this.#lookedAt = now;
     const { p99Ms, forMs } = this.#limit;
-    // Of half the time: a single slow append is forgotten before the whole has passed.
+    // Use half of the period, so that a single slow append is forgotten before the whole period has
+    // passed.
     const lag = this.#lag.summary(now - forMs / 2);
     if (lag.p99Ms <= p99Ms) this.#slowSince = null;
     else this.#slowSince ??= now;

@@ -15,7 +15,7 @@ export class SnapshotDirectories {
     this.#tree = tree;
   }
 
-  /** Makes those that lead to the file, and `path` itself where it is one. */
+  /** Creates the file's parent directories, and `path` itself if it is a directory. */
   async makeFor(path: string): Promise<void> {
     const place = placeInTree(path);
     const itself = isDirectoryPath(path) ? [place] : [];

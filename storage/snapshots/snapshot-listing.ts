@@ -11,7 +11,7 @@ import type {
   SnapshotWriter,
 } from '../contracts.ts';
 
-/** So many names appear in a message; the others are counted. */
+/** This many names appear in a message; the others are counted. */
 const namesShown = 5;
 
 export function hasListing(files: readonly SnapshotFileName[]): boolean {
@@ -25,7 +25,7 @@ export function pathsThatAre(
   return files.filter((file) => file.listing === listing).map(({ path }) => path);
 }
 
-/** Without whatever else the object has. */
+/** Copies only the name's fields, without any others that the object has. */
 export function nameOf({ path, userMeta, listing }: SnapshotFileName): SnapshotFileName {
   return { path, userMeta, ...(listing && { listing }) };
 }

@@ -1,17 +1,17 @@
 /**
  * Names of a snapshot's files, the same for every family. A name is kept as the service gave it,
  * since services ask for it again by the same text: `/max_id.json` and `./data` are names besides
- * `max_id.json` and `data`, of the same places in the tree.
+ * `max_id.json` and `data`, of the same paths in the tree.
  *
- * A name that ends in "/" is a directory that was given as one file. What lies in it follows under
- * names that begin with its own, without user metadata unless it was given by itself too.
+ * A name that ends in "/" is a directory that was given as one file. Its content follows under
+ * names that begin with its own, without user metadata unless it was also given separately.
  */
 import { fail } from '../../core/errors.ts';
 import type { SnapshotFileName } from '../contracts.ts';
 
 /** NAME_MAX of Linux file systems, in bytes of UTF-8. */
 const maxNameBytes = 255;
-/** PATH_MAX is 4096 with the directory in front; the rest is left to that. */
+/** PATH_MAX is 4096, including the tree's directory, for which the remainder is reserved. */
 const maxPathBytes = 2048;
 
 /** What is wrong with `path`, in words; null when it can be used. */
@@ -28,7 +28,7 @@ export function snapshotPathFault(path: string): string | null {
   return placeInTree(path) === '' ? "it is the snapshot's own directory" : null;
 }
 
-/** Where the file lies, from the tree's root: `a/b` for `/a/./b`. */
+/** The file's path from the tree's root: `a/b` for `/a/./b`. */
 export function placeInTree(path: string): string {
   const names = path.split('/');
   return names.filter((name) => name !== '' && name !== '.').join('/');
@@ -43,15 +43,15 @@ export function hasContent({ path, listing }: SnapshotFileName): boolean {
   return listing !== 'absent' && !isDirectoryPath(path);
 }
 
-/** The names given so far in one snapshot: each once, and no place both a file and a directory. */
+/** The names given so far in one snapshot: each once, and no path both a file and a directory. */
 export class SnapshotPaths {
   readonly #names = new Set<string>();
-  /** By place. */
+  /** Keyed by path in the tree. */
   readonly #files = new Set<string>();
   readonly #directories = new Set<string>();
 
   /**
-   * Answers whether another name has given the same file already, as `./data` after `data`.
+   * Returns whether another name has given the same file already, as `./data` after `data`.
    * @throws `snapshot.invalid-path`
    */
   addFile({ path, userMeta, listing }: SnapshotFileName): boolean {

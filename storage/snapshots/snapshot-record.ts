@@ -1,4 +1,4 @@
-/** What an engine's record says of a snapshot whose files lie beside the database. */
+/** An engine's record of a snapshot whose files are stored beside the database. */
 import type { SnapshotFile, SnapshotMeta } from '../contracts.ts';
 
 export interface StoredSnapshotFile extends SnapshotFile {

@@ -2,7 +2,7 @@
  * Snapshots of the engine families: files on disk, named by the database.
  *
  *     <instance>/snapshots/<id>/tree/<path of the file>
- *     <instance>/snapshots/<id>/prepared.json            its record, of one with a tag
+ *     <instance>/snapshots/<id>/prepared.json            its record, if it has a tag
  *
  * The database's record of the published snapshot holds its id, metadata, and each file's path,
  * size and CRC-32. Preparing a snapshot makes a new tree durable under an id of its own. Publishing
@@ -55,7 +55,7 @@ export interface SnapshotTreesOptions {
 
 class PreparedTree implements FoundSnapshot {
   readonly record: SnapshotRecord;
-  /** Empty: of this opening alone. */
+  /** Empty for a snapshot that does not outlive this opening. */
   readonly tag: string;
   readonly #remove: () => Promise<void>;
 
@@ -95,7 +95,7 @@ export class SnapshotTrees {
     this.#options = options;
   }
 
-  /** Makes ready for writing: removes every tree but the `published` one and those with tags. */
+  /** Prepares for writing: removes every tree but the `published` one and those with tags. */
   async recover(published: SnapshotRecord | null): Promise<void> {
     const { files, directory } = this.#options;
     await makeDirectories(files, directory);
@@ -278,7 +278,7 @@ class TreeWriter implements SnapshotWriter {
     await this.#directories.sync();
     await files.syncDirectory(tree);
     const own = dirname(tree);
-    // Last, and with the sync of this directory: what it names is durable.
+    // Written last, with the sync of this directory, so that everything it names is durable.
     if (tag === '') await files.syncDirectory(own);
     else await writeDurably(files, join(own, preparedName), encodePreparedTree(tag, record));
     await files.syncDirectory(dirname(own));

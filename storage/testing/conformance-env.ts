@@ -22,8 +22,8 @@ export interface ConformanceEnv {
   readonly uris: () => InstanceUris;
   readonly context: OpenContext;
   /**
-   * Of the pairs of mutations only those of this part: for a suite that runs on many stores of one
-   * kind, which together see every pair. Absent: all of them.
+   * Runs only this part of the mutation pairs, for a suite that runs on many stores of one kind,
+   * which together cover every pair. By default all pairs run.
    */
   readonly part?: { readonly index: number; readonly of: number };
 }

@@ -164,7 +164,7 @@ export const snapshotCases: readonly ConformanceCase[] = [
         const all = Array.from({ length: 12 }, (_, i) => snapshotOf(4n, `label ${i}`));
         const whole = all.map((snapshot) => dumpModel({ ...emptyModel, snapshot }).snapshot);
         const writing = { isDone: false };
-        // Others have their turn: memory answers at once.
+        // Yield to others, because the memory family responds synchronously.
         const read = async () => {
           while (!writing.isDone) {
             const reader = await subject.instance.snapshots.latest();
@@ -227,7 +227,7 @@ export const snapshotCases: readonly ConformanceCase[] = [
   },
 ];
 
-/** Of a family alone: a pair has settled what it found before it serves. */
+/** Only for a single family. A pair settles the snapshots that it finds before it serves. */
 export const foundCases: readonly ConformanceCase[] = [
   {
     name: 'prepared under a tag: found after a reopen, published or aborted then, and not found again',

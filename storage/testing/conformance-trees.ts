@@ -78,7 +78,7 @@ export const treeCases: readonly ConformanceCase[] = [
   },
 ];
 
-/** Of a family alone. */
+/** Only for a single family. */
 export const storedTreeCases: readonly ConformanceCase[] = [
   {
     name: 'a whole tree that is prepared under a tag: found with its listing after a reopen',

@@ -15,7 +15,10 @@ import { storedTreeCases, treeCases } from './conformance-trees.ts';
 
 export type { ConformanceCase, ConformanceEnv } from './conformance-env.ts';
 
-/** What holds also of a store over instances, which is made and opened but not imported into. */
+/**
+ * The cases that also apply to a store built on instances, which is created and opened but never
+ * imported into.
+ */
 export const storeCases: readonly ConformanceCase[] = [
   ...openingCases,
   ...logCases,

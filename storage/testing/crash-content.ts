@@ -1,5 +1,5 @@
 /**
- * A file's bytes seen twice: as running programs see them, and as the disk surely holds them. The
+ * Two views of a file's bytes: what running programs see, and what is certainly on the disk. The
  * difference is a list of changes that a crash keeps or loses.
  */
 import type { SeededRandom } from './seeded-random.ts';

@@ -87,8 +87,8 @@ export class CrashFileLayer implements FileLayer {
   }
 
   /**
-   * The `k`-th mutating operation from now (1 is the next) is the last: before or after its effect,
-   * by seed.
+   * The `k`-th mutating operation from now (1 is the next) is the last. The seed decides whether it
+   * takes effect.
    */
   crashAt(k: number): void {
     this.#crashAt = this.#operations + k;
@@ -403,7 +403,7 @@ export class CrashFileLayer implements FileLayer {
   }
 }
 
-/** Of paths seen before: a crash at every operation asks for the same ones a million times. */
+/** A cache of parsed paths. Crashing at every operation looks up the same ones a million times. */
 const knownComponents = new Map<string, readonly string[]>();
 
 function components(path: string): readonly string[] {
@@ -414,7 +414,7 @@ function components(path: string): readonly string[] {
   return names;
 }
 
-/** Whether `path` lies below `directory`. */
+/** Whether `path` is below `directory`. */
 function isInside(path: string, directory: string): boolean {
   const [inner, outer] = [components(path), components(directory)];
   return inner.length > outer.length && outer.every((name, depth) => inner[depth] === name);

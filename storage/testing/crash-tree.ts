@@ -1,6 +1,6 @@
 /**
- * The names of an in-memory file system seen twice: as running programs see them, and as the disk
- * surely holds them. Between the two lies a log of unsynced changes of names.
+ * Two views of the names in an in-memory file system: what running programs see, and what is
+ * certainly on the disk. The difference is a log of unsynced name changes.
  */
 import { CrashContent } from './crash-content.ts';
 import type { SeededRandom } from './seeded-random.ts';
@@ -37,7 +37,10 @@ export class CrashTree {
   readonly root: DirectoryNode;
   #lastInode = 1n;
   #log: NameChange[] = [];
-  /** Of the log, by a directory that they wait for: behind one that is never synced it is long. */
+  /**
+   * The log's changes, indexed by a directory that they wait for. The log grows long if a directory
+   * is never synced.
+   */
   readonly #waiting = new Map<DirectoryNode, NameChange[]>();
 
   constructor() {
@@ -95,8 +98,9 @@ export class CrashTree {
   }
 
   /**
-   * Of each directory a prefix of its unsynced changes; a change of two directories only when it is
-   * within both prefixes, or when a later surviving change builds on one of its names.
+   * A prefix of each directory's unsynced changes survives. A change of two directories survives
+   * only when it is within both prefixes, or when a later surviving change builds on one of its
+   * names.
    */
   #survivingChanges(random: SeededRandom): NameChange[] {
     const cuts = prefixLengths(this.#log, random);

@@ -7,7 +7,7 @@ export interface CrashCase<Context> {
   /** What is stopped at each of its operations in turn, and once more right after the last. */
   run(files: CrashFileLayer, context: Context): Promise<void>;
   /**
-   * Looks at what one crash left; throws when it is not allowed.
+   * Checks what one crash left; throws when it is not allowed.
    * @param at.ended whether `run` had resolved: then all that it promised must be there
    */
   check(
@@ -16,12 +16,12 @@ export interface CrashCase<Context> {
   ): Promise<void>;
 }
 
-/** Losses tried for each place of the crash; those that leave the same are looked at once. */
+/** How many losses are tried for each crash point. Those with the same result are checked once. */
 const lossesPerPlace = 8;
 
 /**
  * Runs `run` with a crash at every one of its operations, and checks several survivors of each. A
- * failure's message says place, seed and tree.
+ * failure's message gives the crash point, seed and tree.
  * @returns the number of operations of an undisturbed run
  */
 export async function everyCrash<Context>(crashCase: CrashCase<Context>): Promise<number> {

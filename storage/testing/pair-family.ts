@@ -12,11 +12,11 @@ import { Watermark } from '../replication/recovery/watermark.ts';
 export interface PairFamilyOptions {
   readonly primary: Family;
   readonly mirror: Family;
-  /** Directory of the pair at this address: of its watermark, and of both sides. */
+  /** The directory of the pair at this address, which holds its watermark and both sides. */
   readonly directory: (uris: InstanceUris) => string;
   readonly window?: PairWindow;
   readonly onFailure?: 'detach' | 'fail';
-  /** Of the mirror; absent: none. */
+  /** The mirror's time limit; none if absent. */
   readonly limitMs?: number;
   readonly detached?: (cause: Error) => Promise<void>;
   /** What each side sees of the file system; the same for both unless given. */

@@ -1,6 +1,6 @@
 /**
- * Relative paths. They name another place in each working directory, so no request and no record
- * may contain one. Commands make them absolute; everything else refuses them.
+ * Relative paths. They name a different location in each working directory, so no request and no
+ * record may contain one. Commands make them absolute; everything else refuses them.
  */
 import { fail } from '../../core/errors.ts';
 import type { Family, InstanceUris } from '../contracts.ts';
@@ -33,9 +33,10 @@ export function requestedUris(
 }
 
 /**
- * The instance with its relative paths, if it has any, begun at this process's working directory.
+ * The instance with its relative paths, if it has any, resolved against this process's working
+ * directory.
  * @throws `uri.*`; `uri.invalid` for a `~` or a variable that nobody has replaced, and where the
- *   working directory cannot stand in a URI of the family
+ *   working directory cannot be written in a URI of the family
  */
 export function absoluteUris(families: FamilyRegistry, uris: InstanceUris): InstanceUris {
   const family = families.familyOf(uris);

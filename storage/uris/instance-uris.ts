@@ -1,7 +1,7 @@
 /**
  * Storage URIs, in braft's form: `<scheme>://<parameter>`, split at the first `://`; the scheme is
  * trimmed and of any letter case, nothing is decoded (docs/internals/image-format.md names the
- * source). A short form names all three places of an instance at once.
+ * source). A short form names all three locations of an instance at once.
  */
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -43,8 +43,8 @@ export function pathsIn(uri: string): readonly string[] {
 
 /**
  * The absolute path that a typed one names; relative ones start at the working directory. `..`
- * leads out of the directory that a link before it leads to, as for the kernel: only then the disk
- * is asked, at once, since everything else of a URI is pure.
+ * leads out of the directory that a link before it leads to, as for the kernel. Only in that case
+ * is the disk read, synchronously, since all other URI handling is pure.
  * @throws `uri.invalid` where that link leads nowhere
  */
 export function absolutePath(typed: string): string {

@@ -1,6 +1,6 @@
 /**
- * Opens an instance that a person has named. Under the scheme of another family sound storage looks
- * damaged, and the remedy for damage would cost the replica its state.
+ * Opens an instance that a person has named. Under the scheme of another family, sound storage
+ * looks damaged, and the remedy for damage would cost the replica its state.
  */
 import { posix } from 'node:path';
 
@@ -10,7 +10,7 @@ import type { Instance, InstanceUris, OpenContext } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
 import { parseUri } from './instance-uris.ts';
 
-/** What an opening by a wrong name ends with. */
+/** The errors that opening under a wrong name produces. */
 const doubtful = ['data.corrupt', 'instance.missing', 'io.failed'] as const;
 
 /** Read-only. @throws `instance.misnamed`, and what the family throws */
@@ -29,7 +29,7 @@ export async function openNamed(
   }
 }
 
-/** @throws `instance.misnamed` where another family has its storage at the place */
+/** @throws `instance.misnamed` where another family has its storage at the path */
 export async function requireOwnName(
   families: FamilyRegistry,
   uris: InstanceUris,
@@ -41,7 +41,10 @@ export async function requireOwnName(
   throw fail('instance.misnamed', { instance: instanceText(uris), actual }, { cause });
 }
 
-/** By another scheme, or without the `log` of its directory; null: nothing opens so either. */
+/**
+ * A name under which it opens: with another scheme, or without the `log` of its directory. Null if
+ * there is none.
+ */
 async function otherName(
   families: FamilyRegistry,
   uris: InstanceUris,
@@ -49,7 +52,7 @@ async function otherName(
 ): Promise<string | null> {
   const named = families.familyOf(uris);
   const short = instanceText(uris);
-  // Places that were named one by one have no other name.
+  // Paths that were named one by one have no other name.
   if (short === uris.log && uris.meta !== uris.log) return null;
   const { scheme, parameter } = parseUri(short);
   const others = families.families.filter((family) => family !== named);
@@ -68,7 +71,7 @@ async function opens(
     await (await families.open(families.expand(uri), 'read-only', context)).close();
     return true;
   } catch (error) {
-    // A process that runs on it knows it.
+    // A process that runs on the instance has opened it under this name.
     return hasCode(error, 'instance.locked');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Removes the fences of a place that nothing needs any more: those that a rolled-back migration
- * left at its target. While they are removed no record on the machine can come to name the place.
+ * Removes fences that are no longer needed, which a rolled-back migration left at its target.
+ * During the removal, no record on the machine can start to name the path.
  */
 import { fail } from '../../../core/errors.ts';
 import { parseReplica } from '../../../core/ids.ts';
@@ -25,8 +25,8 @@ export interface FencedPlace {
 /**
  * Returns the paths whose fences were removed, or none if there were none. May be repeated after a
  * crash.
- * @throws `instance.named-by-record`; `fence.needed` where data lies behind a fence, an import is
- *   under way, or a finalized migration left it: nothing is removed then; `instance.locked`
+ * @throws `instance.named-by-record`; `fence.needed` if data is behind a fence, an import is in
+ *   progress, or a finalized migration left it, in which case nothing is removed; `instance.locked`
  */
 export async function discardFences(place: FencedPlace): Promise<readonly string[]> {
   const { families, files, stateDir, uris } = place;

@@ -2,9 +2,10 @@
  * The file at a fenced path (CUT-7). Its text tells people where the data is.
  * braft refuses to open a file at each of its three paths; so does every directory-based engine.
  *
- * Its form is `fence-text.ts`. It lies at the fenced path while the instance is parked, and at the
- * parked name before and after. It is written by way of a draft, whose name is the same for all
- * fences of a place: what a kill left of one is overwritten by the next, or removed with the fence.
+ * `storage/files/fence-text.ts` defines its format. The file is at the fenced path while the
+ * instance is parked, and at the parked name before and after. It is written through a draft, whose
+ * name is the same for all fences of a path. A draft that a kill left behind is overwritten by the
+ * next one, or removed with the fence.
  */
 import { dirname } from 'node:path';
 
@@ -14,14 +15,14 @@ import { readFence, whereData, type Fence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { heldTag } from '../record/holder-file.ts';
 
-/** What lies at a name, as far as fencing is concerned. */
+/** What is at a path, as far as fencing is concerned. */
 export type AtName =
   | { readonly kind: 'absent' }
   | { readonly kind: 'directory' }
   | { readonly kind: 'fence'; readonly fence: Fence }
   | { readonly kind: 'other'; readonly what: string };
 
-/** Puts the fence at `path`, whole or not at all; durable when resolved. */
+/** Puts the fence at `path`, atomically; durable when resolved. */
 export async function writeFence(files: FileLayer, path: string, fence: Fence): Promise<void> {
   const { replica, migration, parked, holds } = fence;
   const text = JSON.stringify({
@@ -40,13 +41,16 @@ export async function writeFence(files: FileLayer, path: string, fence: Fence): 
   await replaceDurably(files, { path, temporary }, Buffer.from(`${text}\n`));
 }
 
-/** Beside the place of this parked name (`parkedName` of path-fence.ts); nobody else uses it. */
+/**
+ * A name beside the original path of this parked name (`parkedName` in path-fence.ts). Nothing else
+ * uses it.
+ */
 function draftName(parked: string): string {
   const end = parked.lastIndexOf('.quorumshift-');
   return `${end < 0 ? parked : parked.slice(0, end)}.quorumshift-fence.tmp`;
 }
 
-/** Removes what a kill left of writing a fence of this place, durably. */
+/** Durably removes a draft of this path's fence that a kill left behind. */
 export async function removeDraft(files: FileLayer, parked: string): Promise<void> {
   const draft = draftName(parked);
   if ((await files.stat(draft)) === null) return;

@@ -1,4 +1,6 @@
-/** What keeps a path from being fenced; checked in preflight, and again before each exchange. */
+/**
+ * Finds obstacles to fencing a path. They are checked in preflight, and again before each exchange.
+ */
 import { basename, dirname, join, sep } from 'node:path';
 
 import { fail, type QuorumshiftError } from '../../../core/errors.ts';
@@ -7,8 +9,8 @@ import type { FileLayer } from '../../files/file-layer.ts';
 import { isMountPoint } from '../../os/mount-points.ts';
 
 /**
- * A path that is fenced is absent or a directory: no symbolic link, and no mount point, which no
- * exchange can move.
+ * A path to be fenced must be absent or a directory. It must not be a symbolic link, or a mount
+ * point, which no exchange can move.
  * @throws `fence.unexpected`, `path.linked`, `io.exchange-unsupported`
  */
 export async function requireFenceable(files: FileLayer, path: string): Promise<void> {
@@ -40,7 +42,7 @@ export async function requireNoLink(files: FileLayer, path: string): Promise<voi
 }
 
 /**
- * Of bind mounts too, which {@link requireFenceable} cannot tell from directories.
+ * Also finds bind mounts, which {@link requireFenceable} cannot tell from directories.
  * @throws `io.exchange-unsupported`
  */
 export async function requireNoMountPoints(paths: readonly string[]): Promise<void> {
@@ -52,7 +54,7 @@ function mountPoint(path: string): QuorumshiftError {
 }
 
 /**
- * No fenced path may lie inside another, or be the same; symbolic links above them are resolved.
+ * No fenced path may be inside another, or equal to it; symbolic links above them are resolved.
  * @throws `uri.invalid`, naming both
  */
 export async function requireSeparate(files: FileLayer, paths: readonly string[]): Promise<void> {
@@ -83,7 +85,7 @@ export async function resolveExisting(files: FileLayer, path: string): Promise<s
   return join(await resolveExisting(files, parent), path.slice(parent.length));
 }
 
-/** Whether two real paths are the same, or one lies inside the other. */
+/** Whether two real paths are the same, or one is inside the other. */
 export function overlaps(a: string, b: string): boolean {
   return contains(a, b) || contains(b, a);
 }

@@ -1,4 +1,4 @@
-/** Finds an instance whose places are fenced (CUT-9), by what the fences say. */
+/** Finds an instance whose paths are fenced (CUT-9), by reading the fences. */
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { readFence } from '../../files/fence-text.ts';

@@ -6,7 +6,7 @@ import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { ownDirectories } from './parking.ts';
 
-/** The process and its file, in words; null where there is none, or the kernel does not tell. */
+/** Describes the process and its file; null if there is none, or the kernel does not report it. */
 export async function instanceWriter(
   { families, files }: { readonly families: FamilyRegistry; readonly files: FileLayer },
   uris: InstanceUris,

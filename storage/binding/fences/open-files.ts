@@ -1,17 +1,19 @@
 /**
- * Who still holds files of an instance (CUT-7): a process that was stopped only in name can write
- * through a descriptor, a mapping or a working directory, whatever its paths are called now.
+ * Finds the processes that still hold files of an instance (CUT-7). A process that was not really
+ * stopped can write through a descriptor, a mapping or a working directory, whatever its paths are
+ * called now.
  *
- * Linux: everything under the given trees is known by device and inode, and compared with what
- * /proc shows of every process. Files that were unlinked meanwhile are found by the path that /proc
- * still shows, and so are those made since. A path counts only if it leads that process to the same
- * tree: another container may have other files at the same path.
+ * On Linux, everything under the given trees is identified by device and inode, and compared with
+ * what /proc shows of every process. Files that were unlinked meanwhile are found by the path that
+ * /proc still shows, and so are those made since. A path counts only if it leads that process to
+ * the same tree, because another container may have other files at the same path.
  *
- * Some processes cannot be inspected: those of other users and of programs that changed theirs
+ * Some processes cannot be inspected: those of other users and of programs that changed their user
  * (EACCES from fd, cwd, root and maps below /proc/<pid>), one that a security module or a sandbox
- * protects even from root, and what hidepid or another PID namespace leaves out of /proc. For them
- * the kernel is asked whether anybody has a file of the trees open (file-leases.ts). A mere working
- * directory of such a process is not found; but every store keeps a file open once it has an entry.
+ * protects even from root, and those that hidepid or another PID namespace leaves out of /proc. For
+ * them the kernel is asked whether any process has a file of the trees open (file-leases.ts). A
+ * mere working directory of such a process is not found; but every store keeps a file open once it
+ * has an entry.
  */
 import type { BigIntStats } from 'node:fs';
 import { lstat, opendir, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
@@ -23,7 +25,7 @@ import { isOpenElsewhere, requireLeases } from '../../os/file-leases.ts';
 import { processStat, programOf } from '../../os/process-info.ts';
 
 export interface FileHolder {
-  /** 0: a process that does not show here, or cannot be inspected. */
+  /** 0 for a process that is not visible here, or cannot be inspected. */
   readonly pid: number;
   /** Its program, without arguments. */
   readonly command: string;
@@ -31,7 +33,10 @@ export interface FileHolder {
   readonly path: string;
 }
 
-/** What is looked for: `<device>:<inode>` of everything in the trees, and the trees' real paths. */
+/**
+ * The objects of the search: `<device>:<inode>` of everything in the trees, and the trees' real
+ * paths.
+ */
 interface Sought {
   readonly inodes: Set<string>;
   readonly trees: { readonly path: string; readonly inode: string }[];
@@ -39,7 +44,7 @@ interface Sought {
   readonly files: string[];
 }
 
-/** Processes that begin during the search are searched too, but not for ever on a busy machine. */
+/** Processes that start during the search are searched too, but not forever on a busy machine. */
 const maxRounds = 5;
 
 /** How many processes a message names; the first ones lead to the rest. */
@@ -49,18 +54,18 @@ export interface LookOptions {
   /**
    * What to do about processes that cannot be inspected. `refuse`: refuse, unless the kernel
    * confirms that none of them has a file open (CUT-7). `pass-over`: ignore them, because the
-   * operator answers for them.
+   * operator takes responsibility for them.
    */
   readonly mayNotLook: 'refuse' | 'pass-over';
-  /** The replica may be running: nothing is done that could hold it up. */
+  /** The replica may be running, so do nothing that could delay it. */
   readonly inUse?: boolean;
 }
 
 /**
- * Processes other than this one that hold something in the trees at `paths`; a path where nothing
- * is has no holders. One process may be named several times, for different paths.
+ * Processes other than this one that hold something in the trees at `paths`; a missing path has no
+ * holders. One process may be named several times, for different paths.
  * @throws `fence.cannot-look`, `fence.hidden-from-root` when a tree may not be read, or (by
- *   `mayNotLook`) nobody can tell whether some process holds files of it
+ *   `mayNotLook`) it is impossible to tell whether some process holds files of it
  */
 export async function findHolders(
   paths: readonly string[],
@@ -82,7 +87,7 @@ export async function findHolders(
   }
 }
 
-/** Processes that hold something, and, in words, those that cannot be inspected. */
+/** The processes that hold something, and descriptions of those that cannot be inspected. */
 async function lookAtProcesses(
   sought: Sought,
 ): Promise<{ readonly holders: FileHolder[]; readonly hidden: string[] }> {
@@ -99,7 +104,7 @@ async function lookAtProcesses(
       else hidden.push(`pid ${pid} (${programOf(pid)})`);
     }
   }
-  // Every PID namespace has a first process; where it does not show, others are hidden as well.
+  // Every PID namespace has a first process. If that is not visible, others are hidden as well.
   if (!seen.has(1)) hidden.push('processes that /proc hides (hidepid)');
   return { holders, hidden };
 }
@@ -191,7 +196,8 @@ function isDenied(error: unknown): error is Error {
 }
 
 /**
- * A process whose first thread has ended shows nothing there, though its other threads hold all.
+ * A process whose first thread has ended shows nothing there, though its other threads hold
+ * everything.
  */
 async function tasksToLookAt(pid: number): Promise<string[]> {
   const state = await stateOf(pid);
@@ -273,7 +279,7 @@ async function isWithin(
   return theirs !== null && inodeOf(theirs) === tree.inode;
 }
 
-/** `R`, `S`, `Z`, …; null when the process has gone wholly, or only its exit status is left. */
+/** `R`, `S`, `Z`, …; null when the process has gone completely, or only its exit status is left. */
 async function stateOf(pid: number): Promise<string | null> {
   const state = (await processStat(pid))?.state ?? null;
   if (state !== 'Z') return state;

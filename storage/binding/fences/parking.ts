@@ -1,6 +1,7 @@
 /**
- * Where an instance lies now (CUT-9): at the places its URIs name, or, while it is parked, under
- * names made of them and a tag. Every opening of an instance that a record names goes through here.
+ * Finds an instance's current location (CUT-9): the paths that its URIs name or, while it is
+ * parked, names derived from them and a tag. Every instance that a record names is opened through
+ * this module.
  */
 import { isDeepStrictEqual } from 'node:util';
 
@@ -24,7 +25,7 @@ export function parkedUris(
   return families.familyOf(uris).relocate(uris, (path) => parkedName(path, tag));
 }
 
-/** Whether both name one instance, wherever it lies. */
+/** Whether both name one instance, wherever it is stored. */
 export function isSame(a: InstanceRef, b: InstanceRef): boolean {
   return sameUris(a.uris, b.uris);
 }
@@ -51,7 +52,7 @@ async function realUris(
   return families.familyOf(uris).relocate(uris, (path) => real.get(path) ?? path);
 }
 
-/** Places that the instance has to itself: those that are fenced, parked, moved. */
+/** The paths that the instance does not share, which are fenced, parked and moved. */
 export function ownPaths(families: FamilyRegistry, uris: InstanceUris): string[] {
   const places = families.familyOf(uris).places(uris);
   return places.filter((place) => !place.shared).map((place) => place.path);

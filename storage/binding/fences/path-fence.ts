@@ -1,8 +1,8 @@
 /**
  * The path fence (CUT-7): while a replica is stopped for a migration, each path that a process may
  * be configured with holds a file instead of the instance, so that no process can open it, nor open
- * it empty. The instance's directory lies beside it under its parked name, and comes back by an
- * atomic exchange of the two names. No byte inside changes.
+ * it empty. The instance's directory is stored beside it under its parked name, and comes back by
+ * an atomic exchange of the two names. No byte inside changes.
  *
  * ```
  *              at the path      at the parked name
@@ -13,7 +13,7 @@
  *   reserved   fence            nothing          (a target's path; its parked name fills later)
  * ```
  *
- * An exchange is its own inverse. So each function first checks what lies at both names, and does
+ * An exchange is its own inverse. So each function first checks what is at both names, and does
  * only what is missing: it may be repeated, also after a crash. Each one syncs the parent directory
  * even if nothing was missing, because an earlier attempt may have died just before that. Callers
  * hold `record.lock` and have checked their token (OPS-5).
@@ -40,7 +40,7 @@ export interface FenceOwner {
 }
 
 /**
- * Where the instance of `path` lies while fenced: the path, a mark and `tag`, in the same
+ * Where the instance of `path` is stored while fenced: the path, a mark and `tag`, in the same
  * directory. The tag's characters keep it from any name that braft treats specially (it ends in no
  * `.tmp`).
  */
@@ -56,7 +56,7 @@ export function trashName(parked: string, unique: string): string {
 
 /**
  * Fences an instance's path: the directory goes to its parked name, the fence stands at the path. A
- * path where nothing is gets a fence alone. Durable when resolved.
+ * missing path gets only a fence. Durable when resolved.
  * @throws `fence.unexpected`, `io.exchange-unsupported`
  */
 export async function fencePath(
@@ -82,8 +82,8 @@ export async function fencePath(
 }
 
 /**
- * Makes ready for {@link fencePath}, which is short then: the fence lies at the parked name. Does
- * nothing where no directory is.
+ * Writes the fence at the parked name in advance, so that {@link fencePath} is quick. Does nothing
+ * if the path is not a directory.
  */
 export async function prepareFence(
   files: FileLayer,
@@ -98,8 +98,8 @@ export async function prepareFence(
 }
 
 /**
- * Reserves a target's path, where nothing or an empty directory is: the fence stands there,
- * durably, and its parked name is free for the staging place. Missing parents are made.
+ * Reserves a target's path, which must be absent or an empty directory. The fence is put there
+ * durably, and the parked name is free for the staging directory. Missing parents are created.
  * @throws `fence.unexpected` when the path is in use
  */
 export async function reservePath(
@@ -114,7 +114,7 @@ export async function reservePath(
   if (!isFree(found, 'directory')) throw unexpected(found);
   if (found.path.kind === 'directory') {
     await requireFenceable(files, path);
-    // Not fenced yet: nothing at the path is no worse than an empty directory.
+    // Not fenced yet, but a missing path is no worse than an empty directory.
     await removeEmpty(files, found);
   } else if (found.path.kind !== 'absent') throw unexpected(found);
   await makeDirectories(files, dirname(path));
@@ -122,8 +122,9 @@ export async function reservePath(
 }
 
 /**
- * Puts a parked instance to its path, be it back or, complete, for the first time ("admit"). The
- * fence then lies at the parked name, until `removeFence` there. Durable when resolved.
+ * Moves a parked instance to its path, either back again or, once complete, for the first time
+ * ("admit"). The fence is then at the parked name, until `removeFence` there. Durable when
+ * resolved.
  * @throws `fence.unexpected`
  */
 export async function unfencePath(files: FileLayer, place: FencedPath): Promise<void> {
@@ -139,15 +140,15 @@ export async function unfencePath(files: FileLayer, place: FencedPath): Promise<
   }
   if (isReserved(found, 'nothing')) await files.makeDirectory(parked);
   else if (!isFenced(found)) throw unexpected(found);
-  // What lies at the parked name must be there for sure before the path names it.
+  // The directory at the parked name must be durable before the path names it.
   await files.syncDirectory(dirname(path));
   await files.exchange(path, parked);
   await files.syncDirectory(dirname(path));
 }
 
 /**
- * Whether the fencing of a path where nothing was had not come so far that a fence stood there:
- * then nothing is to be undone but what lies at the parked name.
+ * Whether the fencing of a missing path stopped before a fence was placed there. Only the parked
+ * name then needs cleaning up.
  */
 export async function isUntouched(files: FileLayer, place: FencedPath): Promise<boolean> {
   const found = await look(files, place);
@@ -155,8 +156,8 @@ export async function isUntouched(files: FileLayer, place: FencedPath): Promise<
 }
 
 /**
- * Takes a parked directory out of the way, durably, under a unique name: the short half of
- * discarding it, under `record.lock`. {@link removeTrash} follows, without the lock.
+ * Durably renames a parked directory to a unique name. This is the quick half of discarding it,
+ * under `record.lock`. {@link removeTrash} follows, without the lock.
  * @throws `fence.unexpected` if a fence or another file is there
  */
 export async function moveToTrash(
@@ -176,7 +177,7 @@ export async function moveToTrash(
 export async function removeTrash(files: FileLayer, trash: string): Promise<void> {
   assert(/\.trash-[^/]+$/.test(basename(trash)), 'only trash is removed as trash');
   if ((await files.stat(trash)) === null) return;
-  // Else a power cut could bring back the parked name, with half of its tree.
+  // Otherwise a power cut could bring back the parked name, with half of its tree.
   await files.syncDirectory(dirname(trash));
   await removeTree(files, trash);
   await files.syncDirectory(dirname(trash));
@@ -202,14 +203,17 @@ function isReserved({ place, path, parked }: Found, holds: Fence['holds']): bool
   return isOwn(path, place, holds) && parked.kind === 'absent';
 }
 
-/** Nothing at the parked name, or the fence that an earlier try or an unfencing left there. */
+/**
+ * Whether the parked name is empty, or holds the fence that an earlier attempt or an unfencing
+ * left.
+ */
 function isFree({ place, parked }: Found, holds: Fence['holds']): boolean {
   return parked.kind === 'absent' || isOwn(parked, place, holds);
 }
 
 /**
- * Two migrations of one id, of two replicas, park under one name. The fence says whose it is.
- * @throws `fence.unexpected` where one of somebody else's stands at the path
+ * Migrations of two replicas with the same id use the same parked name. The fence names its owner.
+ * @throws `fence.unexpected` if another owner's fence is at the path
  */
 function requireOwner(found: Found, { replica, migration }: FenceOwner): void {
   if (found.path.kind !== 'fence') return;
@@ -217,7 +221,7 @@ function requireOwner(found: Found, { replica, migration }: FenceOwner): void {
   if (fence.replica !== replica || fence.migration !== migration) throw unexpected(found);
 }
 
-/** Whether this owner's fence lies at the parked name already. */
+/** Whether this owner's fence is already at the parked name. */
 function isPrepared({ place, parked }: Found, { replica, migration }: FenceOwner): boolean {
   if (parked.kind !== 'fence' || !isOwn(parked, place, 'directory')) return false;
   return parked.fence.replica === replica && parked.fence.migration === migration;
@@ -229,9 +233,7 @@ function isOwn(found: AtName, place: FencedPath, holds?: Fence['holds']): boolea
   return holds === undefined || found.fence.holds === holds;
 }
 
-/**
- * The fence appears at a path where nothing was, whole: written at the parked name, then renamed.
- */
+/** Atomically puts a fence at a missing path, by writing it at the parked name and renaming it. */
 async function standAt(files: FileLayer, place: FencedPath, fence: Fence): Promise<void> {
   await writeFence(files, place.parked, fence);
   await files.rename(place.parked, place.path);

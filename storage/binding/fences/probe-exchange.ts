@@ -6,9 +6,9 @@ import { isErrno, removeTree } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 
 /**
- * Tries an exchange of a file and a directory in `directory`, or where it is absent in its nearest
- * ancestor, on whose file system it will be made. Leaves nothing behind.
- * @throws `io.exchange-unsupported`; Node's errors where nothing can be made
+ * Tests an exchange of a file and a directory in `directory` or, if that is missing, in its nearest
+ * ancestor, on whose file system it will be created. Leaves nothing behind.
+ * @throws `io.exchange-unsupported`; Node's errors if nothing can be created there
  */
 export async function probeExchange(files: FileLayer, directory: string): Promise<void> {
   if ((await files.stat(directory)) === null && dirname(directory) !== directory) {

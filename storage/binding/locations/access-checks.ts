@@ -1,4 +1,4 @@
-/** Checks, before a copy begins, that it can have the ACLs and attributes of its source. */
+/** Checks, before a copy begins, that the copy can have the ACLs and attributes of its source. */
 import { randomBytes } from 'node:crypto';
 import { dirname, join } from 'node:path';
 
@@ -14,7 +14,7 @@ import { ownPaths } from '../fences/parking.ts';
 interface Copy {
   readonly source: InstanceUris;
   readonly target: InstanceUris;
-  /** Of the source. */
+  /** The source's access settings. */
   readonly access: PathAccess | null;
 }
 

@@ -1,4 +1,4 @@
-/** Instances may lie only under the roots of a configuration, symbolic links resolved. */
+/** Instances may be stored only under the configured roots, after resolving symbolic links. */
 import { dirname, join, sep } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';

@@ -1,9 +1,9 @@
 /**
- * Tells a mirror whose disk is not mounted from one that was wiped (CUT-13), also without a
+ * Distinguishes a mirror whose disk is not mounted from one that was wiped (CUT-13), even without a
  * migration and its markers. A location is a directory that holds paths of the mirror. It is
- * recognised by data at one of these paths, or by a name of ours beside one: a marker, a stamp, a
- * fence or a parked directory. An empty directory is no sign, because a start script creates one
- * below a mount point too.
+ * recognised by data at one of these paths, or by a file of Quorumshift's beside one: a marker, a
+ * stamp, a fence or a parked directory. An empty directory proves nothing, because a start script
+ * creates one below a mount point too.
  */
 import { basename, dirname } from 'node:path';
 
@@ -62,7 +62,7 @@ export async function findFormer(
   return { paths, missing: isThere ? unknown : [first, ...unknown] };
 }
 
-/** Under any name that putting it away gives it. A fence remembers that it was deleted. */
+/** Checks every name that moving the mirror aside gives it. A fence records that it was deleted. */
 async function hasData(files: FileLayer, former: FormerMirror, path: string): Promise<boolean> {
   const fence = await readFence(files, path);
   const parked = parkedName(path, retiredTag(former));

@@ -34,11 +34,11 @@ interface Places {
 const endings = { retire: 'mirror-retired', delete: 'mirror-deleted', missing: 'mirror-missing' };
 
 /**
- * Moves aside or deletes the detached mirror that the record names, then clears its name. One that
- * has to be kept stays. Nothing may have it open.
+ * Moves aside or deletes the detached mirror that the record names, then clears its name. A mirror
+ * that has to be kept stays. Nothing may have it open.
  * @param wasWhole it is known to have been in dual write, though its directories may be lost
- * @param lost the operator's word that it is lost: unrecognised locations are skipped
- * @returns where it lies now, by place; empty if it was deleted or there was none
+ * @param lost the operator confirms that it is lost, so unrecognised locations are skipped
+ * @returns the new location of each directory; empty if it was deleted or there was none
  * @throws `mirror.location-missing`
  */
 export async function settleFormer(
@@ -68,8 +68,8 @@ export async function settleFormer(
 }
 
 /**
- * Puts a previous primary that has to be kept behind fences. The record goes on naming it.
- * @returns where it lies now, by place
+ * Puts a previous primary that has to be kept behind fences. The record still names it.
+ * @returns the new location of each directory
  * @throws `mirror.location-missing`
  */
 export async function parkFormer(
@@ -89,7 +89,9 @@ export async function parkFormer(
   return lies;
 }
 
-/** The paths at which nothing was found when this migration last put a mirror away. */
+/**
+ * The paths at which nothing was found when this migration last moved aside or deleted a mirror.
+ */
 export async function lastMissing(
   { files, directory }: RecordStore,
   migrationId: string,
@@ -113,7 +115,7 @@ async function replaceFormer(
   });
 }
 
-/** No fence covers a shared place: another replica may have voted there during the copy. */
+/** No fence covers a shared location, so another replica may have voted there during the copy. */
 async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Promise<void> {
   const family = places.families.familyOf(ref.uris);
   const own = urisNow(places.families, ref);
@@ -122,7 +124,7 @@ async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Pr
 }
 
 /**
- * A fence stands at the path; the directory is beside it, under a parked name, or deleted.
+ * Puts a fence at the path. The directory ends up beside it under a parked name, or is deleted.
  * @returns the parked name, if a directory is there
  */
 async function putBehindFence(
@@ -157,7 +159,7 @@ async function putBehindFence(
   return [];
 }
 
-/** Deletes an instance that was never primary, also an incomplete one, and frees its places. */
+/** Deletes an instance that was never primary, also an incomplete one, and frees its paths. */
 export async function discardInstance(
   { files, families }: Places,
   uris: InstanceUris,

@@ -1,7 +1,7 @@
 /**
- * Owner, group, permissions, ACLs and extended attributes of an instance go with its state: a
- * service that runs as a user of its own can open what was made for it, and nobody else can read
- * what only that user could.
+ * An instance's owner, group, permissions, ACLs and extended attributes move with its state. A
+ * service that runs as its own user can therefore open the copy, and data that only that user could
+ * read stays private.
  */
 import { dirname } from 'node:path';
 
@@ -22,8 +22,9 @@ const groupBits = 0o070;
 const otherBits = 0o007;
 
 /**
- * The owner of its first place, who may write also where the instance is a read-only backup. Others
- * may what they may in every place. Null where files have no owners, and while nothing is there.
+ * The owner is that of the first directory, and may write even if the instance is a read-only
+ * backup. Others get only the permissions that they have on every directory. Null if files have no
+ * owners, or if nothing exists yet.
  */
 export async function instanceAccess(where: Where, uris: InstanceUris): Promise<PathAccess | null> {
   const { accessOf } = where.files;
@@ -36,7 +37,7 @@ export async function instanceAccess(where: Where, uris: InstanceUris): Promise<
   if (first === undefined) return null;
   let mode = first.mode | ownerBits;
   for (const place of others) {
-    // In another group's place the group's members are others.
+    // In a directory of another group, the group's members count as others.
     const group = place.gid === first.gid ? place.mode & groupBits : (place.mode & otherBits) << 3;
     mode &= ~(groupBits | otherBits) | group | (place.mode & otherBits);
   }
@@ -44,8 +45,8 @@ export async function instanceAccess(where: Where, uris: InstanceUris): Promise<
 }
 
 /**
- * Makes the instance's directories, empty, for `access`: what is staged there is private from its
- * first byte on. A shared one that is there stays as it is.
+ * Creates the instance's empty directories with `access`, so that staged data is private from its
+ * first byte. An existing shared directory is unchanged.
  */
 export async function makePlaces(
   { families, files }: Where,
@@ -56,7 +57,9 @@ export async function makePlaces(
   for (const { path } of families.familyOf(uris).places(uris)) await makeFor(files, path, access);
 }
 
-/** As {@link makePlaces}, for what came from no instance: for the owner of their parent alone. */
+/**
+ * As {@link makePlaces}, for data without a source instance. Only the parent's owner gets access.
+ */
 export async function makePrivatePlaces(
   { families, files }: Where,
   uris: InstanceUris,
@@ -76,7 +79,7 @@ export function isPublic(access: PathAccess | null): boolean {
   return [access.mode, ...Object.values(access.named ?? {})].every((may) => (may & 0o5) === 0o5);
 }
 
-/** The directory and its missing parents, durably; those that are there stay as they are. */
+/** Durably creates the directory and its missing parents. Existing ones are unchanged. */
 export async function makeFor(
   files: FileLayer,
   path: string,
@@ -88,7 +91,7 @@ export async function makeFor(
   if (access !== null) await files.giveAccess?.(path, access);
 }
 
-/** Gives it all that was written to the instance's own places. */
+/** Applies the access settings to everything in the instance's own directories. */
 export async function giveInstance(
   { families, files }: Where,
   uris: InstanceUris,

@@ -1,8 +1,8 @@
 /**
- * Tells a disk that is not mounted from an empty directory (CUT-13). A location is a directory that
- * holds paths of the source or the target. The first step of a migration puts a marker file into
- * each, beside the first such path, and the last step removes it. Device numbers change with a
- * reboot and the mount table differs between containers, so neither is used.
+ * Distinguishes a disk that is not mounted from an empty directory (CUT-13). A location is a
+ * directory that holds paths of the source or the target. The first step of a migration puts a
+ * marker file into each, beside the first such path, and the last step removes it. Device numbers
+ * change with a reboot and the mount table differs between containers, so neither is used.
  *
  * The migration's fences, its parked directories and the replica's stamp identify a location too.
  * A migration that an earlier release began has no markers: there a directory at the instance's
@@ -77,7 +77,7 @@ export async function writeMarkers(
   const text = `Migration ${id} of ${replicaText(input.replica)} recognises this disk by this file, and removes it when it ends.\n`;
   for (const { directory, marker } of locationsOf(site, uris)) {
     await makeFor(site.files, directory, access);
-    // Only its name counts, so a crash may tear it.
+    // Only its name matters, so a crash may tear its content.
     await writeSynced(site.files, marker, Buffer.from(text));
     await site.files.syncDirectory(directory);
   }
@@ -129,7 +129,7 @@ export async function holdsAnything(files: FileLayer, paths: readonly string[]):
 interface Location {
   readonly directory: string;
   readonly marker: string;
-  /** Those that the instance has to itself. */
+  /** The paths that the instance does not share. */
   readonly paths: readonly string[];
   readonly hasOnlySnapshots: boolean;
 }

@@ -19,7 +19,7 @@ interface Where {
 }
 
 /**
- * What is wrong, in words; null if the instance's first directory has files. Every family writes
+ * Describes the problem; null if the instance's first directory has files. Every family writes
  * there when an instance is created, and so does braft when it opens a log. Fences are followed.
  */
 export async function missingStorage(where: Where, uris: InstanceUris): Promise<string | null> {
@@ -31,8 +31,8 @@ export async function missingStorage(where: Where, uris: InstanceUris): Promise<
 
 /**
  * As {@link missingStorage}, for a directory of term and vote that may be on a disk of its own. A
- * process that finds none there starts without its vote. One beside the log is not required,
- * because a program may create it only with its first vote.
+ * process that finds none there starts without its vote. A directory beside the log is not
+ * required, because a program may create it only with its first vote.
  */
 export async function missingVote(where: Where, uris: InstanceUris): Promise<string | null> {
   const places = where.families.familyOf(uris).places(uris);

@@ -23,8 +23,8 @@ export interface DecisionRequest {
 }
 
 /**
- * An operator answers for the Raft group, because a recovery cannot ask its lock. Only the journal
- * says so.
+ * Records in the journal, and only there, that an operator takes responsibility for the Raft group,
+ * because a recovery cannot take the group's lock.
  * @throws `record.superseded` when the replica has another owner by now
  */
 export async function noteStandalone(
@@ -71,8 +71,8 @@ export async function decideRollback(
 }
 
 /**
- * Decides to cancel a rollback, and to stay on the target. One that copies the state back stays in
- * the record until a digest has shown that nothing changed on the target.
+ * Decides to cancel a rollback, and to stay on the target. A rollback that copies the state back
+ * stays in the record until a digest has shown that nothing changed on the target.
  * @throws `migration.illegal-action` in every other situation, and after the rollback's own
  *   cutover; `record.superseded`
  */
@@ -95,8 +95,8 @@ export async function decideForward(
 }
 
 /**
- * Records that an operator accepts a loss (CUT-12). It permits and does not order: the step that
- * asked looks at the disks again, and loses nothing if they are back.
+ * Records that an operator accepts a loss (CUT-12). This is a permission, not an order. The step
+ * that asked checks the disks again, and loses nothing if they are back.
  * @throws `record.superseded`
  */
 export async function decideAccept(

@@ -1,4 +1,6 @@
-/** What a migration has read, proven and been told so far, from the results in its record. */
+/**
+ * What a migration has read and proven, and what operators have decided, from its recorded results.
+ */
 import type { Loss, Side } from '../../../core/migration/losses.ts';
 import type { Phase } from '../../../core/phases.ts';
 import type { MigrationState, StepResult } from '../../../schemas/binding-record.ts';
@@ -19,8 +21,8 @@ export function firstValidation(migration: MigrationState): StepResult | undefin
 }
 
 /**
- * The state that a step last read of this side and went on with. The target begins with that of the
- * source. Null before the copy has ended, and if an earlier release made it.
+ * The state that a step last read from this side and continued with. The target begins with the
+ * source's state. Null before the copy has ended, and if an earlier release made it.
  */
 export function recordedOutline({ results }: MigrationState, side: Side): StateOutline | null {
   const own = results.findLast(({ info }) => typeof info[`${side}State`] === 'string');
@@ -47,14 +49,18 @@ export function versionsOfCopies(migration: MigrationState): DigestVersion[] {
     .map(({ info }) => (info['digestVersion'] === undefined ? 1 : digestVersion));
 }
 
-/** Whether a node could have started on the target: also if a rollback came during `admit`. */
+/**
+ * Whether a node could have started on the target, which includes the case that a rollback came
+ * during `admit`.
+ */
 export function wasAdmitted({ results }: MigrationState): boolean {
   return results.some(({ did }) => did === 'admit');
 }
 
 /**
- * Whether this is the operator's last word on its side. It counts for the question that was asked:
- * until the direction changes, a step finds that the way has to change, or a copy is admitted.
+ * Whether this is the operator's latest decision about its side. A decision applies only to the
+ * question that was asked. It expires when the direction changes, a step finds that the plan has to
+ * change, or a copy is admitted.
  */
 export function hasAccepted({ results }: MigrationState, loss: Loss): boolean {
   const side = loss.slice(0, loss.indexOf('-'));

@@ -11,10 +11,10 @@ export interface Question {
   readonly choices: readonly Loss[];
 }
 
-/** In characters: Temporal replaces a failure of more than 4 KiB, details included. */
+/** In characters. Temporal replaces a failure of more than 4 KiB, details included. */
 const longestFinding = 280;
 
-/** `details.choices` holds the choices, separated by spaces: the workflow offers these alone. */
+/** `details.choices` holds the choices, separated by spaces. The workflow offers only these. */
 export function needsChoice({ replica, found, choices }: Question): QuorumshiftError {
   const name = replicaText(replica);
   const findings = found.map(shortened).join('. ');

@@ -1,8 +1,8 @@
 /**
- * What `quorumshift recover` leaves beside the record, so that a workflow can tell it from another
- * workflow. It takes the replica under a fencing token of its own, by a claim that says who did. As
- * long as it runs, it holds `recovery.lock`: a workflow waits for that before it takes the replica
- * again.
+ * The traces that `quorumshift recover` leaves beside the record, so that a workflow can
+ * distinguish it from another workflow. A recovery takes the replica under its own fencing token,
+ * with a claim that names the operator. It holds `recovery.lock` while it runs, and a workflow
+ * waits for that lock before it takes the replica again.
  */
 import { randomUUID } from 'node:crypto';
 
@@ -20,7 +20,7 @@ export interface OperatorRecovery {
 
 const prefix = 'recovery by ';
 
-/** Names one taking of the replica. */
+/** Identifies one request for ownership of the replica. */
 export function recoveryClaim(by: string): string {
   return `${prefix}${by} ${randomUUID().slice(0, 8)}`;
 }

@@ -1,8 +1,8 @@
 /**
  * Ownership of a replica. A workflow that takes or adopts the replica raises the `lease` in the
  * record, durably. It is the first part of the fencing token and never expires. An owner with an
- * older lease is `superseded` from then on and changes nothing (I13). `step-guard.ts` says what the
- * owner may do.
+ * older lease is `superseded` from then on and changes nothing (I13). `step-guard.ts` defines what
+ * the owner may do.
  */
 import { assert, fail, type QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
@@ -21,17 +21,20 @@ export interface OwnRequest {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   readonly agentId: string;
-  /** Of a new migration. */
+  /** The mode of a new migration. */
   readonly mode: MigrationMode;
-  /** Names this taking: a repeated request finds its own lease. */
+  /** Identifies this request for ownership, so that a retry finds its own lease. */
   readonly claim: string;
   /** The lease seen before. If it has changed, another workflow took the replica meanwhile. */
   readonly expectedLease: number;
-  /** Runs `write`, which names a new migration's places, or throws when they are another's. */
+  /**
+   * Runs `write`, which records a new migration's paths, or throws if they belong to another
+   * replica.
+   */
   readonly naming: (write: () => Promise<BindingRecord>) => Promise<BindingRecord>;
 }
 
-/** How a migration that has ended, ended. */
+/** The outcome of an ended migration. */
 export type EndResult = 'finalized' | 'rolled-back' | 'abandoned';
 
 export type Owned =
@@ -46,7 +49,8 @@ export type Owned =
 export async function ownReplica(store: RecordStore, request: OwnRequest): Promise<Owned> {
   return store.locked(async ({ record, write, confirm }) => {
     const migration = record?.migration ?? null;
-    // The journal's line comes before the record: while the record names it, it has not ended.
+    // The journal is written before the record, so a migration that the record still names has not
+    // ended.
     const isRunning = migration?.id === request.input.migrationId;
     const ended = isRunning ? null : await endedResult(store, request);
     if (ended !== null) {
@@ -65,7 +69,7 @@ export async function ownReplica(store: RecordStore, request: OwnRequest): Promi
     const step = record?.token.step ?? 0;
     const next = {
       ...(record ?? firstRecord(request.input.replica, request.input.source)),
-      // One instance in one spelling: steps compare what the record names.
+      // Use one spelling for each instance, because steps compare the names in the record.
       ...(record !== null &&
         migration === null && { primary: { ...record.primary, uris: request.input.source } }),
       lease,
@@ -74,7 +78,7 @@ export async function ownReplica(store: RecordStore, request: OwnRequest): Promi
         ? { ...migration, claim: request.claim, agentId: request.agentId }
         : newMigration(request),
     };
-    // A new mirror-to-be is named: proofs and stamps from before no longer fit.
+    // A new future mirror is named, so earlier proofs and stamps no longer apply.
     if (migration === null && request.mode !== 'binary') next.generation += 1;
     const event = migration === null ? 'own' : 'adopt';
     const audit = {
@@ -92,7 +96,7 @@ function owned(record: BindingRecord | null): BindingRecord {
   return record;
 }
 
-/** The recorded result of this id, for ever (the journal keeps it); null when it has not ended. */
+/** The recorded result of this id, which the journal keeps forever; null when it has not ended. */
 async function endedResult(store: RecordStore, request: OwnRequest): Promise<EndResult | null> {
   for (const line of await readJournal(store.files, store.directory.journal)) {
     if (line['endedMigration'] !== request.input.migrationId) continue;

@@ -1,5 +1,5 @@
 /**
- * The few numbers by which a replica's state is seen to have moved forward or back (CUT-12). Steps
+ * The few numbers that show whether a replica's state has moved forward or back (CUT-12). Steps
  * keep an outline in their result, as JSON text.
  */
 import { createHash } from 'node:crypto';
@@ -11,7 +11,7 @@ import { latestTree, pathsThatAre } from '../../snapshots/snapshot-listing.ts';
 export interface StateOutline {
   readonly firstIndex: bigint;
   readonly lastIndex: bigint;
-  /** Of the last entry, or of the snapshot if that reaches further; 0 without either. */
+  /** The term of the last entry, or of the snapshot if that reaches further; 0 without either. */
   readonly lastTerm: bigint;
   /** 0 without a snapshot. */
   readonly snapshotIndex: bigint;
@@ -42,7 +42,10 @@ function voteText(vote: Uint8Array): string {
   return `sha256 ${createHash('sha256').update(vote).digest('hex').slice(0, 16)}`;
 }
 
-/** What `now` has lost of `before`, in words; null if Raft could have led from one to the other. */
+/**
+ * Describes what `now` has lost compared with `before`; null if Raft could have led from one to the
+ * other.
+ */
 export function regression(now: StateOutline, before: StateOutline): string | null {
   if (now.term < before.term) return `its term is ${now.term}, but was ${before.term}`;
   if (now.term === before.term && before.vote !== null && now.vote !== before.vote) {

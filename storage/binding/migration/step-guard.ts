@@ -24,7 +24,7 @@ import type {
 import type { AuditNote, RecordStore } from '../record/record-store.ts';
 import type { EndResult } from './replica-lease.ts';
 
-/** An attempt of a step, as its activity was called. */
+/** An attempt of a step, as identified by its activity's input. */
 export interface StepClaim {
   readonly migrationId: string;
   readonly phase: Phase;
@@ -43,7 +43,7 @@ export interface StepDecision {
 /** A claim whose phase the record decides. */
 export type AnyClaim = Omit<StepClaim, 'phase'> & { readonly phase?: Phase };
 
-/** A step's way to change things; made by {@link beginStep}. */
+/** The interface through which a step makes changes. {@link beginStep} creates it. */
 export interface StepGuard {
   /** As of the beginning of the step. */
   readonly record: BindingRecord;
@@ -66,7 +66,7 @@ export interface StepEnding {
 }
 
 /**
- * Begins an attempt of a step, durably, or answers the result that the step already has.
+ * Begins an attempt of a step, durably, or returns the result that the step already has.
  * @throws `record.superseded` when a newer attempt, step or lease exists
  */
 export async function beginStep(
@@ -98,9 +98,7 @@ function detailsOf({ phase, decision }: StepClaim): NonNullable<AuditNote['detai
   return { step: phase, ...(decision && { decision }) };
 }
 
-/**
- * What this step of this lease has already come to, the last step of an ended migration included.
- */
+/** The recorded result of this step under this lease, even the last step of an ended migration. */
 export function recordedResult(
   record: BindingRecord | null,
   claim: AnyClaim,
@@ -193,7 +191,7 @@ function endResult(migration: MigrationState): EndResult {
 }
 
 /**
- * What the migration leaves to be deleted by hand: after a reversal, the target that it left too.
+ * What the migration leaves for manual deletion. After a reversal, this includes the former target.
  */
 function leftBehind(migration: MigrationState): LeftAside[] {
   const { direction, leftAside, source, sourceTag, mode } = migration;

@@ -1,6 +1,7 @@
 /**
- * A migration's copy and validation without a migration: no image lies between the two families,
- * and the target opens only after both were read back and found equal. The source stays as it is.
+ * Copies and validates like a migration, but without one. There is no intermediate image, and the
+ * target can be opened only after both sides were read back and found equal. The source is
+ * unchanged.
  */
 import { assert, fail } from '../../../core/errors.ts';
 import { instanceText } from '../../../core/text/instance-text.ts';
@@ -22,7 +23,7 @@ import { importOffline, type OfflineTarget } from './offline-import.ts';
 export interface OfflineCopy {
   readonly source: InstanceUris;
   readonly target: OfflineTarget;
-  /** Also a state that no node could start on; the result says what is wrong with it. */
+  /** Also copies a state that no node could start on. The result reports its problems. */
   readonly force: boolean;
   /** Runs each of the two passes, and may watch or limit it. */
   readonly during: <Result>(
@@ -32,7 +33,7 @@ export interface OfflineCopy {
 }
 
 export interface Copied {
-  /** Of both. */
+  /** The digest of both sides. */
   readonly digest: StateDigest;
   readonly problems: readonly string[];
   /** Extended attributes of the source that the target does not have. */
@@ -72,7 +73,7 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
 async function requireFitting(source: Instance, target: OfflineTarget): Promise<void> {
   const { families, files, uris } = target;
   const placesOf = (of: InstanceUris) => families.familyOf(of).places(of);
-  // No fence covers a vote there, and without a record nothing says whose it is to discard.
+  // No fence covers a vote there, and without a record nothing shows who may discard it.
   if (placesOf(uris).some(({ shared }) => shared)) {
     const reason = 'a copy cannot write to a store that groups share: use a migration ("start")';
     throw fail('uri.invalid', { uri: uris.meta, reason });
@@ -86,7 +87,7 @@ async function requireFitting(source: Instance, target: OfflineTarget): Promise<
   }
 }
 
-/** The source is opened anew: braft takes no locks, and may have run on it meanwhile. */
+/** The source is reopened, because braft takes no locks, and may have run on it meanwhile. */
 function compare(copy: OfflineCopy, made: InstanceUris): Promise<Copied> {
   const { source, target, during } = copy;
   return reading(target, source, async (a) => {

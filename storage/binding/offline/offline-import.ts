@@ -1,7 +1,8 @@
 /**
- * An import without a migration: the target's places are reserved by fences, the state is staged
- * and published under parked names beside them, then admitted, the last place making the instance.
- * At no moment can a process open half of it, or start empty at a place that is about to be filled.
+ * An import without a migration. Fences reserve the target's paths. The state is staged and
+ * published under parked names beside them, and then admitted, and the last path completes the
+ * instance. At no moment can a process open half of it, or start empty at a path that is about to
+ * be filled.
  *
  * Call it again to resume an interrupted import, or {@link discardImport} to remove it.
  */
@@ -34,10 +35,10 @@ import {
   makePrivatePlaces,
 } from '../locations/instance-access.ts';
 
-/** One import at a time into one place, so one tag. */
+/** Only one import at a time writes to a path, so one tag suffices. */
 const importTag = 'import';
 
-/** What an import's fences say. */
+/** The owner that an import's fences name. */
 export const importOwner = { replica: 'none', migration: 'import' };
 
 export interface OfflineTarget {
@@ -50,17 +51,19 @@ export interface OfflineTarget {
 export type ImportEnd = 'imported' | 'completed';
 
 export interface OfflineOptions {
-  /** Whose the instance is to be; absent: private to the owner of the directory around it. */
+  /**
+   * The instance's owner and permissions. By default it is private to the parent directory's owner.
+   */
   readonly access?: PathAccess | null;
-  /** Reads what was published, where it lies now. If it throws, no fence is taken away. */
+  /** Reads the published instance at its current location. If this throws, no fence is removed. */
   readonly check?: (published: InstanceUris, end: ImportEnd) => Promise<void>;
 }
 
 /**
- * Fills the target by `fill` and makes it an instance. Answers `completed` when an earlier import
- * had published it already: `fill` was not called, and what is there is that import's.
- * @throws `instance.not-empty`, `instance.locked`, `uri.invalid` where the places are not apart,
- *   and what `fill` throws: the place stays staged then
+ * Fills the target with `fill` and makes it an instance. Returns `completed` if an earlier import
+ * had already published it. `fill` was then not called, and the data is from that import.
+ * @throws `instance.not-empty`, `instance.locked`, `uri.invalid` if the paths overlap, and what
+ *   `fill` throws, which leaves the target staged
  */
 export async function importOffline(
   target: OfflineTarget,
@@ -99,13 +102,14 @@ async function stageAndAdmit(
   const staged = parkedUris(families, uris, importTag);
   const published = await isPublished(target, staged);
   if (published) {
-    // Whoever published it may have been killed before the removal of the marker was durable.
+    // The process that published it may have been killed before the removal of the marker was
+    // durable.
     for (const { parked } of importPlaces(target)) await target.files.syncDirectory(parked);
   } else {
     await makePlaces(target, staged, access);
     await makePrivatePlaces(target, staged);
     await withStaging(target, staged, fill);
-    // Opened again: what is published is what the last checkpoint says, read back from disk.
+    // Reopen it, so that the published state is the last checkpoint as read back from disk.
     await withStaging(target, staged, async (staging) => {
       requireWhole(staging);
       await staging.publish();
@@ -119,9 +123,9 @@ async function stageAndAdmit(
 }
 
 /**
- * Runs `work` while no other import or discard works at these places: by a lock on the fence of the
- * log's place, which stands from before anything is staged until it has been admitted, last. A
- * target without that fence has nothing that is being imported.
+ * Runs `work` while no other import or discard uses these paths. It locks the fence at the log's
+ * path, which exists from before anything is staged until that path is admitted, last of all. A
+ * target without that fence has no import in progress.
  * @throws `instance.locked`, naming the holder
  */
 async function holding<T>(
@@ -141,9 +145,10 @@ async function holding<T>(
 }
 
 /**
- * Removes what an interrupted import left, and touches nothing else; answers whether there was any.
+ * Removes what an interrupted import left, and touches nothing else. Returns whether there was
+ * anything.
  * @throws `instance.not-empty` once it has been published and is being admitted, `instance.locked`
- *   while an import is under way
+ *   while an import is in progress
  */
 export async function discardImport(target: OfflineTarget): Promise<boolean> {
   return holding(target, 'discard', () => discardHeld(target));
@@ -189,7 +194,7 @@ async function waysOut(target: OfflineTarget): Promise<string> {
   return `${complete}. To discard it, first move ${others.join(' and ')} away`;
 }
 
-/** The log's place last: while one of the others is fenced, no node starts. */
+/** The log's path comes last, because no node starts while one of the others is fenced. */
 function importPlaces({ families, uris }: OfflineTarget): FencedPath[] {
   const places = families
     .familyOf(uris)
@@ -200,9 +205,9 @@ function importPlaces({ families, uris }: OfflineTarget): FencedPath[] {
 }
 
 /**
- * Where a published import lies whose places have begun to be admitted; else null. After an
- * exchange the fence lies at the parked name, behind a directory; a place still to come has its
- * directory parked behind its fence. While places are being reserved neither is so.
+ * The location of a published import whose admission has begun; otherwise null. After an exchange,
+ * the directory is at the path and the fence at the parked name. A path that is still to come has
+ * its directory parked behind its fence. Neither is true while paths are being reserved.
  */
 async function beingAdmitted(target: OfflineTarget): Promise<InstanceUris | null> {
   const { families, files, uris } = target;
@@ -219,7 +224,7 @@ async function beingAdmitted(target: OfflineTarget): Promise<InstanceUris | null
   }
   const now = families.familyOf(uris).relocate(uris, (path) => waiting.get(path) ?? path);
   if (exchanged > 0) return now;
-  // A directory may be there that no admission has brought.
+  // There may be a directory that no admission put there.
   return admitted > 0 && waiting.size > 0 && (await isPublished(target, now)) ? now : null;
 }
 
@@ -234,7 +239,7 @@ async function admit({ files }: OfflineTarget, places: readonly FencedPath[]): P
   }
 }
 
-/** @throws `instance.fenced` where a migration's fence stands, its own or one that it left */
+/** @throws `instance.fenced` if a fence of a current or past migration is there */
 async function requireNoMigration(
   { files, uris }: OfflineTarget,
   paths: readonly string[],
@@ -251,8 +256,8 @@ async function requireEmpty(target: OfflineTarget): Promise<void> {
   const reason = family.targetProblem?.(uris) ?? null;
   if (reason !== null) throw fail('uri.invalid', { uri: uris.meta, reason });
   const { fenced, others } = await pathsByFence(target);
-  // It is resumed, so a key in a shared store may be its own. Staging and publishing refuse any
-  // other; once it is published, `check` does.
+  // The import is resumed, so a key in a shared store may be its own. Staging and publishing refuse
+  // any other key, and after publishing, `check` does.
   if (fenced.length > 0 && others.length === 0) return;
   const actual = await family.occupied(uris, { files });
   if (actual === null) return;

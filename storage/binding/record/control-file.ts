@@ -62,7 +62,7 @@ export async function readControl(
 export async function writeControl(store: RecordStore, request: BulkControl): Promise<void> {
   const { files, directory } = store;
   await store.locked(async () => {
-    // A file that cannot be read holds no request that anyone could follow.
+    // An unreadable file holds no request that could be obeyed.
     const present = await readControl(files, directory).catch(() => noRequest);
     if (isBefore(request.order, present.order)) return;
     await writeDurably(files, directory.control, Buffer.from(`${JSON.stringify(request)}\n`));
@@ -73,7 +73,7 @@ function isBefore(a: BulkControl['order'], b: BulkControl['order']): boolean {
   return a.lease < b.lease || (a.lease === b.lease && a.version < b.version);
 }
 
-/** Runs `work` at the pace that the file says, and follows its changes. */
+/** Runs `work` at the pace that the file sets, and follows its changes. */
 export async function withPace<T>(
   files: FileLayer,
   directory: ReplicaDirectory,

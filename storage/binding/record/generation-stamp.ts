@@ -5,8 +5,8 @@
  * replaced by an older one. With such a record a replica could start on storage that it has left.
  *
  * `quorumshift-generation.json` in the instance's first directory; every family ignores the name.
- * Nothing is written into an instance that we did not make (I12): its stamp is a file beside that
- * directory, `<directory>.quorumshift-generation.json`.
+ * Nothing is written into an instance that Quorumshift did not create (I12): its stamp is a file
+ * beside that directory, `<directory>.quorumshift-generation.json`.
  */
 import { dirname, join } from 'node:path';
 
@@ -94,7 +94,9 @@ export async function stampOf(place: {
   return inside ?? readStamp(files, directory, 'beside');
 }
 
-/** Stamps the instance that we made at `directory`, durably; one that is as new stays. */
+/**
+ * Durably stamps an instance that Quorumshift created at `directory`. An equally new stamp stays.
+ */
 export async function writeStamp(
   files: FileLayer,
   directory: string,
@@ -112,8 +114,9 @@ interface StampOptions {
 }
 
 /**
- * Stamps, durably, what a record names as primary or as mirror in dual write: inside an instance
- * that has its stamp there, or that is said to be just `made`; else beside it.
+ * Durably stamps the instances that a record names as primary, or as mirror in dual write. The
+ * stamp goes inside an instance that already has it there or was just `made`, and otherwise beside
+ * it.
  */
 export async function stampNamed(options: StampOptions): Promise<void> {
   const put = await prepareStamps(options);
@@ -121,8 +124,9 @@ export async function stampNamed(options: StampOptions): Promise<void> {
 }
 
 /**
- * The first half of {@link stampNamed}, before the record is there: the stamps' bytes, durably.
- * @returns the second half, after it: gives them their names
+ * The first half of {@link stampNamed}, before the record is written: makes the stamps' bytes
+ * durable.
+ * @returns the second half, to run after the record, which renames the stamps into place
  */
 export async function prepareStamps(options: StampOptions): Promise<() => Promise<void>> {
   const { files, families, record, made } = options;
@@ -164,7 +168,8 @@ async function prepareAt(
 }
 
 /**
- * Refuses what is newer than the record, at its primary and at the places named, where it may lie.
+ * Refuses a stamp that is newer than the record, at the primary or at any location of the named
+ * instances.
  * @throws `record.stamp-newer`, `data.corrupt`
  */
 export async function requireNotNewer(options: {

@@ -1,27 +1,30 @@
 /**
- * Who has a replica: its storage host, or its process, which then opens the storage itself. Only
- * the host writes this file, under the replica's lock. Processes of other programs and releases
- * read it when no host is there, so it is lines of `<key> <value>`; unknown keys are ignored. In
- * values, `%` and line breaks are written as in URIs: `%25`, `%0A`, `%0D`.
+ * The holder file names a replica's owner: its storage host, or its process, which then opens the
+ * storage itself. Only the storage host writes this file, under the replica's lock. Processes of
+ * other programs and releases read it when no storage host is running, so it is lines of `<key>
+ * <value>`; unknown keys are ignored. In values, `%` and line breaks are written as in URIs: `%25`,
+ * `%0A`, `%0D`.
  */
 import { fail } from '../../../core/errors.ts';
 import type { InstanceUris } from '../../contracts.ts';
 import { readWhole, writeDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 
-/** Names the places of storage that a process gave to its host, and the fences before them. */
+/**
+ * The tag of the parked names and fences of storage that a process handed over to its storage host.
+ */
 export const heldTag = 'host';
 
 export interface Holder {
   readonly by: 'host' | 'process';
-  /** Where the storage belongs: while the host has it, fences may stand there. */
+  /** The storage's own paths. While the storage host owns it, fences may be there. */
   readonly uris: InstanceUris;
 }
 
 /** Three URIs with paths of at most 4 KiB each. */
 const maxBytes = 64 * 1024;
 
-/** Null: nobody was ever named. @throws `data.corrupt` */
+/** Null if no holder was ever recorded. @throws `data.corrupt` */
 export async function readHolder(files: FileLayer, path: string): Promise<Holder | null> {
   const bytes = await readWhole(files, path, maxBytes);
   if (bytes === null) return null;

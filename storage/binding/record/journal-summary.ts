@@ -7,7 +7,7 @@ export interface JournalSummary {
   readonly at: string;
   readonly event: string;
   readonly by: string;
-  /** That has finished, not the one that is next by then; empty for none. */
+  /** The step that has finished, not the next one; empty for none. */
   readonly step: string;
   readonly what: string;
 }
@@ -19,14 +19,14 @@ export function journalSummary(line: JournalLine): JournalSummary {
     seq: Number(seq),
     at: textOf(at),
     event: textOf(event),
-    // A step is begun by its workflow; whoever let it begin is who counts.
+    // The workflow begins a step, but the person who allowed it is the one to show.
     by: textOf(decision['by'] ?? by),
     step: textOf(line['step'] ?? phase ?? ''),
     what: whatOf(line),
   };
 }
 
-/** Not all of it: `journal -o jsonl` prints the whole line. */
+/** Only a summary. `journal -o jsonl` prints the whole line. */
 function whatOf(line: JournalLine): string {
   const decision = objectOf(line['decision']);
   const info = objectOf(line['info']);

@@ -2,9 +2,9 @@
  * The journal: an append-only file of JSON lines, durable before what they describe (I18).
  *
  * Each line is one object and ends with a line feed. It carries `seq`, counted from 1, and `prev`,
- * the SHA-256 of the line before without its line feed (64 zeros in the first), so that a line
- * altered, removed or moved shows. A crash can leave only the last line unfinished: it was promised
- * to nobody, reading leaves it out, and the next append cuts it off.
+ * the SHA-256 of the previous line without its line feed (64 zeros in the first), so that a line
+ * that was altered, removed or moved is detected. A crash can leave only the last line unfinished.
+ * That line was never acknowledged, so reading skips it, and the next append truncates it.
  *
  * One process appends at a time; the binding's journal is appended to under `record.lock`.
  */
@@ -17,7 +17,7 @@ import type { FileHandle, FileLayer } from '../../files/file-layer.ts';
 
 export type JournalLine = Readonly<Record<string, unknown>>;
 
-/** A line is some kilobytes; the bound says how far from the end an append must look. */
+/** A line is a few kilobytes. This limit is how far from the end an append must search. */
 const maxLineBytes = 1024 * 1024;
 
 /** Some hundred thousand lines: more than the migrations of any replica's life. */
@@ -47,12 +47,13 @@ export async function appendJournal(
   } finally {
     await file.close();
   }
-  // Each time: an append before this one may have died between the file's sync and this.
+  // Sync every time, because an earlier append may have died between the file's sync and this one.
   await files.syncDirectory(dirname(path));
 }
 
 /**
- * A failed write or sync takes its line back: the next one must not follow a line that may be lost.
+ * A failed write or sync removes its line, because the next line must not follow a line that may be
+ * lost.
  */
 async function writeAt(file: FileHandle, bytes: Buffer, end: number): Promise<void> {
   try {

@@ -1,6 +1,6 @@
 /**
  * Releases up to 0.1 dropped white space from the path of every URI: the instance that their
- * records call `sqlite:///my data/b` lies at `/mydata/b`. Today the space is part of the path.
+ * records call `sqlite:///my data/b` is stored at `/mydata/b`. Today the space is part of the path.
  */
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
@@ -9,7 +9,7 @@ import { absolutePath, parseUri } from '../../uris/instance-uris.ts';
 /** A space in a URI, or an escaped character that may be one: few records have any. */
 const maybeSpaced = /:\/\/[^"]*(?:\s|\\)/;
 
-/** The record, with URIs that name the places where the instances are. */
+/** The record, with URIs that name the instances' actual paths. */
 export async function withPresentPlaces(
   files: FileLayer,
   record: BindingRecord,

@@ -1,4 +1,7 @@
-/** Exclusive locks that are held for milliseconds: waited for, and named when they stay held. */
+/**
+ * Exclusive locks that are held for milliseconds. If the wait times out, the error names the
+ * holder.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { fail } from '../../../core/errors.ts';
@@ -7,7 +10,7 @@ import type { FileLayer, PathLock } from '../../files/file-layer.ts';
 /** Between two tries; critical sections take milliseconds. */
 const lockRetryMs = 10;
 
-/** After this the holder is named instead of waited for. */
+/** After this time, the wait fails with an error that names the holder. */
 const lockWaitMs = 10_000;
 
 /** @throws `instance.locked`, naming the holder: `action` and `instance` say what waited for it */

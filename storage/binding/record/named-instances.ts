@@ -1,6 +1,6 @@
 /**
- * Protects instances that a binding record names: for another replica, nothing is written to them,
- * inside them or around them, by whichever path.
+ * Protects instances that a binding record names. No other replica may write to them, inside them
+ * or around them, through any path.
  */
 import { join } from 'node:path';
 
@@ -21,13 +21,13 @@ import { RecordStore } from './record-store.ts';
 
 /**
  * Symbolic links are resolved on both sides.
- * @throws `instance.named-by-record` when one of the instance's places is one that a record names,
- *   lies inside one, or holds one
+ * @throws `instance.named-by-record` when a path of the instance equals, is inside, or contains a
+ *   path that a record names
  */
 export async function requireUnnamed(
   options: WhereRecordsAre & {
     readonly uris: InstanceUris;
-    /** Whose own record does not count. */
+    /** The replica whose own record is ignored. */
     readonly except?: ReplicaName;
   },
 ): Promise<void> {
@@ -43,12 +43,12 @@ export interface WhereRecordsAre {
 }
 
 /**
- * The places that all records name, read once. For callers that name many places under
+ * The paths that all records name, read once. For callers that name many paths under
  * {@link namingAlone}, and would otherwise read every record for each of them.
  */
 export class NamedPlaces {
   readonly #options: WhereRecordsAre;
-  /** Symbolic links resolved; by replica. */
+  /** The paths of each replica, with symbolic links resolved. */
   readonly #places = new Map<string, readonly string[]>();
 
   private constructor(options: WhereRecordsAre) {
@@ -70,7 +70,7 @@ export class NamedPlaces {
 
   /**
    * As {@link requireUnnamed} does.
-   * @returns the instance's places
+   * @returns the instance's paths
    */
   async requireUnnamed(uris: InstanceUris, except?: ReplicaName): Promise<readonly string[]> {
     const { families, files, stateDir } = this.#options;
@@ -85,7 +85,7 @@ export class NamedPlaces {
     return wanted;
   }
 
-  /** Requires the places to be unnamed, and counts them as this replica's from then on. */
+  /** Requires the paths to be unnamed, and counts them as this replica's from then on. */
   async claim(replica: ReplicaName, uris: InstanceUris): Promise<void> {
     const places = await this.requireUnnamed(uris, replica);
     this.#places.set(replicaText(replica), places);
@@ -96,7 +96,7 @@ export class NamedPlaces {
   }
 }
 
-/** Where the record's instances belong, and where they lie meanwhile. */
+/** The paths of the record's instances, and their parked locations. */
 function namedPaths(families: FamilyRegistry, record: BindingRecord): string[] {
   return namedInstances(record).flatMap(({ uris, parkedTag }) =>
     ownPaths(families, uris).flatMap((path) =>
@@ -106,8 +106,9 @@ function namedPaths(families: FamilyRegistry, record: BindingRecord): string[] {
 }
 
 /**
- * Runs `naming`, which finds places unnamed and then names them in a record: one at a time on the
- * machine, so that no two records come to name the same ones. @throws `instance.locked`
+ * Runs `naming`, which checks that paths are unnamed and then names them in a record. Only one runs
+ * at a time on the machine, so that no two records name the same paths.
+ * @throws `instance.locked`
  */
 export async function namingAlone<T>(
   files: FileLayer,

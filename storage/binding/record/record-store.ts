@@ -4,9 +4,9 @@
  * old record or the new one (I8). A journal line whose revision no record reached describes a
  * change that a crash prevented, or that was refused after it had been prepared.
  *
- * Between the two the same bytes go to a copy (`binding.copy.json`), likewise. A record that the
- * disk has damaged is restored from it: the copy is what the record was, or the change that was
- * under way after it, as if the crash had come a moment later.
+ * Between the journal and the record, the same bytes are written to a copy (`binding.copy.json`) in
+ * the same way. A damaged record is restored from the copy. The copy holds either that record or
+ * the change that was in progress after it, as if the crash had come a moment later.
  */
 import { assert, fail, hasCode } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
@@ -26,7 +26,7 @@ import { withPresentPlaces } from './legacy-paths.ts';
 import { lockPatiently } from './lock-with-timeout.ts';
 import { replicaDirectory, type ReplicaDirectory } from './replica-directory.ts';
 
-/** A record is some kilobytes; beyond this it is not ours. */
+/** A record is a few kilobytes. A file larger than this is not a record. */
 const maxRecordBytes = 4 * 1024 * 1024;
 
 /** What an audit line says besides the record's new counters. */
@@ -41,9 +41,9 @@ export interface RecordChange {
   readonly audit: AuditNote;
 }
 
-/** A change that waits for its moment: see {@link RecordStore.prepare}. */
+/** A change that is prepared but not yet committed. See {@link RecordStore.prepare}. */
 export interface PreparedRecord {
-  /** What {@link RecordStore.take} makes the record. */
+  /** The record that {@link RecordStore.take} commits. */
   readonly record: BindingRecord;
   /** The file's bytes that it was made from. */
   readonly before: Buffer;
@@ -54,8 +54,8 @@ export interface LockedRecord {
   readonly record: BindingRecord | null;
   readonly write: (change: RecordChange) => Promise<BindingRecord>;
   /**
-   * Makes durable what was read, its copy too, for an answer without a write. The process that
-   * wrote it may have been killed between the rename and the sync of the directory.
+   * Makes the record that was read and its copy durable, for a response that involves no write. The
+   * process that wrote it may have been killed between the rename and the sync of the directory.
    */
   readonly confirm: () => Promise<void>;
 }
@@ -64,7 +64,7 @@ export interface RecordStoreOptions {
   readonly files: FileLayer;
   readonly stateDir: string;
   readonly replica: ReplicaName;
-  /** Wall clock for audit lines only; no decision rests on it. */
+  /** Wall clock for audit lines only; no decision depends on it. */
   readonly now: () => Date;
 }
 
@@ -94,10 +94,10 @@ export class RecordStore {
   }
 
   /**
-   * Writes a record that cannot be read, or is gone, anew from its copy. Answers `sound`, and
-   * changes nothing, where it can be read.
-   * @throws `record.corrupt` when the copy is damaged, missing, or not of the journal's end;
-   *   `data.corrupt` when the journal is damaged; `format.newer`; `instance.locked`
+   * Restores an unreadable or missing record from its copy. Returns `sound`, and changes nothing,
+   * if the record is readable.
+   * @throws `record.corrupt` when the copy is damaged, missing, or does not match the journal's
+   *   end; `data.corrupt` when the journal is damaged; `format.newer`; `instance.locked`
    */
   async repair(by: string): Promise<'repaired' | 'sound'> {
     const lock = await this.#lock();
@@ -112,7 +112,7 @@ export class RecordStore {
     }
   }
 
-  /** What is wrong with the record; null for one that can be read, or that never was. */
+  /** The record's damage; null if it is readable, or never existed. */
   async #damage(): Promise<string | null> {
     try {
       if ((await this.read()) !== null) return null;
@@ -123,7 +123,10 @@ export class RecordStore {
     }
   }
 
-  /** The copy, of the journal's last revision or, where a crash came between, of the one before. */
+  /**
+   * The copy, which must have the journal's last revision or, after a crash in between, the
+   * previous one.
+   */
   async #readCopy(): Promise<BindingRecord> {
     const { journal, recordCopy } = this.directory;
     await verifyJournal(this.files, journal);
@@ -153,7 +156,7 @@ export class RecordStore {
   }
 
   async #parse(path: string, bytes: Buffer): Promise<BindingRecord> {
-    // zod takes a tenth of a second to load: an offline command mostly finds no record.
+    // zod takes a tenth of a second to load, and an offline command usually finds no record.
     const { bindingRecordSchema } = await import('../../../schemas/binding-record.ts');
     const json = this.#parseJson(path, bytes);
     refuseNewerFormat(path, json, bindingRecordSchema.shape.format.value);
@@ -192,9 +195,9 @@ export class RecordStore {
   }
 
   /**
-   * Does everything of a change but the change: its audit line is durable when it resolves, and the
-   * record's next bytes lie beside it, so that {@link take} is short. Nothing is held until then.
-   * One at a time for each replica, by the holder of its lock.
+   * Prepares a change without committing it. When this resolves, the audit line is durable and the
+   * next record is stored beside the current one, so that {@link take} is quick. No lock is held in
+   * between. Only the holder of the replica's lock may call this, one change at a time.
    * @throws `instance.locked`, what `change` throws
    */
   async prepare(change: (record: BindingRecord | null) => RecordChange): Promise<PreparedRecord> {
@@ -214,15 +217,15 @@ export class RecordStore {
   }
 
   /**
-   * Makes what was prepared the record, durably: two renames and a sync.
-   * @returns false, with nothing changed, when the record is not what it was made from any more
+   * Durably commits the prepared record, with two renames and a sync.
+   * @returns false, with nothing changed, if the record has changed since it was prepared
    */
   async take({ before }: PreparedRecord): Promise<boolean> {
     const lock = await this.#lockMade();
     try {
       const present = await this.#bytes(this.directory.record);
       if (!before.equals(present ?? Buffer.alloc(0))) return false;
-      // Whichever a crash keeps: see #confirm.
+      // A crash may keep either rename. See #confirm.
       const renames = this.#both().map((path) => this.files.rename(prepared(path), path));
       // Both have ended before the lock is released, also if one fails.
       await Promise.allSettled(renames);
@@ -235,7 +238,7 @@ export class RecordStore {
   }
 
   /**
-   * The replica has no record any more; its journal stays. Durable when resolved. Only after
+   * Removes the replica's record, but not its journal. Durable when resolved. Call this only after
    * everything that the record names is gone.
    */
   async remove(): Promise<void> {
@@ -256,7 +259,10 @@ export class RecordStore {
     return [this.directory.recordCopy, this.directory.record];
   }
 
-  /** Of two renames before one sync a crash may keep the record's alone: then the copy is older. */
+  /**
+   * After two renames and one sync, a crash may keep only the record's rename. The copy is then
+   * older.
+   */
   async #confirm(): Promise<void> {
     const { record, recordCopy, root } = this.directory;
     const [bytes, copied] = [await this.#bytes(record), await this.#bytes(recordCopy)];

@@ -6,14 +6,14 @@ import type { ReplicaName } from '../../../core/ids.ts';
 export interface ReplicaDirectory {
   readonly root: string;
   readonly record: string;
-  /** The record's next state, written before it: what a damaged record is restored from. */
+  /** The record's next state, written before the record. A damaged record is restored from it. */
   readonly recordCopy: string;
   readonly journal: string;
   /** Held by the process that writes to the replica's instances. */
   readonly lock: string;
-  /** Who has the replica: its storage host or its process (holder-file.ts). */
+  /** The replica's owner: its storage host or its process (holder-file.ts). */
   readonly holder: string;
-  /** Of client sessions: raised by each opening (CUT-3). */
+  /** The epoch of client sessions, which each opening raises (CUT-3). */
   readonly epoch: string;
   /** Up to where everything was acknowledged (DUAL-5). */
   readonly watermark: string;
@@ -21,7 +21,7 @@ export interface ReplicaDirectory {
   readonly recordLock: string;
   /** Held by `quorumshift recover` as long as it runs. */
   readonly recoveryLock: string;
-  /** Pause and rate limit for bulk work; advisory, read again and again by what is running. */
+  /** Pause and rate limit for bulk work; advisory, polled by running work. */
   readonly control: string;
   /** Process groups of hooks. */
   readonly hooks: string;

@@ -1,4 +1,7 @@
-/** Opens a local instance: for reading, as braft sees it and without a trace; or for writing. */
+/**
+ * Opens a local instance: either for reading, as braft sees it and without leaving a trace, or for
+ * writing.
+ */
 import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
@@ -51,10 +54,10 @@ export function metaAddress(options: OpenLocalOptions): MetaAddress {
   return { files, places, groupId: uris.groupId };
 }
 
-/** Of the instances that are open for reading: two of them can be compared faster. */
+/** The logs of instances that are open for reading. Two of them can be compared faster. */
 const readableLogs = new WeakMap<Instance, ReadableLog>();
 
-/** Changes not one byte, and reads also what braft reads with a warning. */
+/** Changes no byte. Also reads what braft would read with a warning. */
 export async function openReadOnly(
   options: OpenLocalOptions & { readonly defersClosed: boolean },
 ): Promise<Instance> {
@@ -79,7 +82,8 @@ export async function openReadOnly(
     snapshots: snapshots.storage,
     close: options.release,
   };
-  // Compacted to nothing is used too: an index other than the first one says so.
+  // A log that was compacted to nothing also counts as used, which an index other than the first
+  // shows.
   const isUsed = log.lastIndex >= log.firstIndex || log.firstIndex > 1n || snapshots.isPresent;
   const forgottenVote =
     isUsed && meta.stable === null
@@ -126,7 +130,7 @@ function stateOf(
 }
 
 /**
- * Closed segments are taken by their names. Null where a LevelDB has the metadata, which is locked.
+ * Closed segments are judged by their names. Null if the metadata is in a LevelDB, which is locked.
  * @throws `data.corrupt`
  */
 export async function stateOnDisk(
@@ -150,7 +154,7 @@ export async function logRange(files: FileLayer, directory: string) {
   return { firstIndex, lastIndex };
 }
 
-/** A log directory without log_meta, where nothing else lies either, is no instance. */
+/** A log directory without log_meta, and with nothing else either, is not an instance. */
 async function requireSomething({ files, places, uris }: OpenLocalOptions): Promise<void> {
   if ((await occupiedPlaces(files, places, uris.groupId)) !== null) return;
   throw fail('instance.missing', { instance: uris.log, actual: 'its directories are empty' });
@@ -181,7 +185,7 @@ async function readOnlySnapshots({ files, places }: OpenLocalOptions) {
   return { storage, current: current?.meta ?? null, warnings, unlisted, isPresent };
 }
 
-/** The instance must be there; repairs what a crash left, durably, once nothing is refused. */
+/** The instance must exist. Once all checks have passed, durably repairs what a crash left. */
 export async function openForWriting(options: OpenLocalOptions): Promise<Instance> {
   const { files, places } = options;
   await checkMetaDirectories(options);
@@ -190,7 +194,7 @@ export async function openForWriting(options: OpenLocalOptions): Promise<Instanc
   requireWritable(loaded, places.log);
   const snapshots = places.snapshot === null ? null : await findSnapshots(files, places.snapshot);
   if (places.snapshot !== null && snapshots !== null) requireVisible(places.snapshot, snapshots);
-  // Read before the log is repaired: of what is refused every byte stays.
+  // Read this before the log is repaired, so that a refused instance stays unchanged.
   const intent = await readIntent(files, places.log);
   if (places.meta.database !== null) await makeDirectories(files, places.meta.database);
   const meta = await MetaStore.open(metaAddress(options));
@@ -221,7 +225,7 @@ export async function openForWriting(options: OpenLocalOptions): Promise<Instanc
 /**
  * A node saves a term above the first before it uses it. So the metadata was lost, and the vote
  * too.
- * @param state.term of the snapshot
+ * @param state.term the snapshot's term
  */
 async function refuseForgottenVote(
   { files, places }: OpenLocalOptions,
@@ -257,7 +261,7 @@ async function repairedLog(
   const log = new LogWriter({ files, directory, maxSegmentBytes }, loaded);
   await log.repair(loaded.repairs);
   const newest = log.segments.at(-1);
-  // Whoever has it checked ahead takes it from a process whose last write has succeeded.
+  // A caller that checked ahead takes over from a process whose last write has succeeded.
   if (newest?.open && options.checked !== undefined) await syncFile(files, newest.path);
   else if (newest?.open) await rewriteFile(files, newest.path);
   if (intent !== null) await log.complete(intent);

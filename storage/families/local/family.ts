@@ -1,6 +1,6 @@
 /**
  * The `local` family: braft's on-disk format, as braft (baidu/braft, master of October 2024) writes
- * and reads it. Files of our own lie beside braft's under names that braft ignores.
+ * and reads it. Quorumshift's own files are stored beside braft's, under names that braft ignores.
  */
 import { join } from 'node:path';
 
@@ -55,7 +55,7 @@ const familyName = 'local';
 
 export const localLimits: FamilyLimits = {
   minIndex: 1n,
-  // The empty log behind the last one still needs an int64.
+  // The empty log after the last entry still needs an int64 index.
   maxIndex: 2n ** 63n - 2n,
   // A length is 32-bit; one Buffer holds an entry, and batches have 32-bit offsets.
   maxPayloadBytes: 2 ** 30,
@@ -127,7 +127,7 @@ async function newerSnapshot(
   return name === undefined ? null : join(directory, name);
 }
 
-/** The group's key of a LevelDB that groups share; the other groups' stay. */
+/** Removes the group's key from a shared LevelDB. The other groups' keys stay. */
 async function withdrawMeta(uris: InstanceUris, { files }: OpenContext): Promise<void> {
   const { database } = localPlaces(uris).meta;
   const { groupId } = uris;
@@ -141,7 +141,7 @@ async function withdrawMeta(uris: InstanceUris, { files }: OpenContext): Promise
   }
 }
 
-/** braft's form for the time in which metadata moves from one store to the other. */
+/** braft uses this form while metadata moves from one store to the other. */
 function mixedProblem(places: LocalPlaces): string | null {
   return places.meta.kind === 'mixed' ? `${mixedScheme} is read-only` : null;
 }
@@ -217,8 +217,8 @@ async function holding<Held>(
 }
 
 /**
- * braft takes no locks, but it keeps every segment open for writing: one that it writes counts as
- * locked.
+ * braft takes no locks, but it keeps every segment open for writing. An instance that it writes
+ * therefore counts as locked.
  * @throws `instance.locked`
  */
 async function refuseWriter(

@@ -1,4 +1,4 @@
-/** What lies at the places of an instance, before anything is opened. */
+/** Inspects an instance's directories before anything is opened. */
 import { join } from 'node:path';
 
 import { fail, hasCode } from '../../../core/errors.ts';
@@ -13,10 +13,10 @@ import { logMetaName } from './format/segment-name.ts';
 import { readMergedMeta } from './metadata/merged-meta.ts';
 import { raftMetaName, type LocalPlaces } from './paths.ts';
 
-/** Left over when making an instance or a staging place was interrupted before it was one. */
+/** Files left by an interrupted creation of an instance or a staging directory. */
 const meaningless = new Set([`${stagingMarkerName}.tmp`, `${logMetaName}.tmp`]);
 
-/** As `stat`, of what a symbolic link leads to; rejects with ENOENT where that is nothing. */
+/** As `stat`, but follows symbolic links. Rejects with ENOENT for a dangling link. */
 export async function followedStat(files: FileLayer, path: string): Promise<FileStat | null> {
   const stat = await files.stat(path);
   return stat?.kind === 'other' ? files.stat(await files.realPath(path)) : stat;
@@ -24,7 +24,7 @@ export async function followedStat(files: FileLayer, path: string): Promise<File
 
 /**
  * Whether the directory is there.
- * @throws `instance.fenced`; `data.corrupt` when something else is: braft refuses it
+ * @throws `instance.fenced`; `data.corrupt` if something else is, which braft refuses
  */
 export async function isDirectory(files: FileLayer, path: string): Promise<boolean> {
   const stat = await followedStat(files, path);
@@ -70,7 +70,7 @@ async function isUnused(
   }
 }
 
-/** Removes the files of places that {@link occupiedPlaces} finds empty. */
+/** Removes the files of directories that {@link occupiedPlaces} finds empty. */
 export async function clearPlaces(files: FileLayer, places: LocalPlaces): Promise<void> {
   for (const path of [places.log, places.meta.directory, places.snapshot]) {
     if (path === null || (await files.stat(path))?.kind !== 'directory') continue;
@@ -80,8 +80,8 @@ export async function clearPlaces(files: FileLayer, places: LocalPlaces): Promis
 }
 
 /**
- * In words; null when every place is absent, an empty directory, or reserved by a fence, and where
- * braft was merely opened.
+ * Describes what is there. Null if every path is absent, an empty directory or reserved by a fence,
+ * or if braft was merely opened there.
  */
 export async function occupiedPlaces(
   files: FileLayer,

@@ -1,8 +1,8 @@
 /**
- * The staging life of a local instance. While the marker lies in the log directory it is none, for
- * us; until `log_meta` is there, written last, it is an empty log for braft, too. Segments are as
- * braft would have rolled them, all closed at the end: an image at rest is then length-checked by
- * name.
+ * The staging of a local instance. While the marker is in the log directory, Quorumshift does not
+ * treat it as an instance. Until `log_meta` exists, which is written last, braft sees an empty log.
+ * Segments are as braft would have rolled them, and all are closed at the end, so that their names
+ * allow a length check.
  */
 import { join } from 'node:path';
 
@@ -68,13 +68,13 @@ export class LocalStaging implements StagingInstance {
     this.progress = progress;
   }
 
-  /** The place is locked and its marker is there. Cuts back to the checkpoint. */
+  /** The directory is locked and has its marker. Truncates it to the checkpoint. */
   static async resume(
     options: OpenLocalOptions,
     progress: StagingProgress | null,
   ): Promise<LocalStaging> {
     const { files, places, maxSegmentBytes } = options;
-    // Left by a publish that did not end: with it braft would take what follows for a whole log.
+    // Left by an unfinished publish. With it, braft would treat what follows as a complete log.
     await removeTree(files, join(places.log, logMetaName));
     if (progress === null) await forgetAll(options);
     const log = new StagedLog({ files, directory: places.log, maxSegmentBytes });
@@ -167,7 +167,7 @@ export class LocalStaging implements StagingInstance {
     await writeProtobufFile(files, join(places.log, logMetaName), message);
     await removeTree(files, join(places.log, stagedMetaName));
     await removeStagingMarker(files, places.log);
-    // Last: as long as the marker lies there, a resumed import takes log_meta away again.
+    // Last, because as long as the marker exists, a resumed import removes log_meta again.
     if (places.meta.database !== null) await removeTree(files, join(places.log, claimName));
     await this.close();
   }
@@ -191,7 +191,7 @@ export class LocalStaging implements StagingInstance {
 }
 
 async function readMeta(files: FileLayer, path: string): Promise<RaftMeta | null> {
-  // Of the shape that writeMeta wrote: its checksum is right.
+  // It has the shape that writeMeta wrote, because its checksum is correct.
   const json = (await readSealed(files, path, stagedMetaFormat)) as MetaJson | null;
   return json && metaFromJson(json);
 }
@@ -200,7 +200,7 @@ function writeMeta(files: FileLayer, path: string, meta: RaftMeta): Promise<void
   return writeSealed(files, path, { format: stagedMetaFormat, value: metaToJson(meta) });
 }
 
-/** Whether the group's key in a shared LevelDB is what a publish at these places has written. */
+/** Whether the group's key in a shared LevelDB is what a publish at these paths has written. */
 export async function hasPublishedMeta(address: MetaAddress): Promise<boolean> {
   const { files, places } = address;
   if (places.meta.database === null) return false;
@@ -212,7 +212,7 @@ export async function hasPublishedMeta(address: MetaAddress): Promise<boolean> {
     const { stable } = await loadMeta(address, null);
     return stable !== null && isStoredAs(claimed, stable);
   } catch (error) {
-    // What is damaged shows nothing, and must not keep the place from being discarded.
+    // A damaged file proves nothing, and must not prevent discarding the directory.
     if (hasCode(error, 'data.corrupt') || hasCode(error, 'meta.conflict')) return false;
     throw error;
   }

@@ -1,6 +1,6 @@
 /**
  * Makes durable what another process wrote and may not have synced: braft syncs neither directories
- * nor a snapshot's files. What an opening for writing has read is relied on from then on.
+ * nor a snapshot's files. An opening for writing relies on what it has read.
  */
 import { join } from 'node:path';
 
@@ -10,7 +10,7 @@ import type { FileLayer } from '../../files/file-layer.ts';
 const rewriteBytes = 1024 * 1024;
 
 /**
- * Makes the file durable also after a sync of it has failed: Linux then counts its pages as clean,
+ * Makes the file durable even after a sync of it has failed. Linux then counts its pages as clean,
  * so that they are read back from memory but are written by no later sync. The same bytes are
  * written again; a crash meanwhile changes nothing.
  */

@@ -67,7 +67,7 @@ function clip(batches: readonly EntryBatch[], from: bigint, to: bigint): EntryBa
   return batches.flatMap((batch) => clipBatch(batch, { from, to }) ?? []);
 }
 
-/** A copy of the batch, because the caller may use its buffer again. */
+/** A copy of the batch, because the caller may reuse its buffer. */
 export function ownCopy(batch: EntryBatch): EntryBatch {
   const base = offsetAt(batch, 0);
   const offsets = batch.offsets.map((offset) => offset - base);

@@ -1,6 +1,7 @@
 /**
  * `memory://name`: instances in a process-wide map, for tests and as the model of the others. It
- * has no place on any file system; a name is empty until something creates or publishes it (FAM-8).
+ * has no location on any file system; a name is empty until something creates or publishes it
+ * (FAM-8).
  */
 import { fail } from '../../../core/errors.ts';
 import type {
@@ -25,7 +26,7 @@ interface Cell {
   checkpoint: MemoryCheckpoint | null;
   /** Snapshots that outlive an opening, unpublished. */
   readonly tagged: TaggedSnapshots;
-  /** -1: held exclusively; else the number of readers. */
+  /** -1 if held exclusively; otherwise the number of readers. */
   holders: number;
 }
 
@@ -159,7 +160,7 @@ export const memoryFamily: Family = {
   open,
   stage,
   occupied: async (uris) => describe(cells.get(nameOf(uris))),
-  // The map is the only place there is, and shared by all.
+  // The map is the only location, and all instances share it.
   withdraw: async (uris) => {
     cells.delete(nameOf(uris));
   },

@@ -28,12 +28,12 @@ export interface MemorySnapshot {
   readonly content: ReadonlyMap<string, Buffer>;
 }
 
-/** Those of an instance that are prepared under a tag. */
+/** An instance's snapshots that are prepared under a tag. */
 export type TaggedSnapshots = Map<string, MemorySnapshot>;
 
 class PreparedInMemory implements FoundSnapshot {
   readonly snapshot: MemorySnapshot;
-  /** Empty: of this object alone. */
+  /** Empty for a snapshot that exists only in this object. */
   readonly tag: string;
   readonly #tagged: TaggedSnapshots;
 

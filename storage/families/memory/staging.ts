@@ -1,5 +1,5 @@
 /**
- * The staging life of a memory instance: a draft beside the last checkpoint, published by one
+ * The staging of a memory instance: a draft beside the last checkpoint, published by one
  * assignment.
  */
 import { assert, fail } from '../../../core/errors.ts';

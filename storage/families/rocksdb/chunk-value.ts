@@ -3,11 +3,12 @@
  * canonical entries back to back, or the same in LZ4. Until format 2 the checksum was left out, and
  * such values are still read.
  *
- * RocksDB has checksums of its own, but reads on past a wrong one in a scan: its binding fixes
+ * RocksDB has checksums of its own, but ignores a wrong one in a scan, because its binding fixes
  * `verify_checksums=false` for iterators.
  *
- * An import compresses its chunks before it gives them over, or takes them as an image had them:
- * RocksDB makes and checks checksums of every byte several times, and writes it twice.
+ * An import compresses its chunks before it passes them to RocksDB, or keeps an image's
+ * compression, because RocksDB makes and checks checksums of every byte several times, and writes
+ * it twice.
  */
 
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
@@ -22,13 +23,13 @@ const headBytes = 5;
 /** Larger chunks, of one entry each, stay as they are: compressing takes as much memory again. */
 const maxPackedBytes = 1024 * 1024;
 
-/** Holds the values of one write: at most 1 MiB of entries, one larger entry aside. */
+/** Holds the values of one write: at most 1 MiB of entries, except for a single larger entry. */
 const slotBytes = 1024 * 1024 + 64 * 1024;
-/** Writes that are being made at a time. */
+/** How many writes are being built at a time. */
 const maxIdle = 2;
 
 export interface ChunkValue {
-  /** Of the chunk. */
+  /** The chunk's first index. */
   readonly firstIndex: bigint;
   readonly piece: number;
   readonly value: Buffer;
@@ -55,7 +56,7 @@ export function plainValue({ firstIndex, piece, bytes }: NewChunk): ChunkValue {
   return { firstIndex, piece, value: sealed(value) };
 }
 
-/** Its checksum is still to be made, by {@link sealed}: the content may be compressed before. */
+/** Its checksum is added later, by {@link sealed}, because the content may be compressed first. */
 function writeValue(target: Buffer, kind: number, content: Buffer): Buffer {
   target.writeUInt8(kind, 0);
   content.copy(target, headBytes);
@@ -70,11 +71,11 @@ function sealed(value: Buffer): Buffer {
 /** The values of one write of an import. */
 export interface WrittenValues {
   readonly made: Promise<ChunkValue[]>;
-  /** They have been handed over: their memory is used again. */
+  /** The values have been handed over, so their memory is reused. */
   readonly release: () => void;
 }
 
-/** Makes values in memory that is used again: fresh buffers would cost page faults. */
+/** Builds values in reused memory, because fresh buffers would cost page faults. */
 export class BulkValues {
   readonly #idle: Buffer[] = [];
 
@@ -101,9 +102,7 @@ export class BulkValues {
   }
 }
 
-/**
- * With their checksums; those that are plain, compressed: what one says holds for its neighbours.
- */
+/** Adds the checksums, and compresses the plain values. One sample decides for its neighbours. */
 async function packed(values: ChunkValue[]): Promise<ChunkValue[]> {
   const tried = values[values.length >>> 1]?.value;
   const gains = tried?.[0] === ValueKind.PLAIN && isCompressible(tried.subarray(headBytes));

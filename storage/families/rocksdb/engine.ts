@@ -1,23 +1,24 @@
 /**
  * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that calls the
  * package. It runs on every Node since 20 and reads Snappy, in which the tables of live replicas
- * are compressed: of the newer bindings, those that run on Node 20 cannot.
+ * are compressed. The newer bindings that run on Node 20 cannot read it.
  *
  *     "R" <name>                          record
  *     "e" <first index, u64 big-endian>   chunk (chunk-value.ts)
  *     the same and <u32 big-endian>       piece of a large entry, after its chunk
  *
- * Records sort before chunks and are not written during an import: then each new table file begins
- * after the one before, and RocksDB moves files down its levels instead of merging them.
+ * Records sort before chunks and are not written during an import. Each new table file then begins
+ * after the previous one, and RocksDB moves files down its levels instead of merging them.
  *
- * A write is one WriteBatch. Durable means `sync`, which also makes every earlier batch durable:
- * they lie before it in the same write-ahead log. A new log begins once 8 MiB are in memory. Then
- * RocksDB syncs what it writes there, but only the first log of an opening by its name: of the
- * others the names are synced here.
+ * A write is one WriteBatch. Durable means `sync`, which also makes every earlier batch durable,
+ * because they precede it in the same write-ahead log. A new log begins once 8 MiB are in memory.
+ * RocksDB syncs what it writes there, but syncs the name only of an opening's first log. The other
+ * logs' names are synced here.
  *
- * RocksDB checks its checksums for a single key, and when it merges tables; not in a scan, which
- * the binding forbids, and of its logs it drops what follows a wrong one. So chunks have checksums
- * of their own, and the logs are walked before it opens them (write-ahead-log.ts).
+ * RocksDB checks its checksums for a single key, and when it merges tables, but not in a scan,
+ * where the binding turns that off. In its logs, it drops everything after a wrong checksum. So
+ * chunks have checksums of their own, and the logs are walked before it opens them
+ * (write-ahead-log.ts).
  */
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -49,8 +50,9 @@ const recordTag = 'R'.charCodeAt(0);
 /** Blocks of 64 KiB: a chunk is one or two of them, and compresses better than in 4 KiB. */
 const blockBytes = 64 * 1024;
 /**
- * Two of them may be in memory. Against 4 MiB half the table files and syncs, and a tenth less
- * processor time for an import that does not compress; larger ones only use more memory.
+ * Two of them may be in memory. Compared with 4 MiB, this gives half the table files and syncs, and
+ * a tenth less processor time for an import that does not compress; larger ones only use more
+ * memory.
  */
 const writeBufferBytes = 8 * 1024 * 1024;
 const cacheBytes = 8 * 1024 * 1024;
@@ -60,13 +62,16 @@ const cacheBytes = 8 * 1024 * 1024;
  */
 const maxOpenFiles = 64;
 
-/** Changes whenever a new log has begun, and a few times besides; half a microsecond to ask for. */
+/**
+ * Changes whenever a new log has begun, and a few times besides. Reading it takes half a
+ * microsecond.
+ */
 const versionProperty = 'rocksdb.current-super-version-number';
 
 /**
- * After a write that found the disk full RocksDB recovers by itself as soon as there is room.
- * Closed in the middle of that, it waits for ever (seen once in ten closes): it gets this time
- * first.
+ * After a write has found the disk full, RocksDB recovers by itself as soon as there is room. If it
+ * is closed during that recovery, it can hang forever (about one close in ten), so it gets this
+ * time first.
  */
 const recoveryMs = 1000;
 /** A close takes milliseconds, or a flush of 8 MiB; beyond this it hangs. */
@@ -101,7 +106,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
   if (present) await restoreManifest(options.path);
-  // Of an import nothing counts that is not durable by its checkpoint: it may have holes.
+  // An import may have holes, because only what its checkpoint made durable counts.
   if (!create && !options.bulk) await requireIntactLogs(options.path);
   const manifest = present ? await namedManifest(options.path) : null;
   const readOnly = options.mode === 'read-only';
@@ -113,7 +118,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
         createIfMissing: create,
         errorIfExists: create,
         readOnly,
-        // Of what an import compresses, a second compression would find nothing.
+        // A second compression would gain nothing on what an import has compressed.
         compression: !options.bulk,
         blockSize: blockBytes,
         writeBufferSize: writeBufferBytes,
@@ -126,7 +131,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   try {
     await opened;
   } catch (error) {
-    // Where the disk does not take this either, the next opening tries.
+    // If the disk refuses this too, the next opening tries again.
     if (manifest !== null) await restoreManifest(options.path, manifest).catch(() => {});
     await release();
     throw error;
@@ -168,7 +173,7 @@ class RocksDbStore implements ChunkStore {
   readonly #values = new BulkValues();
   #closed: Promise<void> | null = null;
   #foundFull = false;
-  /** A close ends all of them, and the package never answers a second end. */
+  /** A close ends all of them, and the package hangs if one is ended twice. */
   #hasEndedIterators = false;
 
   constructor(db: RocksDb, { path, release }: { path: string; release: () => Promise<void> }) {
@@ -186,7 +191,7 @@ class RocksDbStore implements ChunkStore {
     return records;
   }
 
-  /** Unlike a scan it checks RocksDB's checksums: never one that was overwritten. */
+  /** Unlike a scan, this checks RocksDB's checksums, so it never returns an overwritten value. */
   #record(name: string): Promise<Buffer | null> {
     return new Promise((resolve, reject) => {
       this.#db.get(recordKey(name), { asBuffer: true }, (error, value) => {
@@ -223,7 +228,7 @@ class RocksDbStore implements ChunkStore {
     if (write.durable) await this.#nameLog();
   }
 
-  /** After a sync: it counts only where a later opening finds the log that it was of. */
+  /** Runs after a sync, which counts only if a later opening can find the synced log. */
   async #nameLog(): Promise<void> {
     const version = this.#db.getProperty(versionProperty);
     if (version === this.#namedVersion) return;
@@ -242,7 +247,7 @@ class RocksDbStore implements ChunkStore {
     return [];
   }
 
-  /** Its bytes are copied at once. Freed with the write, where a chained batch waits for V8. */
+  /** Its bytes are copied at once, and freed with the write. A chained batch would wait for V8. */
   async #commit(operations: readonly BatchOperation[], options: { sync: boolean }): Promise<void> {
     const error = await new Promise<Error | null | undefined>((resolve) => {
       this.#db.batch(operations, options, resolve);
@@ -257,7 +262,7 @@ class RocksDbStore implements ChunkStore {
   async chunkAt(index: bigint): Promise<bigint | null> {
     const range = { gte: chunkKey(0n), lte: chunkKey(index), reverse: true, values: false };
     for await (const [key] of this.#scan(range)) {
-      // Pieces that a crash has left may lie within a chunk.
+      // Pieces that a crash has left may be within a chunk.
       if (key.length === chunkKeyBytes) return key.readBigUInt64BE(1);
     }
     return null;
@@ -288,7 +293,7 @@ class RocksDbStore implements ChunkStore {
         groupBytes += chunk.bytes.length;
       }
     } catch (error) {
-      // What lies before a damaged row can still be read.
+      // The rows before a damaged row can still be read.
       yield group;
       throw error;
     }
@@ -353,7 +358,7 @@ class RocksDbStore implements ChunkStore {
     for await (const page of this.#pages(options)) yield* page;
   }
 
-  /** Ends the native iterator whatever happens: the database cannot close before. */
+  /** Ends the native iterator whatever happens, because the database cannot close until then. */
   async *#pages(options: IteratorOptions): AsyncGenerator<Row[]> {
     const iterator = this.#db.iterator(options);
     try {

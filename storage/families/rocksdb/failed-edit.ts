@@ -1,8 +1,8 @@
 /**
- * A MANIFEST that ends with an edit of which a full disk took a part. RocksDB writes the edit again
- * behind that part when it closes the file, and later cannot read it. It has not acted on the edit
+ * A MANIFEST that ends with an edit that a full disk cut short. RocksDB writes the edit again after
+ * that part when it closes the file, and later cannot read it. It has not acted on the edit
  * (`ProcessManifestWrites` in db/version_set.cc), so every file that the edits before it name is
- * still there: without that end the database is whole.
+ * still there. Without that tail, the database is intact.
  */
 import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { walkLog } from './record-log.ts';
 export interface DatabaseFiles {
   /** What RocksDB is to open. */
   readonly directory: string;
-  /** After it was closed. */
+  /** Call this after the database is closed. */
   readonly release: () => Promise<void>;
 }
 

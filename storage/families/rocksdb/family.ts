@@ -11,6 +11,6 @@ export const rocksdbFamily: Family = engineFamily({
   listingVersion: '5',
   // A value goes through one Buffer and one WriteBatch, whose lengths are 32-bit.
   limits: { ...engineLimits, maxPayloadBytes: 2 ** 30 },
-  // Loaded when one is opened, so commands on other families begin sooner.
+  // Loaded when an instance is opened, so commands on other families start faster.
   openStore: async (options) => (await import('./engine.ts')).openRocksDbStore(options),
 });

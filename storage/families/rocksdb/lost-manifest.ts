@@ -2,7 +2,7 @@
  * RocksDB begins new MANIFESTs at each opening and names each in CURRENT. When syncing the
  * directory fails right after, version 6.17 removes the new one, though CURRENT names it by then.
  * Nothing is lost, but the database does not open again. The MANIFEST before the opening is still
- * there, with all that it names, for an opening deletes only once it has succeeded.
+ * there, with all that it names, because an opening deletes only once it has succeeded.
  */
 import { join } from 'node:path';
 

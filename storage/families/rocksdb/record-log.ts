@@ -7,13 +7,13 @@
  *
  * What is written in one call is one record, or fragments of it in one block after another. RocksDB
  * syncs each before it writes the next, so a crash leaves at most the last one damaged. RocksDB
- * takes every damage for that and drops what follows. Here it is examined: an intact record behind
- * shows that the damaged one had been acknowledged, and so does a single flipped bit, which no
- * crash leaves.
+ * assumes that for any damage, and drops what follows. This module examines the damage. A later
+ * intact record shows that the damaged one had been acknowledged, and so does a single flipped bit,
+ * which no crash leaves.
  *
- * One intact record proves nothing: after a write of which a full disk took a part, RocksDB writes
- * the same again behind that part, when it is closed or finds room. Both then begin with the same
- * bytes, checksum and sequence number among them, as no two records do.
+ * One intact record proves nothing. If a full disk cut a write short, RocksDB repeats the write
+ * after that part, when it is closed or finds room. Both then begin with the same bytes, checksum
+ * and sequence number among them, which no two different records do.
  */
 import { basename } from 'node:path';
 
@@ -33,7 +33,7 @@ const first = 2;
 const middle = 3;
 const last = 4;
 const wholeOrFirst = new Set([whole, first]);
-/** Say how the log is written: compression, sizes of timestamps, the log before. */
+/** These records describe the log itself: compression, timestamp sizes, the previous log. */
 const aboutLog = new Set([9, 10, 130]);
 /** In a recycled log types have numbers of their own. */
 const recycledTypes = new Map([
@@ -58,9 +58,9 @@ interface LogRecord {
 export interface WalkedLog {
   /** Whether it has an intact record. */
   readonly hasRecords: boolean;
-  /** Where its end is torn; null: it is whole. */
+  /** The offset of its torn tail; null if it is intact. */
   readonly tornAt: number | null;
-  /** Where its last write begins, if that has failed and was made again; else null. */
+  /** Where its last write begins, if that has failed and was repeated; otherwise null. */
   readonly failedAt: number | null;
 }
 
@@ -111,7 +111,7 @@ async function readBlock(file: FileHandle, position: number): Promise<Buffer> {
   return block.subarray(0, filled);
 }
 
-/** What may be the same write twice: a part of it, and `bytes` at `at` that are intact. */
+/** A possibly repeated write: a partial one, and intact `bytes` at `at`. */
 interface RepeatedWrite {
   readonly tornAt: number;
   readonly at: number;
@@ -126,7 +126,7 @@ class LogWalk {
   #open: { readonly at: number; head: Buffer } | null = null;
   #hasRecords = false;
   #tornAt: number | null = null;
-  /** The one intact record behind the torn one that is still to be compared with it. */
+  /** The one intact record after the torn one that is still to be compared with it. */
   repeated: RepeatedWrite | null = null;
 
   constructor(path: string, seen: (head: Buffer) => void) {
@@ -152,7 +152,7 @@ class LogWalk {
       if (isZero(block, at)) break;
       if (hasFlippedBit(block, at, this.#logNumber)) throw damagedLog(this.#path, position + at);
       this.#tornAt ??= position + at;
-      // Its length may be what is damaged: the next record can begin anywhere.
+      // Its length may be the damaged part, so the next record can begin anywhere.
       at += 1;
       while (block.length - at >= headerBytes && !recordAt(block, at, this.#logNumber)) at += 1;
     }
@@ -188,7 +188,7 @@ export function damagedLog(file: string, offset: number): Error {
   return fail('data.corrupt', { file, offset, reason });
 }
 
-/** Null where none lies whole. */
+/** Null if there is no complete record. */
 function recordAt(block: Buffer, at: number, logNumber: number): LogRecord | null {
   const stored = block[at + typeAt] as number;
   const plain = recycledTypes.get(stored);
@@ -199,7 +199,7 @@ function recordAt(block: Buffer, at: number, logNumber: number): LogRecord | nul
   const start = at + (plain === undefined ? headerBytes : recycledHeaderBytes);
   const end = start + block.readUInt16LE(at + 4);
   if (end > block.length) return null;
-  // What lay in a recycled log before is none of this one.
+  // Old data in a recycled log does not belong to this log.
   if (plain !== undefined && block.readUInt32LE(at + headerBytes) !== logNumber) return null;
   if (crc32c(block.subarray(at + typeAt, end)) !== checksumAt(block, at)) return null;
   return { type, payload: block.subarray(start, end), bytes: end - at, end };

@@ -11,7 +11,7 @@ const Tag = { DATABASE_ID: 8193, COMPARATOR: 1, LOG_NUMBER: 2 } as const;
 const logName = /^\d+\.log$/;
 
 /**
- * Walks the MANIFEST, and the write-ahead logs that it counts on.
+ * Walks the MANIFEST, and the write-ahead logs that it relies on.
  * @throws `data.corrupt` naming the file and where it is damaged
  */
 export async function requireIntactLogs(directory: string): Promise<void> {
@@ -26,7 +26,7 @@ export async function requireIntactLogs(directory: string): Promise<void> {
   const logs = names.filter((name) => logName.test(name));
   let torn: (() => Error) | null = null;
   for (const name of logs.toSorted((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))) {
-    // Of one that is in tables already, a crash may have left the file, and its torn end.
+    // A crash may have left a log whose data is already in tables, with a torn tail.
     if (BigInt(Number.parseInt(name, 10)) < firstLog) continue;
     const path = join(directory, name);
     const { hasRecords, tornAt } = await walkLog(path);
@@ -36,8 +36,8 @@ export async function requireIntactLogs(directory: string): Promise<void> {
 }
 
 /**
- * After a failed write: what the disk took of it must be there when RocksDB writes it again behind
- * that, or a power loss may leave a hole before an intact record (record-log.ts).
+ * Call this after a failed write. The partial write must be durable before RocksDB repeats it
+ * further on, or a power loss may leave a hole before an intact record (record-log.ts).
  */
 export async function syncLogs(directory: string): Promise<void> {
   const names = await nodeFileLayer.list(directory);

@@ -1,14 +1,14 @@
 /**
  * Calls into a database's thread (engine-worker.ts), answered in order. Starting a thread takes
- * longer than opening and closing a database, and a migration opens one again and again. So a
- * thread whose database is closed waits a moment for the next one.
+ * longer than opening and closing a database, and a migration opens one repeatedly. So a thread
+ * whose database is closed waits a moment for the next one.
  */
 import { Worker } from 'node:worker_threads';
 
 import { assert, fail } from '../../../core/errors.ts';
 import type { CallName, Calls, Reply } from './engine-messages.ts';
 
-/** One that waits keeps its memory. The two sides of a comparison are closed together. */
+/** An idle thread keeps its memory. The two sides of a comparison are closed together. */
 const mostIdle = 2;
 const idleMs = 5000;
 
@@ -55,8 +55,8 @@ export class DatabaseThread {
   }
 
   /**
-   * The database's files are closed when it resolves. Where the thread cannot show that, it is
-   * ended, which closes them.
+   * The database's files are closed when it resolves. If the thread cannot confirm that, it is
+   * terminated, which closes them.
    */
   async leave(own: Calls['forget']['argument']): Promise<void> {
     const isClosed = await this.call('forget', own).catch(() => false);

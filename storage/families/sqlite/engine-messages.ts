@@ -1,11 +1,11 @@
 /**
  * The messages between the main thread and the database's worker. Entry bytes go as one
- * ArrayBuffer, transferred and given back: cloning costs sixteen times as much.
+ * ArrayBuffer, transferred and given back, because cloning costs sixteen times as much.
  */
 
 /**
- * Chunks back to back in `buffer`: chunk i begins at index `firsts[i]` and has `sizes[i]` bytes. Of
- * a large entry it is the piece `pieces[i]`.
+ * Chunks back to back in `buffer`: chunk i begins at index `firsts[i]` and has `sizes[i]` bytes.
+ * For a large entry, it is the piece `pieces[i]`.
  */
 export interface PackedChunks {
   readonly firsts: BigInt64Array;
@@ -35,8 +35,8 @@ export interface Calls {
   };
   chunkAt: { argument: bigint; result: bigint | null };
   /**
-   * The chunks from `first` on, up to `to`, of at most `maxBytes`, one larger chunk aside; empty at
-   * the end.
+   * The chunks from `first` on, up to `to`, of at most `maxBytes`, except for a single larger
+   * chunk; empty at the end.
    */
   chunks: {
     argument: { readonly first: bigint; readonly to: bigint; readonly maxBytes: number };
@@ -49,8 +49,8 @@ export interface Calls {
   };
   close: { argument: null; result: null };
   /**
-   * Forgets the database, in whatever state. Answers whether its file is closed then: no descriptor
-   * of the process is left for it, `except` one that is the caller's.
+   * Forgets the database, in whatever state. Returns whether its file is then closed, meaning that
+   * no descriptor of the process is left for it, `except` one that is the caller's.
    */
   forget: { argument: { readonly except: number | null }; result: boolean };
 }

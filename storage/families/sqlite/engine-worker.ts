@@ -1,5 +1,6 @@
 /**
- * The database's own thread: SQLite calls block. By libsql 0.5.29, which has better-sqlite3's API.
+ * The database's own thread, because SQLite calls block. Uses libsql 0.5.29, which has
+ * better-sqlite3's API.
  *
  *     chunk(first INTEGER PRIMARY KEY, crc INTEGER, entries BLOB)    crc: CRC-32 of the entries
  *     piece(first INTEGER, number INTEGER, crc INTEGER, bytes BLOB)  once there was a large entry
@@ -26,13 +27,13 @@ import { descriptorsOf } from '../../os/open-descriptors.ts';
 import type { Calls, DatabaseOptions, PackedChunks, Reply, Request } from './engine-messages.ts';
 
 /**
- * Importing is bound by pages, each a write of its own: 8 KiB took a third longer, 64 KiB more
- * memory.
+ * Importing is bound by pages, each a write of its own. 8 KiB pages take a third longer, and 64 KiB
+ * pages use more memory.
  */
 const pageBytes = 16384;
 /**
- * The page cache; negative in SQLite's pragma: KiB. Both import and reading pass each page once; of
- * 8 MiB an import made three times as much resident, and was no faster.
+ * The page cache, in KiB (a negative value in SQLite's pragma). Import and reading both touch each
+ * page once. An 8 MiB cache triples an import's resident memory, and is no faster.
  */
 const cacheKib = 2048;
 /** How many rows are checked for their size before they are read. */
@@ -53,14 +54,14 @@ function fileUri(path: string, mode: string): string {
 }
 
 /**
- * To be read, a database needs no new file beside it, and so no place that can be written: the
+ * Reading a database must need no new file beside it, and thus no writable directory. The
  * instance's own lock keeps writers away. Without SQLite's locks the index of its write-ahead log
- * lies in memory; without such a log nothing can change. See "WAL-mode without shared memory",
+ * is kept in memory; without such a log nothing can change. See "WAL-mode without shared memory",
  * "VFSes" and "immutable" in SQLite's documentation.
  */
 function readOnlyMode(file: string): string {
   const holds = (name: string) => (statSync(name, { throwIfNoEntry: false })?.size ?? 0) > 0;
-  // What it says is to be undone first, by a writer: SQLite refuses to read.
+  // A writer must roll this journal back first. Until then SQLite refuses to read.
   if (holds(`${file}-journal`)) return 'ro';
   return holds(`${file}-wal`) ? 'ro&vfs=unix-none' : 'ro&immutable=1';
 }
@@ -75,7 +76,7 @@ function openDatabase(options: DatabaseOptions): OpenDatabase {
 }
 
 function setUp(db: Database.Database, { mode, bulk }: DatabaseOptions): void {
-  // Before any statement that reads the file: it would look for the shared index.
+  // Before any statement that reads the file, because that would look for the shared index.
   if (mode === 'read-only') db.exec('PRAGMA locking_mode=EXCLUSIVE');
   db.exec(`PRAGMA cache_size=-${cacheKib}`);
   if (mode === 'read-only') return;
@@ -199,7 +200,7 @@ class OpenDatabase {
     let bytes = 0;
     let fitting = sizes.findIndex((size) => (bytes += size) > maxBytes);
     if (fitting < 0) fitting = sizes.length;
-    // Rows may be of one entry or of a hundred: look at twice as many as fitted last.
+    // Rows may hold one entry or a hundred, so check twice as many as fitted last.
     this.#groupRows = Math.min(maxGroupRows, Math.max(8, fitting * 2));
     return Math.max(fitting, 1);
   }
@@ -264,10 +265,10 @@ function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
 
-/** The one that is open: a thread serves one database after the other. */
+/** The open database. A thread serves one database after another. */
 let opened: OpenDatabase | null = null;
 
-/** Of the last one, also if opening it has failed. It may be renamed while it is open. */
+/** Identifies the last database's file, even if opening it failed. It may be renamed while open. */
 let lastFile: BigIntStats | undefined;
 
 function openOne(options: DatabaseOptions): null {

@@ -25,7 +25,7 @@ import { requireIntactLog } from './write-ahead-log.ts';
 const maxSpareBytes = 8 * 1024 * 1024;
 const maxSpares = 2;
 
-/** An import begins to sync after so many bytes, and syncs on while more are written. */
+/** An import begins to sync after this many bytes, and keeps syncing while more are written. */
 const syncBehindBytes = 16 * 1024 * 1024;
 
 /** @throws `io.failed`, `data.corrupt` */
@@ -45,9 +45,9 @@ export async function openSqliteStore(options: StoreOpenOptions): Promise<ChunkS
 }
 
 /**
- * What a writer reads it may act on, so it must outlive a power loss: a process that was killed
- * before its sync leaves commits in the log that the next one reads. SQLite syncs them only with
- * its next commit, and passes over a failure to sync the name of a log or journal that it made.
+ * A writer may act on what it reads, so that must survive a power loss. A process that was killed
+ * before its sync leaves commits in the log, which the next process reads. SQLite syncs them only
+ * with its next commit, and ignores a failure to sync the name of a log or journal that it created.
  */
 async function makeDurable(path: string, file: string): Promise<void> {
   const log = await open(`${file}-wal`, 'r').catch((error: unknown) => {
@@ -67,8 +67,8 @@ class SqliteStore implements ChunkStore {
   readonly #thread: DatabaseThread;
   readonly #spares: ArrayBuffer[] = [];
   /**
-   * The database's file a second time. Closing it takes away the locks that SQLite has on the file:
-   * it is closed after the database.
+   * A second handle of the database file. Closing it releases SQLite's locks on the file, so it is
+   * closed after the database.
    */
   readonly #file: FileHandle | null;
   readonly #behind: SyncBehind | null;
@@ -99,7 +99,7 @@ class SqliteStore implements ChunkStore {
     return this.#thread.call('chunkAt', index);
   }
 
-  /** The next group is read while the one before is used. */
+  /** The next group is read while the previous one is used. */
   async *chunks(range: {
     first: bigint;
     to: bigint;
@@ -124,7 +124,7 @@ class SqliteStore implements ChunkStore {
     }
   }
 
-  /** Of one large entry, all that are there. */
+  /** Reads all existing pieces of one large entry. */
   async *#pieces(first: bigint): AsyncGenerator<StoredChunk[]> {
     for (let piece = 1; ; piece += 1) {
       const found = unpack(await this.#thread.call('piece', { first, piece }));

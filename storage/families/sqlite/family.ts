@@ -9,6 +9,6 @@ export const sqliteFamily: Family = engineFamily({
   listingVersion: '3',
   // SQLITE_MAX_LENGTH is 1e9 for a whole row, with the entry's header, the key and the checksum.
   limits: { ...engineLimits, maxPayloadBytes: 1_000_000_000 - 1024 },
-  // Loaded when one is opened, so commands on other families begin sooner.
+  // Loaded when an instance is opened, so commands on other families start faster.
   openStore: async (options) => (await import('./engine.ts')).openSqliteStore(options),
 });

@@ -13,7 +13,7 @@ export interface Words {
   readonly isBigEndian: boolean;
 }
 
-/** Of `[from, to)`, a multiple of 8 bytes, continuing from `before`. */
+/** The checksum of `[from, to)`, a multiple of 8 bytes, continuing from `before`. */
 export function walChecksum(
   { bytes, isBigEndian }: Words,
   { from, to, before }: { from: number; to: number; before: WalChecksum },
@@ -34,8 +34,8 @@ export function isSameChecksum(a: WalChecksum, b: WalChecksum): boolean {
 /** Whether two checksums differ as they do when one bit of the last `bytes` bytes is flipped. */
 export function isOneBitApart(a: WalChecksum, b: WalChecksum, bytes: number): boolean {
   const wanted = [(a.first - b.first) | 0, (a.second - b.second) | 0] as const;
-  // What 1 more in the first and in the second word of a pair adds to the sums, from the last pair
-  // on back.
+  // The effect on the sums of adding 1 to the first and to the second word of a pair, from the last
+  // pair backwards.
   let effects = [
     [1, 1],
     [0, 1],

@@ -1,15 +1,15 @@
 /**
- * Looks for damage in SQLite's write-ahead log before SQLite opens it: from the first frame on
- * whose checksum is wrong it drops everything, as if a crash had torn it
+ * Looks for damage in SQLite's write-ahead log before SQLite opens it. SQLite drops everything from
+ * the first frame with a wrong checksum, as if a crash had torn it
  * (https://sqlite.org/fileformat2.html#the_write_ahead_log).
  *
  *     header   32 bytes: magic, version, page size, sequence, two salts, checksum
  *     frame    24 bytes: page number, pages after a commit or 0, the salts, checksum; the page
  *
- * The checksum runs through all frames. Frames of an earlier log, with other salts, may lie behind
- * the last one. A commit is synced before the next transaction writes: so a transaction behind a
- * damaged frame shows that this frame had been acknowledged, and so does a single flipped bit,
- * which no crash leaves.
+ * The checksum runs through all frames. Frames of an earlier log, with other salts, may follow the
+ * last one. A commit is synced before the next transaction writes, so a transaction after a damaged
+ * frame shows that this frame had been acknowledged, and so does a single flipped bit, which no
+ * crash leaves.
  */
 import { fail } from '../../../core/errors.ts';
 import { isErrno } from '../../files/durable-files.ts';
@@ -81,8 +81,8 @@ function isHeader(header: Buffer): boolean {
 }
 
 /**
- * SQLite syncs the header before the first frame. One that a crash has torn has none behind it but
- * those of the log before, with other salts.
+ * SQLite syncs the header before the first frame. A header that a crash has torn is followed only
+ * by frames of the previous log, with other salts.
  */
 async function refuseDamagedHeader(path: string, file: FileHandle, header: Buffer): Promise<void> {
   const frame = await read(file, headerBytes, frameHeaderBytes);
@@ -106,10 +106,12 @@ class FrameWalk {
   readonly frameBytes: number;
   readonly #path: string;
   readonly #header: Buffer;
-  /** As the frame before has it: it counts also where that one's page is damaged. */
+  /**
+   * The checksum that the previous frame states. It is valid even if that frame's page is damaged.
+   */
   #before: WalChecksum;
   #damagedAt: number | null = null;
-  /** Whether a transaction has ended at or behind the damaged frame. */
+  /** Whether a transaction has ended at or after the damaged frame. */
   #isCommitted = false;
 
   constructor(path: string, header: Buffer) {
@@ -121,7 +123,7 @@ class FrameWalk {
 
   frame(frame: Buffer, position: number): void {
     const saltBits = bitsApart(this.#header.subarray(16, 24), frame.subarray(8, 16));
-    // Of another log; or damaged, which shows by what follows.
+    // The frame belongs to another log, or is damaged, which the following frames reveal.
     const isOurs = saltBits <= 1;
     const stored = checksumAt(frame, 16);
     const actual = isOurs ? this.#checksum(frame) : null;

@@ -4,7 +4,7 @@
  *
  * A leaf hashes the canonical entries of 64 aligned indexes, clipped to the retained range; a node
  * hashes the leaves of 4096 aligned indexes; the log's hash covers the range and all nodes. Aligned
- * places make the tree independent of how the log was read, let it grow with the log, and let a
+ * boundaries make the tree independent of how the log was read, let it grow with the log, and let a
  * difference be found by descending. Each kind of hash has its own derive-key context, so that none
  * can stand for another.
  */
@@ -68,13 +68,13 @@ export interface LogDigestState {
   readonly nodes: string;
 }
 
-/** What is known of a log before it is digested, and who wants to know more. */
+/** What is known about a log before it is digested, and a callback for its leaves. */
 export interface LogDigestOptions {
   /** A checkpoint of the same log: the entries before it are not fed again. */
   readonly resume?: LogDigestState;
-  /** Leaves of this very log: their entries are not fed. */
+  /** Leaves of this same log, whose entries are not fed. */
   readonly known?: LeafRun;
-  /** Told of each whole leaf that was fed, and of its first index. */
+  /** Called with each complete leaf that was fed, and its first index. */
   readonly leafMade?: (firstIndex: bigint, hash: Buffer) => void;
 }
 
@@ -89,7 +89,9 @@ export class LogDigest {
   #leaves: Buffer[] = [];
   /** Entries of a leaf that is not complete. */
   readonly #leaf = new LeafHasher(digestContexts.leaf);
-  /** The hashes that came with every part of that leaf: only then its own among them counts. */
+  /**
+   * The hashes that came with every part of that leaf. Only then is its own hash among them valid.
+   */
   #sharedByParts: LeafHashes | undefined;
 
   constructor(firstIndex: bigint, { resume, known, leafMade }: LogDigestOptions = {}) {
@@ -110,7 +112,7 @@ export class LogDigest {
     }
   }
 
-  /** Goes on behind the leaves that are known, once the first of them is next. */
+  /** Skips past the known leaves, once the first of them is next. */
   #takeKnown(): void {
     const known = this.#known;
     if (known === undefined || this.#next !== known.firstIndex) return;
@@ -129,8 +131,8 @@ export class LogDigest {
   }
 
   /**
-   * @param shared filled with the hashes of the leaves that lie whole in the batch, and what is
-   *   there already is taken: for a log that is known to have the same bytes there
+   * @param shared receives the hashes of the batch's complete leaves. Hashes that it already holds
+   *   are reused, which is for a log that is known to have the same bytes there
    */
   append(batch: EntryBatch, shared: LeafHashes | undefined = batch.leafHashes): void {
     assert(batch.firstIndex === this.#next, 'a digest is fed in order');
@@ -177,7 +179,7 @@ export class LogDigest {
     return [...this.#nodes, hash(digestContexts.node, Buffer.concat(open))];
   }
 
-  /** The hash of the log as it is now; appending may go on. */
+  /** The hash of the log as it is now; appending may continue. */
   root(): Buffer {
     const writer = new ByteWriter().i64(this.firstIndex).i64(this.#next - 1n);
     return hash(digestContexts.log, writer.raw(Buffer.concat(this.nodes())).finish());
@@ -214,7 +216,7 @@ export class SnapshotDigest {
   #meta: SnapshotMeta | null = null;
   #open: { file: SnapshotFile; bytes: Blake3Hasher } | null = null;
 
-  /** @param known files of this very snapshot: their bytes are not fed */
+  /** @param known files of this same snapshot, whose bytes are not fed */
   constructor(known: KnownFile = () => null) {
     this.#known = known;
   }

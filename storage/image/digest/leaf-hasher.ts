@@ -2,7 +2,7 @@
 import { Blake3Hasher } from '../../bulk/native-packages.ts';
 
 /**
- * Up to so many bytes the parts of a leaf are gathered and hashed by one call, which takes a
+ * Up to this many bytes the parts of a leaf are gathered and hashed by one call, which takes a
  * quarter to a half of the time of the streaming hasher's calls (16 against 31 to 87 µs for 64
  * KiB).
  */
@@ -25,7 +25,7 @@ export class LeafHasher {
     return this.#bytes === 0;
   }
 
-  /** Takes the next part; its bytes are the caller's again. */
+  /** Takes the next part; the caller may then reuse its bytes. */
   update(part: Buffer): void {
     const before = this.#bytes;
     this.#bytes += part.length;

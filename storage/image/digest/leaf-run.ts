@@ -1,8 +1,8 @@
-/** Hashes of whole leaves of a log's digest, of contiguous places: 32 bytes for 64 entries. */
+/** The hashes of consecutive complete leaves of a log's digest: 32 bytes for 64 entries. */
 import { assert } from '../../../core/errors.ts';
 import { hashBytes, leafAt, leafIndexes } from '../../bulk/leaf-hashes.ts';
 
-/** How many hashes there is room for at first; doubled when they are more. */
+/** The initial capacity in hashes, which doubles as needed. */
 const firstRoom = 64;
 
 export class LeafRun {
@@ -10,7 +10,9 @@ export class LeafRun {
   #bytes: number;
   #firstIndex: bigint;
 
-  /** @param hashes back to back, of the leaves from `firstIndex` on; they are not changed */
+  /**
+   * @param hashes the concatenated hashes of the leaves from `firstIndex` on; they are not modified
+   */
   constructor(firstIndex = 0n, hashes: Buffer = Buffer.alloc(0)) {
     this.#firstIndex = firstIndex;
     this.#hashes = hashes;
@@ -54,7 +56,7 @@ export class LeafRun {
     return this.within(this.#firstIndex, this.nextIndex);
   }
 
-  /** The leaves that lie whole in `[from, to)`; they are added to on their own. */
+  /** The complete leaves within `[from, to)`, as a run that grows independently. */
   within(from: bigint, to: bigint): LeafRun {
     const first = from <= this.#firstIndex ? this.#firstIndex : leafAt(from);
     const end = to >= this.nextIndex ? this.nextIndex : (to / leafIndexes) * leafIndexes;

@@ -16,7 +16,7 @@ import {
 } from './digest-tree.ts';
 
 export interface StateDigesterOptions extends LogDigestOptions {
-  /** Files of this very snapshot: their bytes are not fed. */
+  /** Files of this same snapshot, whose bytes are not fed. */
   readonly knownFile?: KnownFile;
 }
 
@@ -40,7 +40,7 @@ export class StateDigester {
     return resume === undefined ? null : BigInt(resume.nextIndex);
   }
 
-  /** What has passed of the snapshot's files, whole. */
+  /** The snapshot files that have been fed completely. */
   get files(): readonly DigestedFile[] {
     return this.#snapshot.files;
   }
@@ -73,7 +73,7 @@ export class StateDigester {
     }
   }
 
-  /** As {@link add} does; `shared` as of {@link LogDigest.append}. */
+  /** As {@link add} does; `shared` as in {@link LogDigest.append}. */
   addEntries(batch: EntryBatch, shared?: LeafHashes): void {
     this.#entryBytes += batchBytes(batch);
     this.log.append(batch, shared);

@@ -58,7 +58,7 @@ export class ByteWriter {
   }
 }
 
-/** Reads values; every failure is `image.corrupt` at `imageOffset`, the place of the section. */
+/** Reads values; every failure is `image.corrupt` at `imageOffset`, the position of the section. */
 export class ByteReader {
   readonly #bytes: Buffer;
   readonly #imageOffset: number;

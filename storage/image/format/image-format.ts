@@ -17,9 +17,9 @@
  *     28  u32  crc32c of bytes 0 to 27
  *
  * Sections in order: HEADER, LEFT_OUT?, RANGE, META, LOG*, SNAPSHOT, (FILE, FILE_BYTES*)*, END.
- * Nothing may follow END, whose content holds the counts, the state digest and a BLAKE3 of all
- * before its frame but the bytes stored of bulk, whose content the digest covers. Each length is
- * bounded before anything is read or decompressed for it.
+ * Nothing may follow END, whose content holds the counts, the state digest and a BLAKE3 of
+ * everything before its frame except the stored bytes of bulk frames, whose content the digest
+ * covers. Each length is bounded before anything is read or decompressed for it.
  */
 
 import { fail } from '../../../core/errors.ts';
@@ -29,7 +29,7 @@ import { ByteReader, ByteWriter } from './canonical-encoding.ts';
 
 export const imageMagic = Buffer.from('QSIMAGE\n', 'latin1');
 export const imageMajor = 1;
-/** The newest that is known. An image says 0 where it has no section of a later one. */
+/** The newest known minor version. An image states 0 if it has no section of a later one. */
 export const imageMinor = 2;
 export const preambleBytes = 16;
 export const frameHeaderBytes = 32;
@@ -69,9 +69,9 @@ export const ignorableFlag = 1;
 export const lz4Flag = 2;
 
 /**
- * Content of a LOG or FILE_BYTES frame: compressed and decompressed in one call, which never holds
- * the event loop for long. Of 256 KiB, their calls already showed; of 1 MiB, the threads that
- * compress kept 25 MB more.
+ * The content size of a LOG or FILE_BYTES frame. It is compressed and decompressed in one call,
+ * which never blocks the event loop for long. At 256 KiB the call overhead is noticeable, and at 1
+ * MiB the compressing threads keep 25 MB more.
  */
 export const maxChunkBytes = 512 * 1024;
 /** Content of every other frame: metadata, not bulk. */
@@ -134,7 +134,7 @@ export function writeFrameHeader(target: Buffer, frame: FrameHeader): void {
   target.writeUInt32BE(crc32c(target.subarray(0, 28)), 28);
 }
 
-/** @throws `image.corrupt` at `offset`, the frame's place in the image */
+/** @throws `image.corrupt` at `offset`, the frame's position in the image */
 export function readFrameHeader(bytes: Buffer, offset: number): FrameHeader {
   if (bytes.readUInt32BE(0) !== frameMagic) throw corrupt(offset, 'no frame begins here');
   if (bytes.readUInt32BE(28) !== crc32c(bytes.subarray(0, 28))) {
@@ -234,7 +234,7 @@ export function decodeImageHeader(bytes: Buffer, offset: number): ImageHeader {
 export interface ImageTrailer {
   readonly counts: StateCounts;
   readonly digests: Readonly<Record<'root' | 'log' | 'meta' | 'snapshot', string>>;
-  /** BLAKE3 of all bytes of the image before END's frame but those stored of bulk. */
+  /** BLAKE3 of all bytes of the image before END's frame except the stored bytes of bulk frames. */
   readonly integrity: Buffer;
 }
 

@@ -31,35 +31,37 @@ import {
 } from './image-format.ts';
 
 /**
- * One frame, its checksums verified. What is stored lies in memory of its own, or is valid as long
+ * One frame, its checksums verified. The stored bytes have their own memory, or are valid as long
  * as {@link FrameMemory} says.
  */
 export interface Frame extends FrameHeader {
   readonly offset: number;
   readonly stored: Buffer;
-  /** Of the entries stored, where they were asked for and the frame holds whole ones. */
+  /**
+   * The checksums of the stored entries, if they were requested and the frame holds whole entries.
+   */
   readonly payloadCrc32c: Uint32Array | null;
-  /** What looks like whole entries, taken apart already. */
+  /** The content, already parsed, if it looks like whole entries. */
   readonly entries: EntryBatch | null;
 }
 
 export interface ReadImageOptions {
   /**
-   * A batch of entries is done with when the section after the next is asked for, as it is by a
-   * consumer behind `prefetch` that is done with one when it asks for the next: its memory is used
-   * again.
+   * The consumer is done with a batch of entries when it requests the section after the next, so
+   * its memory is reused. That holds for a consumer behind `prefetch` that is done with each
+   * section when it requests the next.
    */
   readonly passing?: boolean;
   /**
-   * Batches have `payloadCrc32c` where it costs less here than behind: of what is stored without
-   * compression a frame's checksum follows from those of the payloads. The native part computes
-   * both faster than one follows from the other.
+   * Batches include `payloadCrc32c` if it is cheaper to compute here than later. For uncompressed
+   * content, a frame's checksum follows from those of the payloads. The native addon computes both
+   * faster than it could derive one from the other.
    */
   readonly payloadCrc32c?: boolean;
 }
 
 /**
- * Known frames in order, the last one END with the hash of all before it right.
+ * Known frames in order, ending with an END whose hash of everything before it is correct.
  * @throws `image.corrupt` naming the byte offset; `image.unsupported-version`
  */
 export async function* readFrames(
@@ -80,7 +82,7 @@ export async function* readFrames(
       const { header, bytes } = read;
       const last = header.section === Section.END;
       const next = { head: bytes.subarray(header.storedBytes), sequence: header.sequence + 1n };
-      // While this one is checked and used.
+      // Read ahead while this frame is checked and used.
       if (!last) pending = beginFrame(cursor, options, next);
       const frame = (await decoded) ?? checkedFrame(read, options);
       if (last) {
@@ -103,7 +105,10 @@ interface RawFrame {
   readonly header: FrameHeader;
   readonly head: Buffer;
   readonly offset: number;
-  /** What it stores and, but for the last, the header of the next frame: one read for each. */
+  /**
+   * The stored bytes and, except for the last frame, the next frame's header. This needs one read
+   * per frame.
+   */
   readonly bytes: Buffer;
 }
 
@@ -152,7 +157,7 @@ function checkedFrame({ header, offset, bytes }: RawFrame, options: ReadImageOpt
   return { ...header, offset, stored, payloadCrc32c: run?.payloads ?? null, entries: null };
 }
 
-/** By another thread, all that is to do for a frame of whole entries; null for any other. */
+/** Does all the work for a frame of whole entries on another thread; null for any other frame. */
 async function nativeFrame(
   { header, offset, bytes }: RawFrame,
   { memory, payloadCrc32c = false }: ReadImageOptions & { readonly memory: FrameMemory },
@@ -171,13 +176,13 @@ async function nativeFrame(
 }
 
 /**
- * Memory for what frames store and for what it becomes, used again where that is dead by then. One
- * frame is with the consumer while others are read, and the parts of a large entry are many that it
- * never sees: so the reader says what has become of each. Compressed content of files is
- * decompressed at once: two slots in turn are enough.
+ * Memory for the stored and decoded bytes of frames, reused once they are no longer needed. The
+ * consumer holds one frame while others are read, and never sees the many parts of a large entry.
+ * The reader therefore reports what has become of each frame. Compressed file content is
+ * decompressed at once, so two alternating slots are enough.
  */
 export class FrameMemory {
-  /** Of the log; null where the consumer keeps what it gets. */
+  /** The slots for log frames; null if the consumer keeps what it gets. */
   readonly #stored: PieceSlots | null;
   readonly #contents: PieceSlots | null;
   readonly #compressed: Buffer[] = [];
@@ -188,7 +193,7 @@ export class FrameMemory {
     this.#contents = passing ? new PieceSlots(maxChunkBytes) : null;
   }
 
-  /** Of a frame with `header`. */
+  /** Returns memory for a frame with `header`. */
   take(header: FrameHeader, bytes: number): Buffer {
     const isLog = header.section === Section.LOG;
     if (isLog && this.#stored !== null) return this.#stored.take(bytes);
@@ -202,7 +207,7 @@ export class FrameMemory {
     return slots?.take(header.contentBytes) ?? ownMemory(header.contentBytes);
   }
 
-  /** It was not filled. */
+  /** Returns content memory that was not filled. */
   leaveContent(content: Buffer): void {
     this.#contents?.putBack(content);
   }
@@ -229,7 +234,7 @@ function requireIntegrity(frame: Frame, actual: Buffer): void {
   }
 }
 
-/** Whether this reader decodes the section; false for one that may be passed over (IMG-4). */
+/** Whether this reader decodes the section; false for one that may be skipped (IMG-4). */
 function isKnown(frame: Frame, minor: number): boolean {
   const sections: readonly number[] = Object.values(Section);
   const known = sections.includes(frame.section) && frame.version === sectionVersion;

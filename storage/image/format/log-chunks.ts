@@ -1,5 +1,5 @@
 /**
- * Cuts logs and files into the content of frames. The places depend only on the content, so the
+ * Cuts logs and files into the content of frames. The boundaries depend only on the content, so the
  * same state gives the same frames (IMG-7).
  */
 import { canonicalBytes, endWithin, sliceBatch, type EntryBatch } from '../../entry-batch.ts';
@@ -21,14 +21,14 @@ export class ChunkMemory {
     return this.#bytes;
   }
 
-  /** Copies what fits into the present chunk; returns how many bytes that is. */
+  /** Copies what fits into the current chunk; returns how many bytes that is. */
   fill(bytes: Buffer): number {
     const copied = bytes.copy(this.#target(), this.#bytes);
     this.#bytes += copied;
     return copied;
   }
 
-  /** Ends the present chunk. */
+  /** Ends the current chunk. */
   take(): Buffer {
     const chunk = this.#target().subarray(0, this.#bytes);
     this.#slot = (this.#slot + 1) % this.#slots.length;

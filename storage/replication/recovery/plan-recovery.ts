@@ -104,7 +104,7 @@ interface Ends {
   readonly named: NamedLogChange | null;
 }
 
-/** Whose entries count behind the common ones. */
+/** Whose entries count after the common ones. */
 async function decide(sides: RecoverySides, at: Ends): Promise<Side> {
   const { ends, common, named } = at;
   for (const side of ['primary', 'mirror'] as const) {
@@ -125,8 +125,8 @@ async function decide(sides: RecoverySides, at: Ends): Promise<Side> {
 }
 
 /**
- * Whether `side` ends where the named truncation cut, while the other still holds what goes. Up to
- * there both are the same: the name explains nothing below.
+ * Whether `side` ends where the named truncation cut, while the other still holds the entries to be
+ * removed. Up to there both must be equal, because the named change explains no difference below.
  */
 async function showsTruncation(sides: RecoverySides, side: Side, at: Ends): Promise<boolean> {
   const { ends, common, named } = at;

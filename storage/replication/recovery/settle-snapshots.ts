@@ -39,12 +39,13 @@ export async function settleSnapshots(
     const to = from === 'primary' ? 'mirror' : 'primary';
     published = await follow({ from: sides[from], to: sides[to] }, named);
   }
-  // The mirror's first: while it holds one, that the primary does not says who has published it.
+  // The mirror first. While it holds a prepared snapshot, the lack of one on the primary shows that
+  // the primary has published it.
   await discardFound(sides.mirror, published);
   await discardFound(sides.primary, published);
 }
 
-/** Aborts whatever a crash left prepared, but for what was published meanwhile. */
+/** Aborts whatever a crash left prepared, except what was published meanwhile. */
 export async function discardFound(
   instance: Instance,
   published: FoundSnapshot | null,
@@ -62,7 +63,7 @@ async function sideToFollow(
   const p = primary.state().snapshot?.lastIncludedIndex ?? -1n;
   const m = mirror.state().snapshot?.lastIncludedIndex ?? -1n;
   if (p !== m) return p > m ? 'primary' : 'mirror';
-  // One that replaces another of its index shows by nothing else.
+  // Nothing else reveals a snapshot that replaces another of the same index.
   if (p !== named?.index) return null;
   if ((await preparedAs(mirror, named)) !== null) {
     return (await preparedAs(primary, named)) === null ? 'primary' : null;
@@ -143,7 +144,7 @@ function isSameSnapshot(a: Listed, b: Listed): boolean {
   return isDeepStrictEqual(plain(a), plain(b));
 }
 
-/** With bytes as text, which compares alike whatever array holds them. */
+/** Converts bytes to text, which compares equal whatever kind of array held them. */
 function plain({ meta: { auxiliary, ...rest }, files }: Listed) {
   const values = [...auxiliary].map(([key, value]) => `${key}:${hex(value)}`).toSorted();
   return { ...rest, values, files: files.map(outline) };

@@ -1,7 +1,7 @@
 /**
  * The watermark of a replica (DUAL-5). It says up to which index and term everything was
- * acknowledged, and names the change under way that removes something. Recovery of a pair refuses a
- * side that lacks something below the watermark, and completes the named change on both sides.
+ * acknowledged, and names the change in progress that removes something. Recovery of a pair refuses
+ * a side that lacks something below the watermark, and completes the named change on both sides.
  *
  * The watermark may be behind what was acknowledged, but never ahead. Before a truncation, a reset
  * or the publication of a snapshot, it is lowered and names the change, durably. The name is
@@ -19,7 +19,7 @@ import { readWhole, writeDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { refuseNewerFormat } from '../../files/format-name.ts';
 
-/** A change of the log under way. `replace` cuts to `index - 1` and names the first new entry. */
+/** A change of the log in progress. `replace` cuts to `index - 1` and names the first new entry. */
 export type NamedLogChange =
   | { readonly kind: 'truncate'; readonly lastKept: bigint }
   | { readonly kind: 'replace'; readonly index: bigint; readonly term: bigint }
@@ -29,7 +29,7 @@ export type NamedLogChange =
 export interface NamedSnapshot {
   /** Its last included index. */
   readonly index: bigint;
-  /** Under which both sides have prepared it; null without a mirror. */
+  /** The tag under which both sides have prepared it; null without a mirror. */
   readonly tag: string | null;
 }
 
@@ -46,7 +46,7 @@ export interface LogPosition {
 
 export interface WatermarkState extends LogPosition {
   readonly named: NamedChange | null;
-  /** A snapshot of this last included index, or a later one, is there; absent: not known. */
+  /** A snapshot of this last included index, or a later one, is there; absent if unknown. */
   readonly snapshot?: bigint | undefined;
 }
 
@@ -110,7 +110,10 @@ export class Watermark {
     return this.#state;
   }
 
-  /** The last acknowledged entry; null if none was since a change that removed something. */
+  /**
+   * The last acknowledged entry; null if none was acknowledged since a change that removed
+   * something.
+   */
   get lastAcknowledged(): LogPosition | null {
     return this.#acknowledged;
   }
@@ -120,7 +123,7 @@ export class Watermark {
     return this.#isStored;
   }
 
-  /** Makes its file, durably, where there is none. */
+  /** Durably creates its file if there is none. */
   async store(): Promise<void> {
     if (!this.#isStored) await this.#change((state) => ({ ...state }));
   }
@@ -147,7 +150,7 @@ export class Watermark {
     return this.#change((state) => (state.named === null ? state : { ...state, named: null }));
   }
 
-  /** What the last acknowledgement reached; {@link advance} makes it durable some time. */
+  /** Records what the last acknowledgement reached. {@link advance} makes it durable later. */
   acknowledged(position: LogPosition): void {
     this.#acknowledged = position;
   }

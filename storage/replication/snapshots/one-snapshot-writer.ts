@@ -1,13 +1,13 @@
 /**
- * Lets one snapshot be written at a time. Beginning the next one ends the one that is being
- * written. A snapshot that is being prepared cannot be ended so: the next one waits until it is
- * published or aborted.
+ * Lets one snapshot be written at a time. Beginning the next one aborts the one that is being
+ * written. A snapshot that is being prepared cannot be aborted this way, so the next one waits
+ * until it is published or aborted.
  */
 import { fail } from '../../../core/errors.ts';
 
 export class SnapshotTurn {
   readonly #instance: string;
-  /** Refuses the bytes that are waited for. */
+  /** Rejects the pending read of bytes. */
   #refuse: (cause: unknown) => void = () => {};
   #underWay: Promise<unknown> = Promise.resolve();
   #lost: Error | null = null;
@@ -26,7 +26,7 @@ export class SnapshotTurn {
     return worked;
   }
 
-  /** The last operation of the snapshot: nobody can end it from then on. */
+  /** The last operation of the snapshot: it cannot be aborted from then on. */
   async prepare<Result>(work: () => Promise<Result>): Promise<Result> {
     this.#isPreparing = this.#lost === null;
     try {

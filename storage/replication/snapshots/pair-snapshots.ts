@@ -25,21 +25,21 @@ import { inTime, MirrorLate } from '../mirror-limit.ts';
 import { SnapshotTurn } from './one-snapshot-writer.ts';
 import { writeFileToBoth } from './tee-snapshot.ts';
 
-/** The present sides, and how a mirror that fails is detached. */
+/** The current sides, and how a mirror that fails is detached. */
 export interface SnapshotSides {
   primary(): Instance;
   mirror(): Instance | null;
   leave(mirror: Instance, reason: unknown): Promise<void>;
-  /** How much longer than the primary the mirror may take for a part; null: for ever. */
+  /** How much longer than the primary the mirror may take for a part; unlimited if null. */
   readonly limitMs: number | null;
 }
 
 class PairSnapshot implements PreparedSnapshot {
-  /** Under which both sides have prepared it; null without a mirror. */
+  /** The tag under which both sides have prepared it; null without a mirror. */
   readonly tag: string | null;
   readonly primary: PreparedSnapshot;
   readonly mirror: { readonly of: Instance; readonly prepared: PreparedSnapshot } | null;
-  /** Told when it is published or aborted. */
+  /** Called when it is published or aborted. */
   readonly ended: () => void;
   readonly #abortMirror: () => Promise<void>;
 
@@ -97,7 +97,7 @@ export class PairSnapshots implements SnapshotStorage {
   readonly #sides: SnapshotSides;
   #open: Opening | null = null;
   readonly #awaiting: (() => void)[] = [];
-  /** Work that no snapshot may begin beside. */
+  /** Running work during which no snapshot may begin. */
   readonly #holds = new Set<Promise<void>>();
   /** Operations that a mirror has not finished. */
   readonly #given = new Set<Promise<void>>();
@@ -110,7 +110,7 @@ export class PairSnapshots implements SnapshotStorage {
     return this.#sides.primary().snapshots.latest();
   }
 
-  /** Nothing: recovery has published or aborted what a crash left. */
+  /** Always empty, because recovery has published or aborted what a crash left. */
   async found(): Promise<readonly FoundSnapshot[]> {
     return [];
   }
@@ -125,7 +125,7 @@ export class PairSnapshots implements SnapshotStorage {
   }
 
   /**
-   * Runs `work` with no snapshot begun and not ended, and none beginning.
+   * Runs `work` while no snapshot is in progress, and lets none begin.
    * @returns false, without having run it, when one is being written
    */
   async between(work: () => Promise<void>): Promise<boolean> {
@@ -202,7 +202,7 @@ export class PairSnapshots implements SnapshotStorage {
       file: (file, bytes) => turn.run(() => this.#write(writers, file, turn.until(bytes))),
       prepare: () => turn.prepare(() => this.#prepare(writers)),
       abort: async () => {
-        // Of one that was ended by the next there is nothing left.
+        // Nothing is left of a snapshot that the next one has aborted.
         if (this.#open !== opening) return;
         await opening.abort();
         this.#end(opening);
@@ -215,7 +215,7 @@ export class PairSnapshots implements SnapshotStorage {
     meta: SnapshotMeta,
   ): Promise<NonNullable<PairWriters['mirror']>> {
     const { limitMs } = this.#sides;
-    // Its late operations may still touch the place where this one begins.
+    // Its late operations may still touch the directory where this one begins.
     await inTime(this.mirrorReturned, { limitMs, after: Promise.resolve() });
     const begun = mirror.snapshots.begin(meta);
     try {

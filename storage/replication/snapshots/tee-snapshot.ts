@@ -9,7 +9,7 @@ export interface FileToBoth {
   readonly primary: SnapshotWriter;
   readonly mirror: SnapshotWriter;
   readonly file: SnapshotFileName;
-  /** How much longer than the primary the mirror may take for a piece; null: for ever. */
+  /** How much longer than the primary the mirror may take for a piece; unlimited if null. */
   readonly limitMs: number | null;
   /** Gets every operation of the mirror, which may return later than this function. */
   readonly given: (work: Promise<void>) => void;
@@ -39,7 +39,7 @@ export async function writeFileToBoth(
   try {
     for await (const piece of bytes) await give(asBuffer(piece));
   } catch (error) {
-    // The source failed: the writers must not take their part for the whole file.
+    // The source failed: the writers must not mistake their part for the whole file.
     for (const taker of [primary, mirror]) taker.giveUp(error);
     await ended();
     throw error;
@@ -49,7 +49,7 @@ export async function writeFileToBoth(
   return { onPrimary, onMirror };
 }
 
-/** One side, which takes each piece once it has written the one before. */
+/** One side, which takes each piece once it has written the previous one. */
 class Taker {
   readonly ended: Promise<void>;
   readonly #pipe = new BytePipe();
@@ -73,7 +73,7 @@ class Taker {
     return this.#pipe.push(piece);
   }
 
-  /** Nothing more comes: the file fails there as soon as it asks for it. */
+  /** No more pieces follow. The file fails on this side as soon as it requests one. */
   giveUp(error: unknown): void {
     this.#pipe.break(error);
     this.#pipe.fail(error);

@@ -1,7 +1,7 @@
 /**
  * braft's proto2 messages (package `braft`: local_storage.proto, raft.proto, file_service.proto),
  * encoded in field order as C++ does. Only what was there is written, so that a message read and
- * written again is the same to the byte; unknown fields are dropped, as braft drops them.
+ * written again is byte-identical; unknown fields are dropped, as braft drops them.
  */
 import { decodeFileMeta } from '../../../braft-payloads/configuration.ts';
 import {
@@ -64,8 +64,8 @@ export interface SnapshotTable {
 }
 
 /**
- * Null when the message is malformed, or without a complete SnapshotMeta. The latter braft cannot
- * load; of the former it takes what precedes the fault, and so loses files of the snapshot.
+ * Null when the message is malformed, or lacks a complete SnapshotMeta. braft cannot load the
+ * latter. From the former it takes the fields before the fault, and so loses files of the snapshot.
  */
 export function decodeSnapshotTable(message: Uint8Array): SnapshotTable | null {
   const { fields, whole } = parseMessage(message);

@@ -3,10 +3,10 @@
  * Written durably: temporary file, fsync, rename, fsync of the directory (braft leaves the last one
  * out).
  *
- * A sealed one ends with 12 bytes more: a mark, and 8 hexadecimal digits of the CRC-32C of all
- * before it. It says that a file of ours beside it was written with it, and must be there. braft
- * ignores bytes after the message when it reads, and leaves none when it writes: where the seal is,
- * braft has not written since.
+ * A sealed file ends with 12 more bytes: a mark, and 8 hexadecimal digits of the CRC-32C of
+ * everything before it. The seal says that a Quorumshift file was written beside this one, and must
+ * exist. braft ignores bytes after the message when it reads, and leaves none when it writes, so a
+ * seal proves that braft has not written the file since.
  */
 
 import { fail, QuorumshiftError } from '../../../../core/errors.ts';
@@ -17,7 +17,9 @@ import type { FileLayer } from '../../../files/file-layer.ts';
 const lengthBytes = 4;
 
 const mark = 'qaux';
-/** Not a power of two: no flipped bit of a length makes a message of braft's look sealed. */
+/**
+ * Not a power of two, so that no flipped bit in a length makes a message of braft's look sealed.
+ */
 const sealBytes = 12;
 
 export interface ProtobufFile {
@@ -36,7 +38,7 @@ export function frameMessage(message: Uint8Array): Buffer {
   return Buffer.concat([length, message]);
 }
 
-/** What there is in the place of one; null: nothing. */
+/** What was found at the file's path; null if nothing. */
 export type FoundProtobufFile =
   | ProtobufFile
   /** `short`: braft cannot read it either. `damaged`: it differs from its seal. */
@@ -104,6 +106,6 @@ function hasSeal(bytes: Buffer): boolean | 'wrong' {
   const framed = bytes.subarray(0, -sealBytes);
   const text = bytes.subarray(-sealBytes).toString('latin1');
   if (text.startsWith(mark)) return text === sealOf(framed) || 'wrong';
-  // Its mark may be what is damaged.
+  // The seal's mark itself may be damaged.
   return bytes.readInt32BE(0) === framed.length - lengthBytes ? 'wrong' : false;
 }

@@ -26,7 +26,7 @@ import {
   writeUint32,
 } from './record.ts';
 
-/** Below so many records a combined check saves nothing. */
+/** Below this many records a combined check saves nothing. */
 const minGroup = 4;
 
 /** A piece of a segment file in memory, beginning with a record. */
@@ -72,7 +72,7 @@ function damaged(piece: SegmentPiece, at: number, reason: string): never {
 export interface RecordRun {
   readonly offsets: Uint32Array;
   readonly firstIndex: bigint;
-  /** `statesPayloads` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly statesPayloads: boolean;
 }
 
@@ -94,7 +94,7 @@ export function toBatch(piece: SegmentPiece, records: RecordRun): EntryBatch {
   return statesOnly ? { ...batch, statedCrc32c: crcs } : { ...batch, payloadCrc32c: crcs };
 }
 
-/** `crcs`: as the headers state them; null when another checksum is among them. */
+/** `crcs` are the checksums that the headers state; null if any is of another kind. */
 function checkPayloads(piece: SegmentPiece, offsets: Uint32Array, crcs: Uint32Array | null): void {
   const count = offsets.length - 1;
   if (crcs === null || count < minGroup || !isGroupIntact(piece.bytes, offsets, crcs)) {
@@ -117,7 +117,7 @@ function statedCrcs(bytes: Buffer, offsets: Uint32Array): Uint32Array | null {
   return crcs;
 }
 
-/** One CRC over all the records against what their headers (checked before) make it. */
+/** Compares one CRC over all records with the CRC computed from their already checked headers. */
 function isGroupIntact(bytes: Buffer, offsets: Uint32Array, crcs: Uint32Array): boolean {
   let stated = 0;
   for (let i = 0; i < crcs.length; i += 1) {

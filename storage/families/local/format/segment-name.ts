@@ -11,7 +11,7 @@ export function openSegmentName(first: bigint): string {
   return `log_inprogress_${paddedIndex(first)}`;
 }
 
-/** What braft takes a name for. */
+/** How braft interprets a name. */
 export type LogName =
   | { readonly kind: 'closed'; readonly first: bigint; readonly last: bigint }
   | { readonly kind: 'open'; readonly first: bigint }
@@ -30,7 +30,7 @@ export function parseLogName(name: string): LogName {
   return opened === undefined ? { kind: 'other' } : { kind: 'open', first: opened };
 }
 
-/** Of the segment that the name stands for; null: of none. */
+/** The first index of the segment with this name; null if the name is not a segment's. */
 export function firstIndexOf(name: string): bigint | null {
   const found = parseLogName(name);
   return found.kind === 'closed' || found.kind === 'open' ? found.first : null;

@@ -1,6 +1,6 @@
 /**
- * Finds the entries that two logs hold alike. The native part reads both, checks and compares them,
- * mostly a whole segment in one call, by two threads.
+ * Finds the entries that are equal in two logs. The native addon reads, checks and compares both on
+ * two threads, usually a whole segment per call.
  */
 import { decodeConfiguration } from '../../../braft-payloads/configuration.ts';
 import { nativePart, type EqualRecords, type NativePart } from '../../../bulk/native-addon.ts';
@@ -26,12 +26,12 @@ interface Call {
   readonly from: bigint;
   readonly to: bigint;
   readonly places: Two<Place>;
-  /** Null where the entries must be looked at otherwise. */
+  /** Null if the entries must be checked the slow way. */
   readonly found: Promise<EqualRecords | null>;
 }
 
 /**
- * From the first index on, if it is that of both.
+ * Starts at the first index, if both logs have the same one.
  * @throws `data.corrupt`
  */
 export async function* equalRuns(
@@ -59,7 +59,7 @@ export async function* equalRuns(
       yield runOf(call.from, found);
       next = call.from + BigInt(found.count);
       offsets = [call.places[0].offset + found.bytes, call.places[1].offset + found.bytes];
-      // It has ended early: those behind it are not next.
+      // The call ended early, so the later calls do not continue from it.
       if (next <= call.to) await ended(calls.splice(0));
     }
   } finally {
@@ -71,7 +71,9 @@ async function ended(calls: readonly Call[]): Promise<void> {
   await Promise.allSettled(calls.map(({ found }) => found));
 }
 
-/** Of the log's first entry in its segment, which may begin with entries that are gone. */
+/**
+ * The offset of the log's first entry in its segment, which may begin with entries that are gone.
+ */
 async function firstOffset(log: ReadableLog): Promise<number> {
   const { files, firstIndex } = log;
   const segment = findSegment(log, firstIndex);
@@ -107,7 +109,7 @@ function callFor(
   const lasts = places.map(({ log, segment }) => lastReadFrom(log, segment));
   const to = lasts.reduce((least, last) => (last < least ? last : least), end);
   const found = compare(native, places, { from, to });
-  // Thrown where it is awaited; until then it is not unhandled.
+  // The error is thrown where this is awaited. Until then it must not count as unhandled.
   found.catch(() => {});
   return { from, to, places, found };
 }
@@ -129,7 +131,7 @@ async function compare(
     if (found?.configurations.some((payload) => decodeConfiguration(payload) === null)) return null;
     const last = from + BigInt(found?.count ?? 0) - 1n;
     for (const [side, { segment, offset }] of places.entries()) {
-      // Bytes behind the last record of a segment that was not walked may be a record too many.
+      // Bytes after the last record of a segment that was not walked may be an extra record.
       const isLast = segment.deferred && last === segment.last;
       const behind = offset + (found?.bytes ?? 0);
       if (isLast && behind !== (await files[side]?.size())) return null;

@@ -1,6 +1,7 @@
 /**
- * What braft would find when it opens a log directory, without its side effects. Where braft
- * deletes or cuts, the result says so in `repairs`, for a writer to do durably; a reader leaves it.
+ * What braft would find when it opens a log directory, without its side effects. Where braft would
+ * delete or truncate, the result lists that in `repairs`. A writer does these repairs durably, and
+ * a reader skips them.
  */
 import { join } from 'node:path';
 
@@ -14,9 +15,9 @@ import { refuseSegment, scanSegment, type SegmentEnd } from './segment-scan.ts';
 import { RecordOffsets, Segment } from './segment.ts';
 import { isTornWrite } from './torn-write.ts';
 
-/** Segments that are scanned at once: hides the reads behind the checks. */
+/** How many segments are scanned at once, so that reads overlap with checks. */
 const scansAtOnce = 2;
-/** A process waits for them. */
+/** Concurrent stat calls. A Raft process is waiting for them. */
 const statsAtOnce = 64;
 
 export interface LoadedLog {
@@ -24,7 +25,7 @@ export interface LoadedLog {
   readonly lastIndex: bigint;
   /** Closed ones in order, then the open one. */
   readonly segments: readonly Segment[];
-  /** False: there is no `log_meta`, and braft would delete every segment. */
+  /** If false, there is no `log_meta`, and braft would delete every segment. */
   readonly hasLogMeta: boolean;
   /** Indexes that braft would offer and not find; null when there are none. */
   readonly hole: string | null;
@@ -35,17 +36,17 @@ export interface LoadedLog {
     readonly cut: readonly { readonly path: string; readonly bytes: number }[];
   };
   readonly warnings: readonly string[];
-  /** Those of the warnings behind which braft would lose or misread entries. */
+  /** The warnings that mean that braft would lose or misread entries. */
   readonly hazards: readonly string[];
 }
 
 export interface LoadOptions {
   /**
-   * Makes what is read durable, and takes zeros up to the end of the open segment for a torn write
-   * (an extension that was never synced), where braft refuses to start.
+   * Makes what is read durable, and treats zeros up to the end of the open segment as a torn write
+   * (an extension that was never synced), on which braft refuses to start.
    */
   readonly forWriting: boolean;
-  /** Closed segments are taken by their names; reading one checks it. */
+  /** Closed segments are judged by their names, and checked when they are read. */
   readonly defersClosed?: boolean;
   /** What {@link checkSegmentsAhead} has found. */
   readonly checked?: Map<string, unknown> | undefined;
@@ -66,7 +67,7 @@ class CheckedSegment {
     return before !== undefined && modifiedNs === before && bytes === this.#stat.bytes;
   }
 
-  /** Found again under any name. */
+  /** Identifies the file under any name. */
   static in(checked: Map<string, unknown> | undefined, stat: FileStat | null) {
     const found = stat === null ? undefined : checked?.get(`${stat.device}:${stat.inode}`);
     return stat !== null && found instanceof CheckedSegment && found.isOf(stat) ? found : null;
@@ -78,8 +79,9 @@ class CheckedSegment {
 }
 
 /**
- * Walks the closed segments of a log that braft still writes, and notes them in `checked`. One that
- * vanishes or changes meanwhile, or has a fault, is left out: opening the log judges it.
+ * Walks the closed segments of a log that braft still writes, and records them in `checked`. A
+ * segment that vanishes or changes meanwhile, or has a fault, is skipped, and checked when the log
+ * is opened.
  */
 export async function checkSegmentsAhead(
   files: FileLayer,
@@ -102,12 +104,12 @@ export async function checkSegmentsAhead(
   }
 }
 
-/** A log whose segments are closed or dropped, each time while it is loaded, is given up. */
+/** How often loading is retried if segments are closed or dropped during each attempt. */
 const mostLoads = 10;
 
 /**
- * Another process may write the log meanwhile, and rename or remove a segment before it is opened:
- * then it is loaded again.
+ * Another process may write the log meanwhile, and rename or remove a segment before it is opened.
+ * The log is then loaded again.
  * @throws `data.corrupt` for what braft refuses
  */
 export async function loadLog(
@@ -141,7 +143,7 @@ async function loadListed(
   const loading = new Loading(files, options);
   const closed = loading.keepClosed(closedSegments(directory, names), firstLogIndex);
   const open = findOpen(directory, names);
-  // Under an open segment that overlaps them some are never read, and so never checked.
+  // If an open segment overlaps them, some are never read, and so never checked.
   const defers = options.defersClosed === true && !overlaps(open, closed);
   for (const segment of closed) segment.deferred = defers;
   await loading.scanAll([...(defers ? [] : closed), ...(open === null ? [] : [open])]);
@@ -191,7 +193,7 @@ function findOpen(directory: string, names: readonly string[]): Segment | null {
   for (const name of names) {
     const parsed = parseLogName(name);
     if (parsed.kind !== 'open') continue;
-    // A copy beside it, with a suffix, is a second one to braft too.
+    // braft also treats a copy with a suffix as a second segment.
     if (first !== undefined) {
       refuseSegment(join(directory, name), 0, 'there are two open segments');
     }
@@ -215,7 +217,9 @@ class Loading {
     this.#checked = options.checked;
   }
 
-  /** braft's checks of the closed segments' names; those wholly below the first index go. */
+  /**
+   * braft's checks of the closed segments' names; those wholly below the first index are removed.
+   */
   keepClosed(segments: readonly Segment[], firstIndex: bigint): Segment[] {
     const kept: Segment[] = [];
     for (const segment of segments) {
@@ -341,7 +345,7 @@ class Loading {
   }
 }
 
-/** @throws `data.corrupt` when its name is there, and no file */
+/** @throws `data.corrupt` if its name exists but is not a file */
 export async function openSegment(files: FileLayer, path: string): Promise<FileHandle> {
   try {
     return await files.open(path, 'read');
@@ -381,7 +385,7 @@ function overlaps(open: Segment | null, closed: readonly Segment[]): boolean {
   return open !== null && last !== undefined && last !== null && open.first <= last;
 }
 
-/** braft only warns of it: indexes of the hole are then offered and cannot be read. */
+/** braft only warns about a hole. It then offers the hole's indexes, but cannot read them. */
 function holeBefore(
   open: Segment,
   log: { closed: readonly Segment[]; firstIndex: bigint },
@@ -394,7 +398,7 @@ function holeBefore(
   return `${open.path} begins at ${open.first}, but the log at ${log.firstIndex}`;
 }
 
-/** Refuses what braft accepts with unreadable entries, where we are to write after them. */
+/** Refuses to write after unreadable entries, although braft would accept them. */
 export function requireWritable(log: LoadedLog, directory: string): void {
   if (log.hole !== null)
     throw fail('data.corrupt', { file: directory, offset: 0, reason: log.hole });

@@ -1,9 +1,9 @@
 /**
- * The intent file makes a change of many segment files one step: written durably before the first
- * file changes, removed durably after the last. From the moment that it lies there the change is
- * made, also for a reader: whoever opens the log for writing completes it.
+ * The intent file makes a change of many segment files atomic. It is written durably before the
+ * first file changes, and removed durably after the last. Once it exists, the change counts as
+ * made, even for a reader, and the next opening for writing completes it.
  *
- * While it lies there, the log directory holds a prefix of the log before, so that braft, which
+ * While it exists, the log directory holds a prefix of the previous log, so that braft, which
  * ignores the file, would never see a hole.
  */
 import { join } from 'node:path';

@@ -25,7 +25,7 @@ export interface ReadableLog {
   readonly lastIndex: bigint;
   /** Raised before entries are removed from the end. */
   readonly generation: number;
-  /** Resolves when no removal of entries from the end is under way. */
+  /** Resolves when no removal of entries from the end is in progress. */
   settled(): Promise<void>;
 }
 
@@ -33,11 +33,11 @@ export interface ReadRange {
   readonly from: bigint;
   readonly to: bigint;
   readonly maxBytes: number;
-  /** `passing` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly passing: boolean;
-  /** `statesPayloads` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly statesPayloads: boolean;
-  /** `hashesLeaves` of ReadOptions. */
+  /** As in ReadOptions. */
   readonly hashesLeaves: boolean;
 }
 
@@ -55,7 +55,7 @@ export async function* readLog(log: ReadableLog, range: ReadRange): AsyncGenerat
     try {
       for await (const batch of readOneSegment(log, { ...range, from: next, slots })) {
         if (log.generation !== generation) {
-          // An abandoned read does not count which slots it has taken.
+          // An abandoned read does not track which slots it has taken.
           slots = newSlots();
           break;
         }
@@ -66,7 +66,7 @@ export async function* readLog(log: ReadableLog, range: ReadRange): AsyncGenerat
     } catch (error) {
       // A prefix truncation may have removed the segment before it was opened.
       if (next < log.firstIndex) throw notFound(log, next);
-      // Entries may have been replaced under the read: then look again.
+      // Entries may have been replaced during the read. If so, look them up again.
       if (log.generation === generation) throw error;
       slots = newSlots();
     }
@@ -92,7 +92,7 @@ export function findSegment(log: ReadableLog, index: bigint): Segment | null {
   return found !== undefined && index >= found.first && index <= found.last ? found : null;
 }
 
-/** The last index that is read from the segment: the open one counts where they overlap. */
+/** The last index that is read from the segment. Where segments overlap, the open one wins. */
 export function lastReadFrom(log: ReadableLog, segment: Segment): bigint {
   const newest = log.segments.at(-1);
   const overlaps = newest !== undefined && newest !== segment && newest.first <= segment.last;
@@ -100,7 +100,7 @@ export function lastReadFrom(log: ReadableLog, segment: Segment): bigint {
 }
 
 interface SlottedRange extends ReadRange {
-  /** Null: every piece has memory of its own. */
+  /** If null, every piece gets its own memory. */
   readonly slots: PieceSlots | null;
 }
 
@@ -117,7 +117,7 @@ async function* readOneSegment(log: ReadableLog, range: SlottedRange): AsyncGene
   try {
     yield* readRecords({ ...range, files: log.files, file, segment, to });
   } catch (error) {
-    // The walk that opening left out says more exactly what is wrong.
+    // The walk that the opening skipped gives a more exact error.
     if (segment.deferred) await walkDeferred(log.files, segment);
     throw error;
   } finally {
@@ -137,7 +137,7 @@ function notFound(log: ReadableLog, index: bigint): Error {
   });
 }
 
-/** Each finds it, unless it was renamed just then. */
+/** Each lookup finds the segment, unless it is renamed at that moment. */
 const looksForSegment = 10;
 
 /**
@@ -164,7 +164,7 @@ async function openSegmentFile(files: FileLayer, segment: Segment): Promise<File
 
 /** Whether braft can parse every CONFIGURATION among them. */
 function configurationsParse(batch: EntryBatch): boolean {
-  // Every entry is looked at, so nothing is called for each.
+  // This visits every entry, so it avoids a call per entry.
   const { bytes, offsets, count } = batch;
   for (let i = 0; i < count; i += 1) {
     if (bytes[(offsets[i] as number) + typeOffset] !== EntryType.CONFIGURATION) continue;
@@ -211,7 +211,7 @@ async function* readRecords(range: RecordRange): AsyncGenerator<EntryBatch> {
       const skip = index < from ? Math.min(Number(from - index), count) : 0;
       const batch = skip < count ? entriesFrom(skip) : null;
       if (deferred && batch !== null) {
-        // Bytes behind the last record may be a record too many.
+        // Bytes after the last record may be an extra record.
         const isWhole = next <= segment.last || end === limit;
         const parses = !mayConfigure || configurationsParse(batch);
         if (!isWhole || !parses) await walkDeferred(range.files, segment);
@@ -226,7 +226,7 @@ async function* readRecords(range: RecordRange): AsyncGenerator<EntryBatch> {
   }
 }
 
-/** A read whose failure is seen when it is awaited, also if that is never. */
+/** Starts a read whose failure surfaces only when it is awaited, which may be never. */
 function startEarly(read: Promise<ReadRun>): Promise<ReadRun> {
   read.catch(() => {});
   return read;

@@ -1,6 +1,7 @@
 /**
- * The log of an instance that is open for writing. Files are as braft would have left them; beyond
- * braft, a segment is synced before it is closed, and a directory after each change of its names.
+ * The log of an instance that is open for writing. Files are as braft would have left them. Unlike
+ * in braft, a segment is synced before it is closed, and a directory after each change of its
+ * names.
  */
 import { join } from 'node:path';
 
@@ -34,7 +35,7 @@ export class LogWriter implements ReadableLog {
   #removal: Promise<void> = Promise.resolve();
   /** The open segment's file, once it has been written to; its writes are durable. */
   #file: FileHandle | null = null;
-  /** Of that file. */
+  /** The reserved space of that file. */
   #space: ReservedSpace | null = null;
   #hasNewName = false;
   readonly #run = new SegmentRun();
@@ -85,7 +86,7 @@ export class LogWriter implements ReadableLog {
     await this.files.syncDirectory(this.directory);
   }
 
-  /** Completes an intent that was found; doing it twice is doing it once. */
+  /** Completes an intent that was found. Idempotent. */
   async complete(intent: LogIntent): Promise<void> {
     await this.#perform(intent);
     await removeIntent(this.files, this.directory);
@@ -126,7 +127,7 @@ export class LogWriter implements ReadableLog {
     this.#firstIndex = firstIndex;
   }
 
-  /** Readers wait, or look again. */
+  /** Readers wait, or retry their lookup. */
   async #removing(intent: LogIntent): Promise<void> {
     this.#generation += 1;
     const done = this.#isOneStep(intent) ? this.#perform(intent) : this.#withIntent(intent);
@@ -158,7 +159,8 @@ export class LogWriter implements ReadableLog {
       if (lastKept !== null && !this.#isDoomed(segment, lastKept)) break;
       if (segment.open) await this.#closeFile();
       await this.files.removeFile(segment.path);
-      // From the back, one after the other: what is left is a prefix, also for braft.
+      // Remove from the back, one at a time, so that the remainder is always a prefix, for braft
+      // too.
       await this.files.syncDirectory(this.directory);
       this.#segments.pop();
     }
@@ -169,7 +171,7 @@ export class LogWriter implements ReadableLog {
     }
   }
 
-  /** Opens the segment again, if closed, and cuts it behind `lastKept`. */
+  /** Opens the segment again, if closed, and truncates it after `lastKept`. */
   async #shorten(segment: Segment, lastKept: bigint): Promise<void> {
     if (!segment.open) {
       const { path } = segment;
@@ -191,7 +193,7 @@ export class LogWriter implements ReadableLog {
     return this.#file;
   }
 
-  /** @param kept whose file it is, unless that is removed next */
+  /** @param kept the file's segment, unless that is removed next */
   async #closeFile(kept: Segment | null = null): Promise<void> {
     const [file, space] = [this.#file, this.#space];
     this.#file = null;
@@ -244,7 +246,7 @@ export class LogWriter implements ReadableLog {
     this.#segments.push(segment);
   }
 
-  /** One write: what a crash leaves of several could have a hole. */
+  /** Uses one write, because a crash during several could leave a hole. */
   async #flush(segment: Segment, run: SegmentRun): Promise<void> {
     if (run.count === 0) return;
     const file = await this.#openFile(segment);

@@ -1,6 +1,6 @@
 /**
- * Reads a run of records from a segment. The native part reads, checks, converts and hashes them by
- * another thread, in one call. What it refuses is read again and looked at here.
+ * Reads a run of records from a segment. The native addon reads, checks, converts and hashes them
+ * in one call, on another thread. Records that it refuses are read again and checked here.
  */
 import { nativePart, type NativeRun } from '../../../bulk/native-addon.ts';
 import { batchOfRun, offsetAt, sliceBatch, type EntryBatch } from '../../../entry-batch.ts';
@@ -17,7 +17,7 @@ export interface RunRequest {
   readonly target: Buffer;
   readonly firstIndex: bigint;
   readonly maxCount: number;
-  /** As of ReadOptions. */
+  /** As in ReadOptions. */
   readonly statesPayloads: boolean;
   readonly hashesLeaves: boolean;
 }
@@ -30,7 +30,7 @@ export interface ReadRun {
   /** Whether a CONFIGURATION may be among them. */
   readonly mayConfigure: boolean;
   /**
-   * The records from the given one on as a batch that shares the piece's bytes; once.
+   * The records from the given one on as a batch that shares the piece's bytes. Call it only once.
    * @throws `data.corrupt` for a payload that differs from its checksum
    */
   readonly entriesFrom: (skip: number) => EntryBatch;

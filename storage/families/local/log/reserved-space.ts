@@ -1,18 +1,20 @@
 /**
  * Space that an open segment's file has beyond its records, as zeros that are durable already. A
- * write into it changes neither the file's size nor where its blocks lie, so the disk waits for its
- * bytes alone: that takes about half as long as making a file longer.
+ * write into it changes neither the file's size nor the location of its blocks, so only its own
+ * bytes have to reach the disk. That takes about half as long as making a file longer.
  *
  *     | records | end mark | zeros … |
  *
- * The end mark is the header of a record that is longer than any file. Whoever loads the segment,
- * braft or an earlier release too, takes it for a torn write and cuts the file off there.
+ * The end mark is the header of a record that is longer than any file. Any program that loads the
+ * segment, including braft and earlier releases, treats it as a torn write and truncates the file
+ * there.
  *
- * Each write replaces the end mark by records and a new end mark. It has at most a page, so that it
- * touches two. If a power loss keeps only the first, records are followed by zeros. If it keeps
- * only the second, the old end mark still stands, or its part on the first page (torn-write.ts).
+ * Each write replaces the end mark by records and a new end mark. It is at most a page long, so it
+ * touches at most two pages. If a power loss keeps only the first, records are followed by zeros.
+ * If it keeps only the second, the old end mark still stands, or its part on the first page
+ * (torn-write.ts).
  *
- * Only a log that grows by small writes gets such space. For a large one the size matters little,
+ * Only a log that grows by small writes gets such space. For a large write the size matters little,
  * and zeros would be written for nothing.
  */
 import { isErrno } from '../../../files/durable-files.ts';
@@ -20,7 +22,7 @@ import type { FileHandle } from '../../../files/file-layer.ts';
 import { ChecksumKind } from '../format/checksum.ts';
 import { readUint32, recordHeaderBytes, sealRecordHeader, writeUint32 } from '../format/record.ts';
 
-/** What a payload of the end mark would have: no segment is so long. */
+/** The payload length that the end mark states. No segment is this long. */
 const endlessBytes = 0xffffffff;
 
 export const endMark: Uint8Array = makeEndMark();
@@ -38,26 +40,27 @@ export function isEndMark(bytes: Uint8Array, at: number): boolean {
   return readUint32(bytes, at + 12) === endlessBytes && bytes[at + 8] === 0;
 }
 
-/** A write into reserved space, with its end mark. */
+/** The size limit of a write into reserved space, including its end mark. */
 export const mostReservedWriteBytes = 4096;
 
-/** So many small writes in a row say that more will come. */
+/** This many consecutive small writes suggest that more will follow. */
 const smallWrites = 16;
 
-/** The file's size is a multiple of it as long as it has such space. */
+/** While the file has reserved space, its size is a multiple of this. */
 export const reservedBytes = 256 * 1024;
 
 /**
- * By so much more it grows each time after the first. The append that needs it waits for the zeros
- * and for the file system's journal, which takes long while other files are synced: of a log that
- * goes on growing this is one in some 1,000. A thousand such logs have 1.25 GiB of zeros at most.
+ * The size of each extension after the first. The append that needs one waits for the zeros and for
+ * the file system's journal, which is slow while other files are being synced. In a steadily
+ * growing log, that is about one append in 1,000. A thousand such logs hold at most 1.25 GiB of
+ * zeros.
  */
 const furtherBytes = 4 * reservedBytes;
 
-/** Of one file that is open for synced writing. */
+/** The reserved space of one file that is open for synced writing. */
 export class ReservedSpace {
   readonly #file: FileHandle;
-  /** Of the file; null while it ends with its records. */
+  /** The file's size; null while the file ends with its records. */
   #size: number | null = null;
   #small = 0;
 
@@ -66,7 +69,7 @@ export class ReservedSpace {
   }
 
   /**
-   * Before `bytes` of records are written at `end`, where the records end now.
+   * Call this before `bytes` of records are written at `end`, where the records end now.
    * @returns whether {@link endMark} must follow them, in the same write
    */
   async isFor(bytes: number, end: number): Promise<boolean> {
@@ -76,7 +79,7 @@ export class ReservedSpace {
       await this.#leave(end);
       return false;
     }
-    // Zeros always follow the end mark: they tell a torn write from a damaged log.
+    // Zeros always follow the end mark. They distinguish a torn write from a damaged log.
     const needed = end + bytes + 2 * endMark.length;
     return needed <= (this.#size ?? 0) || this.#extend(end);
   }
@@ -101,7 +104,7 @@ export class ReservedSpace {
     }
   }
 
-  /** The file ends with its records again, durably. */
+  /** Durably truncates the file to its records. */
   async #leave(end: number): Promise<void> {
     if (this.#size === null) return;
     await this.#file.truncate(end);
@@ -110,9 +113,8 @@ export class ReservedSpace {
   }
 
   /**
-   * Gives the space back, before the file is closed. If a crash undoes that, whoever loads the
-   * segment does it again. Where the end mark does not stand any more, another process has written
-   * the file since.
+   * Gives the space back before the file is closed. If a crash undoes that, the next load of the
+   * segment does it again. If the end mark is gone, another process has written the file since.
    */
   async release(end: number): Promise<void> {
     if (this.#size === null) return;

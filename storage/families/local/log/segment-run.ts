@@ -1,4 +1,6 @@
-/** Entries on their way to one segment, as records: the caller may use its buffer again. */
+/**
+ * Buffers entries as records on their way to one segment, so that the caller may reuse its buffer.
+ */
 import { nativePart } from '../../../bulk/native-addon.ts';
 import { offsetAt, type EntryBatch } from '../../../entry-batch.ts';
 import { writeRecordHeader } from '../format/record.ts';
@@ -31,22 +33,28 @@ export function copyRecords(
 
 export interface TakeLimits {
   /**
-   * Bytes that the segment may still get before it is closed: an entry is taken while those
-   * before it have at most so many (braft's rule), so at least one.
+   * Bytes that the segment may still get before it is closed. An entry is accepted while the
+   * preceding ones total at most this (braft's rule), so at least one always is.
    */
   readonly room: number;
 }
 
-/** What is worth keeping for the next run: a thousand replicas have one each. */
+/** The largest buffer that is kept for the next run. Each of a thousand replicas has one. */
 const keptBytes = 64 * 1024;
 
 export class SegmentRun {
-  /** No Buffer: views of payloads, which cost one and a half times as much, are taken of it. */
+  /**
+   * Not a Buffer, because views of payloads are taken from it, and a Buffer's cost 1.5 times as
+   * much.
+   */
   #buffer = new Uint8Array();
   #sizes: number[] = [];
   #bytes = 0;
 
-  /** Between runs, with nothing in it: a new buffer for each costs more than a small run does. */
+  /**
+   * Called between runs, when it is empty. A new buffer for each run would cost more than a small
+   * run.
+   */
   rest(): void {
     if (this.#buffer.length > keptBytes) this.#buffer = new Uint8Array();
   }
@@ -88,7 +96,7 @@ export class SegmentRun {
     this.#buffer = larger;
   }
 
-  /** Bytes that follow the records, and are none. */
+  /** Adds bytes that follow the records but are not a record. */
   end(mark: Uint8Array): void {
     this.#reserve(mark.length);
     this.#buffer.set(mark, this.#bytes);

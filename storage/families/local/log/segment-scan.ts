@@ -1,7 +1,7 @@
 /**
  * Walks the headers of a segment as braft does when it loads one: every header is checked, payloads
- * are skipped, except those of CONFIGURATION entries, which are checked and parsed. Says where the
- * good records end and why.
+ * are skipped, except those of CONFIGURATION entries, which are checked and parsed. Reports where
+ * the good records end and why.
  */
 import { fail } from '../../../../core/errors.ts';
 import { decodeConfiguration } from '../../../braft-payloads/configuration.ts';
@@ -17,7 +17,7 @@ import {
 import { isEndMark } from './reserved-space.ts';
 import type { RecordOffsets } from './segment.ts';
 
-/** Bytes of one read: large enough that calls do not count, small beside the memory bound. */
+/** Bytes of one read: large enough that calls are negligible, small beside the memory bound. */
 const windowBytes = 1024 * 1024;
 
 /**
@@ -27,7 +27,7 @@ const sparseWindowBytes = 16 * 1024;
 
 /** How the records of a segment end. */
 export type SegmentEnd =
-  /** With the file, or with an end mark. */
+  /** At the end of the file, or at an end mark. */
   | { readonly kind: 'whole' }
   /**
    * A record is cut short by the end of the file, or a CONFIGURATION's payload is damaged there.
@@ -35,7 +35,7 @@ export type SegmentEnd =
   | { readonly kind: 'torn'; readonly reason: string; readonly damaged: boolean }
   /** A header is damaged. */
   | { readonly kind: 'corrupt'; readonly reason: string }
-  /** A CONFIGURATION that is intact but no protobuf message. */
+  /** A CONFIGURATION that is intact but not a protobuf message. */
   | { readonly kind: 'unparsable'; readonly reason: string };
 
 /** A piece of the file that moves along; the bytes at `offset` are at `offset - base`. */
@@ -81,7 +81,7 @@ export interface ScanOptions {
   readonly fileBytes: number;
   /** Filled with the good records. */
   readonly offsets: RecordOffsets;
-  /** Stop after so many records, whatever follows; absent: none. */
+  /** Stops after this many records, whatever follows. Unlimited if absent. */
   readonly maxRecords?: number;
 }
 

@@ -1,12 +1,12 @@
 /**
- * One segment in memory: where it lies, and where its records are. Of the records' offsets only
- * every 64th is kept, so that a log of 80 million tiny entries needs 10 MB.
+ * One segment in memory: its location, and the offsets of its records. Only every 64th offset is
+ * kept, so that a log of 80 million tiny entries needs 10 MB.
  */
 import { join } from 'node:path';
 
 import { closedSegmentName, openSegmentName } from '../format/segment-name.ts';
 
-/** Records from one kept offset to the next; a search walks at most so many headers. */
+/** Records from one kept offset to the next; a search walks at most this many headers. */
 const stride = 64;
 
 /** Byte offsets of records in a file, by position (0 is the segment's first record). */
@@ -65,8 +65,8 @@ export class Segment {
   readonly first: bigint;
   offsets = new RecordOffsets();
   /**
-   * Not walked when the log was opened: until it is, its name says what it holds, and whoever
-   * reads it checks that.
+   * Not walked when the log was opened. Until it is, its name states its content, and readers check
+   * that.
    */
   deferred = false;
   /** An open one may grow; braft calls its file `log_inprogress_…`. */
@@ -89,14 +89,16 @@ export class Segment {
     return this.first + BigInt(this.offsets.count) - 1n;
   }
 
-  /** The name that its file has now, by what it holds; before a scan, by what the name stated. */
+  /**
+   * The current file name, derived from its content or, before a scan, from what the name stated.
+   */
   get path(): string {
     const last = this.offsets.count === 0 ? (this.namedLast ?? this.last) : this.last;
     const name = this.open ? openSegmentName(this.first) : closedSegmentName(this.first, last);
     return join(this.directory, name);
   }
 
-  /** Takes what a walk of its file found. */
+  /** Stores the result of walking its file. */
   walked(offsets: RecordOffsets): void {
     this.offsets = offsets;
     this.deferred = false;

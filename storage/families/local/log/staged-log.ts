@@ -1,6 +1,6 @@
 /**
- * Segments of an import: written in large pieces, closed and synced behind the writing, all durable
- * at a checkpoint. Until then nothing says that they are there.
+ * The segments of an import. They are written in large pieces, closed and synced in the background,
+ * and all durable at a checkpoint. Until then nothing refers to them.
  */
 import { join } from 'node:path';
 
@@ -17,7 +17,9 @@ import { RecordOffsets } from './segment.ts';
 
 const readBytes = 1024 * 1024;
 
-/** Full segments whose closing may still be under way: bounds what is in memory, dirty and open. */
+/**
+ * How many full segments may be closing at once. This limits memory, dirty pages and open files.
+ */
 const maxClosing = 2;
 
 /** A segment of an earlier attempt; only a closed one names its last entry. */
@@ -40,7 +42,7 @@ interface RestingSegment {
 
 interface GrowingSegment {
   readonly first: bigint;
-  /** It is made behind: the first bytes wait in memory for it. */
+  /** Created in the background. The first bytes wait for it in memory. */
   readonly file: Promise<FileHandle>;
   readonly stream: StreamedFile;
   /** Records and bytes. */
@@ -81,7 +83,7 @@ export class StagedLog {
   }
 
   /**
-   * Removes everything behind the checkpoint; without one, everything.
+   * Removes everything after the checkpoint; without one, everything.
    * @throws `data.corrupt` when entries of the checkpoint are missing
    */
   async resume(progress: StagingProgress | null): Promise<void> {
@@ -129,7 +131,10 @@ export class StagedLog {
     this.#lastIndex = wanted;
   }
 
-  /** To grow on: what is there is taken into the stream again, which writes whole blocks. */
+  /**
+   * Reopens a segment to extend it. Its content goes into the stream again, which writes whole
+   * blocks.
+   */
   async #reopen(resting: RestingSegment): Promise<GrowingSegment> {
     const { path, first, count, bytes } = resting;
     const file = this.#files.open(path, 'read-write', { direct: true });
@@ -168,7 +173,10 @@ export class StagedLog {
     }
   }
 
-  /** Makes the records where the file is written from; one that lies across its end, beside. */
+  /**
+   * Builds the records directly in the file's write buffer. A record that crosses its end is built
+   * separately.
+   */
   async #write(
     segment: GrowingSegment,
     batch: EntryBatch,
@@ -202,7 +210,7 @@ export class StagedLog {
     return this.#segment;
   }
 
-  /** The segment takes no more; what is left to do for it goes on behind. */
+  /** The segment accepts no more entries. The rest of its closing continues in the background. */
   async #close(): Promise<void> {
     const segment = this.#segment;
     if (segment === null) return;
@@ -251,11 +259,11 @@ export class StagedLog {
     await this.sync();
   }
 
-  /** Lets go of the files; what was not synced may be lost. */
+  /** Closes the files; what was not synced may be lost. */
   async close(): Promise<void> {
     await this.#segment?.stream.release();
     await this.#behind.ended();
-    // One that could not be opened has failed the append.
+    // A file that could not be opened has already failed the append.
     const file = await this.#segment?.file.catch(() => null);
     await file?.close();
     this.#segment = null;

@@ -1,6 +1,6 @@
 /**
  * What a power loss leaves of a write to the open segment: zeros where its bytes did not reach the
- * disk. braft refuses such a file; whoever is to write after it cuts it off.
+ * disk. braft refuses such a file. An opening for writing truncates it.
  */
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { isPayloadIntact, readUint32, recordHeaderBytes } from '../format/record.ts';
@@ -10,15 +10,15 @@ import type { RecordOffsets } from './segment.ts';
 /** Bytes of one read. */
 const pieceBytes = 1024 * 1024;
 
-/** At the start of a header: it is 0 in an end mark alone. */
+/** The term, at the start of a header. It is 0 only in an end mark. */
 const termBytes = 8;
 
-/** What every disk writes whole, or not at all. */
+/** The unit that every disk writes atomically. */
 const sectorBytes = 512;
 
 /**
- * Whether the bytes after the good headers are left of a write that was never durable. Records of
- * it whose payload is not whole are taken from `offsets`.
+ * Whether the bytes after the good headers are the remains of a write that was never durable. Its
+ * records with incomplete payloads are removed from `offsets`.
  */
 export async function isTornWrite(
   file: FileHandle,
@@ -28,7 +28,7 @@ export async function isTornWrite(
   const { end } = offsets;
   const hasSpace = fileBytes % reservedBytes === 0;
   if (hasSpace && (await isEndMarkCut(file, end))) return true;
-  // A part of a header may stand there, or what it has left of an end mark.
+  // A part of a header may be there, or the remains of an end mark.
   const from = hasSpace ? end + recordHeaderBytes : end;
   if (from >= fileBytes || !(await isZeroTail(file, from, fileBytes))) return false;
   if (hasSpace) await dropTorn(file, offsets);
@@ -36,8 +36,8 @@ export async function isTornWrite(
 }
 
 /**
- * Whether the end mark at `end` lies in two sectors, and the write that was to replace it has
- * reached the disk from the second one on only. No record begins like an end mark, with term 0.
+ * Whether the end mark at `end` spans two sectors, and the write that was to replace it has reached
+ * the disk only from the second sector on. No record begins like an end mark, with term 0.
  */
 async function isEndMarkCut(file: FileHandle, end: number): Promise<boolean> {
   const kept = sectorBytes - (end % sectorBytes);
@@ -57,7 +57,7 @@ async function isZeroTail(file: FileHandle, from: number, fileBytes: number): Pr
   return true;
 }
 
-/** The records that the last write may have: those before them were durable when it began. */
+/** Checks the records that the last write may include. Earlier ones were durable when it began. */
 async function dropTorn(file: FileHandle, offsets: RecordOffsets): Promise<void> {
   if (offsets.count === 0) return;
   const from = offsets.end - mostReservedWriteBytes;

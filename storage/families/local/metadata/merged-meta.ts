@@ -1,7 +1,8 @@
 /**
  * `local-merged://`: term and vote of many groups in one LevelDB, under `<group>_<idx>`, as
- * StablePBMeta without a length. Only our own key is ever written. LevelDB has no read-only mode: a
- * reader copies the database to scratch and opens the copy. LevelDB's files bypass the file layer.
+ * StablePBMeta without a length. Only the replica's own key is ever written. LevelDB has no
+ * read-only mode: a reader copies the database to scratch and opens the copy. LevelDB's files
+ * bypass the file layer.
  */
 import { mkdtemp, open as openFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,7 +22,9 @@ const copyBytes = 1024 * 1024;
 /** LevelDB's lock and its text log say nothing about the data. */
 const notCopied = new Set(['LOCK', 'LOG', 'LOG.old']);
 
-/** Another group's process may change the database while it is copied: so often is it copied. */
+/**
+ * How often the copy is tried, because another group's process may change the database meanwhile.
+ */
 const copyAttempts = 4;
 
 /**
@@ -148,7 +151,7 @@ export class MergedMeta {
   }
 }
 
-/** Whether nobody holds the database any more. */
+/** Returns whether the database has no more users. */
 function letGo(directory: string): boolean {
   const entry = openDatabases.get(directory);
   if (entry === undefined) return false;
@@ -158,7 +161,7 @@ function letGo(directory: string): boolean {
   return true;
 }
 
-/** What LevelDB said of the database; other errors as they are. */
+/** Converts LevelDB's errors about the database. Other errors are unchanged. */
 function openFailure(directory: string, cause: unknown): unknown {
   const inner = cause instanceof Error ? (cause.cause ?? cause) : undefined;
   const code = inner instanceof Error && 'code' in inner ? inner.code : undefined;

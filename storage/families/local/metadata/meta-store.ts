@@ -1,15 +1,18 @@
 /**
- * Term, vote and auxiliary of a local instance. braft keeps term and vote in `raft_meta` (or in a
- * LevelDB). What a library needs beyond them lies in `quorumshift_meta`, which braft ignores:
- * beside `raft_meta`, or in the log directory where the metadata is in a shared LevelDB. It holds
- * term and vote too, and those that it was written over; it is written first and is authoritative.
- * After a crash between the two writes `raft_meta` shows the ones written over, and is completed.
- * If it shows others, braft has run since, and the newer of the two wins: a higher term, a vote
- * over none. Unless it is damaged: beside our file it has a checksum, and a wrong one says that
- * braft has not written it anew (storage/families/local/format/protobuf-file.ts).
+ * Term, vote and auxiliary data of a local instance. braft keeps term and vote in `raft_meta` (or
+ * in a LevelDB). Anything else that a library needs is stored in `quorumshift_meta`, which braft
+ * ignores. That file is beside `raft_meta`, or in the log directory if the metadata is in a shared
+ * LevelDB. It also holds term and vote, and the values that they replaced. It is written first and
+ * is authoritative.
  *
- * An instance that is open for writing has our file without auxiliary data too, so that the vote
- * of a braft client gets the checksum. A copy that was only staged has braft's bytes.
+ * After a crash between the two writes, `raft_meta` shows the replaced values, and is brought up to
+ * date. If it shows other values, braft has run since, and the newer of the two wins: a higher
+ * term, or a vote over none. The exception is a damaged `raft_meta`. Beside `quorumshift_meta` it
+ * has a checksum, and a wrong checksum shows that braft has not rewritten it
+ * (storage/families/local/format/protobuf-file.ts).
+ *
+ * An instance that is open for writing has `quorumshift_meta` even without auxiliary data, so that
+ * the vote of a braft client gets the checksum. A copy that was only staged has braft's bytes.
  */
 import { join } from 'node:path';
 
@@ -59,7 +62,7 @@ export interface LoadedMeta {
   readonly meta: RaftMeta;
   /** What braft's own store holds; null when it is absent, or damaged where ours is not. */
   readonly stable: TermAndVote | null;
-  /** Whether `raft_meta` is. */
+  /** Whether `raft_meta` is sealed. */
   readonly isSealed: boolean;
   readonly hasAuxiliaryFile: boolean;
   readonly warnings: readonly string[];
@@ -84,7 +87,7 @@ export async function loadMeta(
   merged: MergedMeta | null,
 ): Promise<LoadedMeta> {
   const path = auxiliaryPath(address);
-  // Of the shape that saveMeta wrote: its checksum is right.
+  // It has the shape that saveMeta wrote, because its checksum is correct.
   const sealed = (await readSealed(
     address.files,
     path,
@@ -135,7 +138,7 @@ async function loadStable(
   const value = merged ? await merged.get() : await readMergedMeta(files, database, group);
   const shared = value && stableFrom(value, `${database} (key ${group})`);
   if (directory === null || (single === null && shared === null)) return shared;
-  // Of both, braft takes an absent one for its beginning.
+  // If either is absent, braft takes that for the initial state.
   return newer(database, single ?? initialMeta, shared ?? initialMeta);
 }
 
@@ -152,7 +155,7 @@ function peerOf(votedFor: Uint8Array): PeerId | null {
   return parsePeerId(Buffer.from(votedFor).toString('latin1'));
 }
 
-/** A higher term wins; in one term a vote over none. @throws `meta.conflict` */
+/** A higher term wins. Within a term, a vote wins over none. @throws `meta.conflict` */
 function newer(instance: string, a: TermAndVote, b: TermAndVote): TermAndVote {
   if (a.term !== b.term) return a.term > b.term ? a : b;
   if (b.votedFor === null || isSameCandidate(a.votedFor, b.votedFor)) return a;
@@ -161,7 +164,7 @@ function newer(instance: string, a: TermAndVote, b: TermAndVote): TermAndVote {
   throw fail('meta.conflict', { instance, actual });
 }
 
-/** Also in another spelling: a newer braft writes a fourth field. */
+/** Ignores the spelling, because a newer braft writes a fourth field. */
 function isSameCandidate(a: Uint8Array | null, b: Uint8Array | null): boolean {
   const [one, other] = [a && peerOf(a), b && peerOf(b)];
   return one && other ? isSamePeer(one, other) : sameVote(a, b);
@@ -186,7 +189,7 @@ export class MetaStore {
   readonly #merged: MergedMeta | null;
   #stable: TermAndVote | null;
   #hasAuxiliaryFile: boolean;
-  /** Whether `raft_meta` is. */
+  /** Whether `raft_meta` is sealed. */
   #isSealed: boolean;
   #sealsVotes = false;
   readonly loaded: LoadedMeta;
@@ -239,8 +242,8 @@ export class MetaStore {
   }
 
   /**
-   * Completes `raft_meta` where a save was interrupted, and gives it its checksum from now on. A
-   * new instance gets its first: so where it is absent it was lost.
+   * Completes `raft_meta` if a save was interrupted, and gives it its checksum from now on. A new
+   * instance gets its first `raft_meta`, so an absent one has been lost.
    */
   async complete(): Promise<void> {
     const { hasAuxiliaryFile, meta } = this.loaded;

@@ -18,7 +18,7 @@ import { measureFiles } from './snapshot-files.ts';
 
 const snapshotTagFormat = 'quorumshift-snapshot-prepared/1';
 
-/** Everything else of the tree is durable before. */
+/** Everything else in the tree must be durable first. */
 export function writeSnapshotTag(files: FileLayer, directory: string, tag: string): Promise<void> {
   const sealed = { format: snapshotTagFormat, value: tag };
   return writeSealed(files, join(directory, snapshotTagName), sealed);
@@ -30,7 +30,7 @@ export interface TaggedSnapshot extends StoredSnapshot {
   readonly measured: readonly SnapshotFile[];
 }
 
-/** What `temp` holds, if it was prepared under a tag; null for what is not whole. */
+/** What `temp` holds, if it was prepared under a tag; null if it is incomplete. */
 export async function findPrepared(
   files: FileLayer,
   directory: string,

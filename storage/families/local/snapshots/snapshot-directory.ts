@@ -1,7 +1,8 @@
 /**
- * What a snapshot directory holds. braft takes every name that begins `snapshot_<number>` for a
- * snapshot, and the largest number for the current one; a snapshot is written in `temp`. A tree
- * that a reader still has open after it was replaced waits under a name of ours that braft ignores.
+ * What a snapshot directory holds. braft treats every name that begins with `snapshot_<number>` as
+ * a snapshot, and the largest number as the current one; a snapshot is written in `temp`. A tree
+ * that a reader still has open after it was replaced waits under a Quorumshift name that braft
+ * ignores.
  */
 import { isUtf8 } from 'node:buffer';
 import { join } from 'node:path';
@@ -42,7 +43,7 @@ export function snapshotName(index: bigint): string {
 
 const readName = indexReader('snapshot_%');
 
-/** The index that braft reads from the name; null when it is no snapshot's. */
+/** The index that braft reads from the name; null when it is not a snapshot's name. */
 export function snapshotIndex(name: string): bigint | null {
   return readName(name)?.[0] ?? null;
 }
@@ -59,7 +60,7 @@ export function isOwnName(name: string): boolean {
   return ownNames.includes(name);
 }
 
-/** FAM-10: what is wrong with the path of a snapshot's file, in words; null when it fits. */
+/** FAM-10: what is wrong with the path of a snapshot's file, as text; null when it fits. */
 export function localPathProblem(path: string): string | null {
   const own = isOwnName(placeInTree(path).split('/')[0] ?? '');
   return own ? 'the name is used by the storage itself' : snapshotPathFault(path);
@@ -71,7 +72,7 @@ export interface ListedFile {
   readonly userMeta: Uint8Array | null;
 }
 
-/** A snapshot as it lies on disk. */
+/** A snapshot as stored on disk. */
 export interface StoredSnapshot {
   readonly path: string;
   readonly meta: SnapshotMeta;
@@ -83,12 +84,12 @@ export interface StoredSnapshot {
 
 export interface FoundSnapshots {
   readonly current: StoredSnapshot | null;
-  /** Every name that braft takes for a snapshot. */
+  /** Every name that braft treats as a snapshot. */
   readonly names: readonly string[];
   readonly warnings: readonly string[];
   /**
-   * Why the newest cannot be loaded: braft's storage opens, and its node does not start. Null where
-   * it can be, and where braft sees none.
+   * Why the newest cannot be loaded, so that braft's storage opens but its node does not start.
+   * Null if it can be loaded, or if braft sees none.
    */
   readonly fault: QuorumshiftError | null;
 }
@@ -117,7 +118,7 @@ export async function findSnapshots(files: FileLayer, directory: string): Promis
   return { current, names, warnings: indexWarning(path, newest, current.meta), fault: null };
 }
 
-/** @throws `data.corrupt` where one is there that braft would not see, or not load */
+/** @throws `data.corrupt` if there is a snapshot that braft would not see, or not load */
 export function requireVisible(directory: string, found: FoundSnapshots): void {
   const { current, warnings, fault } = found;
   if (fault !== null) throw fault;
@@ -136,8 +137,8 @@ function indexWarning(path: string, named: bigint, meta: SnapshotMeta): string[]
 }
 
 /**
- * Null where braft reports "no snapshot": the file is absent or short. An error where it fails, or
- * would read what is damaged.
+ * Null where braft reports "no snapshot": the file is absent or short. Throws where braft fails, or
+ * would read damaged data.
  */
 export async function readTable(
   files: FileLayer,
@@ -155,14 +156,15 @@ export async function readTable(
 
 export async function readAuxiliary(files: FileLayer, directory: string): Promise<Auxiliary> {
   const path = join(directory, snapshotAuxiliaryName);
-  // Of the shape that the writer gave it: its checksum is right.
+  // It has the shape that the writer gave it, because its checksum is correct.
   const json = (await readSealed(files, path, snapshotAuxiliaryFormat)) as AuxiliaryJson | null;
   return auxiliaryFromJson(json ?? {});
 }
 
 /**
  * braft does not check that a listed name is on disk. In a snapshot that it may have written, the
- * names that are missing now therefore count as absent. A tag or a list shows that we wrote it.
+ * names that are missing now therefore count as absent. A tag or a list shows that Quorumshift
+ * wrote it.
  */
 export async function absentNames(
   files: FileLayer,
@@ -170,7 +172,7 @@ export async function absentNames(
   listed: readonly ListedFile[],
 ): Promise<Set<string>> {
   const path = join(directory, snapshotAbsentName);
-  // Of the shape that the writer gave it: its checksum is right.
+  // It has the shape that the writer gave it, because its checksum is correct.
   const written = (await readSealed(files, path, snapshotAbsentFormat)) as string[] | null;
   const absent = new Set(written);
   if (written !== null || (await files.stat(join(directory, snapshotTagName)))) return absent;
@@ -181,7 +183,10 @@ export async function absentNames(
   return absent;
 }
 
-/** Bytes that are no UTF-8 become lone surrogates: names stay apart, and are refused as paths. */
+/**
+ * Bytes that are not UTF-8 become lone surrogates, so that names stay distinct, and are refused as
+ * paths.
+ */
 function pathText(name: Buffer): string {
   if (isUtf8(name)) return name.toString('utf8');
   return name
@@ -189,7 +194,7 @@ function pathText(name: Buffer): string {
     .replaceAll(/[\x80-\xff]/g, (byte) => String.fromCharCode(0xdc00 + byte.charCodeAt(0)));
 }
 
-/** Of two files with one name the last counts. */
+/** If two files have the same name, the last one counts. */
 export function tableFiles(table: SnapshotTable): StoredSnapshot['files'] {
   const byName = new Map(table.files.map((file) => [pathText(file.name), file]));
   return [...byName].map(([path, file]) => ({ path, userMeta: file.fileMeta }));

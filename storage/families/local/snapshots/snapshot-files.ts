@@ -46,7 +46,7 @@ class TreeWalk {
   readonly #snapshot: StoredSnapshot;
   readonly #found: SnapshotFile[] = [];
   readonly #unsupported: string[] = [];
-  /** Places of the listed names that are on disk, and the directories above them. */
+  /** Paths of the listed names that are on disk, and the directories above them. */
   readonly #listed = new Set<string>();
   readonly #parents = new Set<string>();
 
@@ -168,7 +168,7 @@ export async function unlistedWarning(
   const { path, absent = [] } = snapshot;
   const missing = [...absent];
   const { unsupported } = await measureTree(files, snapshot).catch((error: unknown) => {
-    // Whoever opens the snapshot gets these errors.
+    // The code that opens the snapshot reports these errors.
     const isRefusal =
       hasCode(error, 'snapshot.file-missing') || hasCode(error, 'snapshot.invalid-path');
     if (isRefusal) return { unsupported: [] };

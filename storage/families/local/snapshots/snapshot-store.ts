@@ -34,11 +34,11 @@ import { LocalSnapshotWriter } from './snapshot-writer.ts';
 /** Readers give pieces of at most this many bytes, as the contract says. */
 const pieceBytes = 1024 * 1024;
 
-/** A published tree with its readers; its place may change while it is read. */
+/** A published tree with its readers; its path may change while it is read. */
 interface Tree {
   stored: StoredSnapshot;
   readers: number;
-  /** Replaced: goes with its last reader. */
+  /** The tree has been replaced, and is removed with its last reader. */
   replaced: boolean;
 }
 
@@ -77,7 +77,7 @@ export class SnapshotStore implements SnapshotStorage {
   #draft: object | null = null;
   #found: readonly FoundSnapshot[] = [];
   #retired = 0;
-  /** Counts when names begin to change; who looks at one meanwhile looks again. */
+  /** Incremented when names begin to change, so that a concurrent lookup retries. */
   #moves = 0;
   #moving: Promise<void> = Promise.resolve();
 
@@ -87,7 +87,10 @@ export class SnapshotStore implements SnapshotStorage {
     this.#tree = treeOf(options.current);
   }
 
-  /** Opens for writing: what a crash left half written or half removed goes, not what is tagged. */
+  /**
+   * Opens for writing. Removes what a crash left half written or half removed, except tagged
+   * snapshots.
+   */
   static async repaired(files: FileLayer, directory: string): Promise<SnapshotStore> {
     const { current, names } = await findSnapshots(files, directory);
     const store = new SnapshotStore({ files, directory, current });
@@ -177,8 +180,8 @@ export class SnapshotStore implements SnapshotStorage {
   }
 
   /**
-   * Looks at a tree by its path while it does not move: what a name leads to while names are
-   * exchanged may be another snapshot's.
+   * Accesses a tree by its path while it is not moving. During an exchange of names, the path may
+   * lead to another snapshot.
    */
   async #steady<Result>(
     look: () => Promise<Result>,
@@ -197,7 +200,7 @@ export class SnapshotStore implements SnapshotStorage {
     }
   }
 
-  /** Changes names, and where trees say that they lie, as one step for who looks. */
+  /** Changes names and the trees' recorded paths, in a step that is atomic for lookups. */
   async #move(work: () => Promise<void>): Promise<void> {
     this.#moves += 1;
     const moved = work();
@@ -273,7 +276,7 @@ export class SnapshotStore implements SnapshotStorage {
     await this.#remove(from);
   }
 
-  /** In staging: the only snapshot, also when another one has a higher index. */
+  /** In staging: the only snapshot, even if another one has a higher index. */
   async publishAlone(prepared: PreparedSnapshot): Promise<void> {
     for (const name of await this.#files.list(this.#directory)) {
       if (snapshotIndex(name) !== null) await removeTree(this.#files, join(this.#directory, name));
@@ -303,7 +306,7 @@ export class SnapshotStore implements SnapshotStorage {
   }
 }
 
-/** braft removes those of lower indexes, and no copy of one under a name with a suffix. */
+/** braft removes snapshots with lower indexes, but not a copy whose name has a suffix. */
 function isOlder(name: string, { path }: StoredSnapshot): boolean {
   const index = snapshotIndex(name);
   return index !== null && name === snapshotName(index) && name !== basename(path);

@@ -27,8 +27,8 @@ export async function surveySnapshot(
 
 /**
  * A file is still being written if a process has it open for writing, or if it has another name and
- * was changed after the table, which is written last. The kernel does not tell everyone the first,
- * and the second does not show while the service is idle.
+ * was changed after the table, which is written last. The kernel does not report the first to every
+ * user, and the second does not show while the service is idle.
  */
 async function survey(files: FileLayer, snapshot: StoredSnapshot): Promise<SnapshotSurvey> {
   const tree = await measureTree(files, snapshot);

@@ -1,4 +1,4 @@
-/** Writes one snapshot's tree and makes all of it durable; its publication is the store's. */
+/** Writes one snapshot's tree and makes all of it durable. The store publishes it. */
 import { dirname, join } from 'node:path';
 
 import { fail } from '../../../../core/errors.ts';
@@ -28,7 +28,7 @@ export interface SnapshotWriterOptions {
   /** An empty directory. */
   readonly path: string;
   readonly meta: SnapshotMeta;
-  /** False once another writer has taken the place. */
+  /** False once another writer has taken the directory. */
   readonly isCurrent: () => boolean;
 }
 
