@@ -1,7 +1,7 @@
 /**
- * What workflows are told, and what they answer: by clients, and by each other. Names of updates,
- * signals and queries, and the fields of their messages, are data: runs of earlier releases send
- * them. What a status holds is defined by the schemas of the HTTP API.
+ * The messages between clients and workflows, and between workflows. The names of updates, signals
+ * and queries, and the fields of their messages, are data, because runs of earlier releases send
+ * them. The schemas of the HTTP API define the content of a status.
  */
 import { defineQuery, defineSignal } from '@temporalio/workflow';
 
@@ -37,7 +37,7 @@ export type WaveStatus = FleetStatus['waves'][number];
 
 /* Requests. */
 
-/** With every update and order: the same id counts once, in every run. */
+/** Sent with every update and order. The same id counts only once, across all runs. */
 export interface Operation {
   readonly operationId: string;
   readonly by: string;
@@ -49,11 +49,11 @@ export interface Decision {
   readonly reason: string;
 }
 
-/** Answer of every update. What it leads to is in the status. */
+/** The response to every update. Its effect appears in the status. */
 export interface Accepted {
   /** False when this operation id had been seen before. */
   readonly fresh: boolean;
-  /** It stands paused: nothing of what was requested moves before it is resumed. */
+  /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface Accepted {
 export interface MigrateReplicaRequest {
   readonly input: MigrationInput;
   readonly inputDigest: string;
-  /** Requested with the start: nothing goes forward before it has been decided. */
+  /** A rollback requested with the start. No step goes forward before it has been decided. */
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
@@ -78,8 +78,9 @@ export interface MigrateReplicaResult {
 export const statusQuery = defineQuery<MigrationStatus>('status');
 
 /**
- * Report to this workflow, now and from now on. Another migration than this one reports once, to
- * `asker`, and stays its operators'. Null: nobody coordinates it any more.
+ * Requests reports to this workflow, now and from now on. A different migration reports only once,
+ * to `asker`, and stays under its operators' control. Null means that nobody coordinates it any
+ * more.
  */
 export interface CoordinateRequest {
   readonly coordinator: string | null;
@@ -89,12 +90,16 @@ export interface CoordinateRequest {
 
 export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
 
-/** Of a member's rollout; each like the update of its name, but `begin`: it may be stopped now. */
+/**
+ * An order from a member's rollout. Each acts like the update of the same name, except `begin`,
+ * which allows the member to be stopped now.
+ */
 export type MemberOrder = Operation & {
-  /** Another migration of the replica is not meant; absent from earlier releases. */
+  /** Other migrations of the replica ignore the order. Absent from earlier releases. */
   readonly migrationId?: string;
 } & OfCancel &
-  // What has not begun at `notAfterMs` (Unix time; the end of the window) is to be asked for anew.
+  // A step that has not begun by `notAfterMs` (Unix time; the end of the window) needs a new
+  // permission.
   (
     | { readonly order: 'begin'; readonly notAfterMs?: number }
     | { readonly order: 'pause' | 'resume' | 'complete' }
@@ -102,7 +107,7 @@ export type MemberOrder = Operation & {
         readonly order: 'approveCutover';
         readonly proof: ProofName;
         readonly notAfterMs?: number;
-        /** Until then its check of the group counts. No machine's clock is compared with it. */
+        /** Its check of the group is valid until then. No machine's clock is compared with it. */
         readonly checkedUntilMs?: number;
       }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
@@ -122,7 +127,10 @@ export interface LeaseRequest {
   readonly replica: ReplicaName;
   readonly host: string;
   readonly agentId: string;
-  /** An operator answers for the group: granted at once, beside whoever holds it. */
+  /**
+   * An operator takes responsibility for the group, so the lock is granted at once, beside any
+   * holder.
+   */
   readonly standalone: boolean;
   /** It was granted, perhaps by a run that was lost. */
   readonly isHeld?: boolean;
@@ -132,12 +140,12 @@ export const acquireLeaseSignal = defineSignal<[LeaseRequest]>('acquireLease');
 export const releaseLeaseSignal =
   defineSignal<[{ readonly holder: string; readonly requestId: string }]>('releaseLease');
 
-/** To whoever requested it: it is granted, or why it is not yet. */
+/** The response to a requester: whether the lock is granted, or why not yet. */
 export interface LeaseAnswer {
   readonly group: string;
   readonly requestId: string;
   readonly granted: boolean;
-  /** What keeps it, if it is not granted. */
+  /** The obstacle, if the lock is not granted. */
   readonly reason: string;
 }
 
@@ -146,7 +154,7 @@ export const leaseAnswerSignal = defineSignal<[LeaseAnswer]>('leaseAnswer');
 export interface LeaseStatus {
   readonly holders: readonly (LeaseRequest & { readonly sinceMs: number })[];
   readonly queue: readonly LeaseRequest[];
-  /** Why the first of the queue waits; null where none does. */
+  /** Why the first of the queue waits; null if the queue is empty. */
   readonly reason: string | null;
 }
 
@@ -161,14 +169,14 @@ export interface GroupLeaseRequest {
 /* A cluster's rollout: `cluster/<name>`. */
 
 export interface MigrateClusterRequest {
-  /** Whole, or to be read from a fleet's snapshot. */
+  /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
     | {
         readonly kind: 'snapshot';
         readonly snapshot: string;
         readonly cluster: string;
-        /** Another than the snapshot's: runs of a schedule share one snapshot. */
+        /** Overrides the id in the pinned configuration, which all runs of a schedule share. */
         readonly rolloutId?: string;
       };
   /** Workflow id of the fleet that coordinates it; null for one that was started alone. */
@@ -176,7 +184,7 @@ export interface MigrateClusterRequest {
   /** Requested with the start: a fleet's pause and rate limit. */
   readonly paused?: boolean;
   readonly bytesPerSecond?: number | null;
-  /** Of the fleet: what has not been cut over by then is not any more. */
+  /** The fleet's deadline, after which no cutover happens. */
   readonly deadlineAtMs?: number | null;
   readonly searchAttributes?: readonly string[];
 }
@@ -189,29 +197,38 @@ export interface MigrateClusterResult {
 
 export const clusterStatusQuery = defineQuery<ClusterStatus>('clusterStatus');
 
-/** Orders and reports cross: by this a migration knows an order that is older than its cancel. */
+/**
+ * Orders and reports can cross. This lets a migration recognise an order that is older than its
+ * cancel.
+ */
 interface OfCancel {
-  /** When an operator last cancelled the migration's rollback; 0: never. Absent: not told. */
+  /**
+   * When an operator last cancelled the migration's rollback; 0 if never, and absent if not
+   * reported.
+   */
   readonly cancelledMs?: number;
 }
 
 export interface SentMemberReport extends MemberReport, OfCancel {}
 
-/** Of a member's migration: each report is whole, and the newest counts. */
+/** A report from a member's migration. Each report is complete, and the newest counts. */
 export const memberReportSignal = defineSignal<[SentMemberReport]>('memberReport');
 
 /** Report to this fleet, now and from now on. */
 export const coordinateClusterSignal =
   defineSignal<[{ readonly coordinator: string }]>('coordinateCluster');
 
-/** Orders and reports cross: by this a fleet knows a report that is older than its last slot. */
+/**
+ * Orders and reports can cross. This lets a fleet recognise a report that is older than its last
+ * slot.
+ */
 interface OfSlot {
-  /** When the fleet last gave the cluster a slot; 0: never. Absent: not told. */
+  /** When the fleet last gave the cluster a slot; 0 if never, and absent if not reported. */
   readonly slotMs?: number;
 }
 
 interface OfFleet extends Operation, OfSlot {
-  /** Another rollout of the cluster, begun while the order was on its way, passes it over. */
+  /** Another rollout of the cluster, begun while the order was on its way, ignores it. */
   readonly rolloutId?: string;
 }
 
@@ -231,7 +248,7 @@ export const clusterOrderSignal = defineSignal<[ClusterOrder]>('clusterOrder');
 export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport extends ClusterReport, OfSlot {
-  /** Of its members; only where it waits for a slot. */
+  /** The machines of its members; only if it waits for a slot. */
   readonly hosts?: readonly string[];
 }
 
@@ -240,7 +257,7 @@ export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterRep
 export interface MigrateFleetRequest {
   readonly fleet: string;
   readonly rolloutId: string;
-  /** Digest of the immutable snapshot of inventory and policy. */
+  /** The digest of the pinned configuration (inventory and policy). */
   readonly snapshot: string;
   readonly policy: RolloutPolicy;
   readonly requestedBy: string;
@@ -257,22 +274,22 @@ export const fleetStatusQuery = defineQuery<FleetStatus>('fleetStatus');
 
 /* Schedules. */
 
-/** What each run of a schedule is given. */
+/** The input of each run of a schedule. */
 export interface ScheduledFleetRequest {
   readonly schedule: string;
   readonly fleet: string;
   readonly snapshot: string;
   readonly policy: RolloutPolicy;
-  /** When the fleet is still rolled out, whoever started that. */
+  /** What to do if a rollout of the fleet is still in progress, whoever started it. */
   readonly overlap: 'skip' | 'buffer-one';
   readonly searchAttributes?: readonly string[];
-  /** What a run that waits hands to the next: the id that follows from its scheduled time. */
+  /** The id derived from the scheduled time, which a waiting run hands to the next. */
   readonly rolloutId?: string;
 }
 
 export type ScheduledFleetResult =
   | (MigrateFleetResult & { readonly rolloutId: string })
-  /** Left out, because another rollout of the fleet was under way. */
+  /** Skipped, because another rollout of the fleet was in progress. */
   | { readonly outcome: 'skipped'; readonly rolloutId: string; readonly reason: string };
 
 export interface WatchScheduleRequest {

@@ -120,7 +120,7 @@ async function publish(
   return { sequence };
 }
 
-/** After a refusal, which precedes any effect, nothing else is waiting for the snapshot. */
+/** Whether the mutation was refused before any effect, so that its snapshot can be aborted. */
 function isRefusal(error: unknown): boolean {
   if (hasCode(error, 'session.fenced')) return true;
   return error instanceof QuorumshiftError && /^(snapshot|log|meta|limit)\./.test(error.code);

@@ -119,7 +119,7 @@ export class PairEngine implements StoreEngine {
     this.#trackers.delete(tracker);
   }
 
-  /** Dual write begins: `mirror` must equal the primary, and nothing may be in progress. */
+  /** Dual write begins: `mirror` must equal the primary, and no write may be in progress. */
   attach(mirror: Instance): void {
     assert(this.#mirror === null, 'a pair has one mirror');
     assert(!this.snapshots.areWritten, 'no snapshot is being written');

@@ -1,4 +1,4 @@
-/** All that a cluster's rollout can do next: next-action.ts decides, actions.ts carries out. */
+/** The actions of a cluster rollout. next-action.ts chooses one, and actions.ts carries it out. */
 import type { ProofName } from '../../activities/contract.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
@@ -6,26 +6,26 @@ import type { Member, Rollback } from './members.ts';
 import type { Reason } from './state.ts';
 
 export interface ClusterActions {
-  /** Until something is requested or reported, or the time comes. */
+  /** Waits for a request, a report or the given time. */
   wait: { readonly waiting: Reason; readonly untilMs?: number };
   'wait-for-agents': { readonly waiting: Reason; readonly hosts: readonly string[] };
   'read-rollout': object;
-  /** Finds out how an earlier run has left the members. */
+  /** Finds out in which state an earlier run left the members. */
   'find-members': object;
-  /** How it has left them is known. */
+  /** The state in which an earlier run left the members is now known. */
   'go-on': object;
-  /** Starts the member's migration, or has the one that runs report. */
+  /** Starts the member's migration, or requests a report from the running one. */
   attach: { readonly member: string };
   preflight: object;
   'read-window': object;
   'check-group': object;
-  /** The leader hands over. */
+  /** Transfers the leadership. */
   transfer: { readonly from: string; readonly to: string; readonly isRollback: boolean };
   begin: { readonly member: string };
   /** Lets a member be stopped (without a proof) or cut over. */
   permit: { readonly member: string; readonly proof: ProofName | null };
   'roll-back': { readonly member: string; readonly back: Omit<Rollback, 'sentMs'> };
-  /** Does what the policy says of a failure. */
+  /** Applies the failure policy. */
   'handle-failure': { readonly member: string };
   'leave-out': { readonly reason: string };
   /** All have soaked, and the policy lets them be finalized. */
@@ -38,7 +38,7 @@ export type ClusterAction =
   | ActionOf<ClusterActions>
   | { readonly do: 'end'; readonly outcome: RolloutOutcome };
 
-/** An order that changed nothing is given again after this: it crossed with a report. */
+/** An order that had no effect is resent after this time, because it crossed with a report. */
 export const sendAgainMs = 15_000;
 
 export const paused = waitFor({

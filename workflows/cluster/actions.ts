@@ -39,16 +39,19 @@ import {
   type ClusterState,
 } from './state.ts';
 
-/** A member that has not begun what it may by then asks again, and the group is checked again. */
+/**
+ * A member that has not begun the permitted step by then asks again, and the group is checked
+ * again.
+ */
 const permitMs = 60_000;
 
-/** An agent that answers within this was not away: it cannot say how its replica stands. */
+/** An agent that responds within this time was not down, but cannot report its replica's state. */
 const atOnceMs = 1_000;
 
-/** Whether another migration of a member runs is asked so often. */
+/** How many times the rollout checks whether another migration of a member is running. */
 const asks = 4;
 
-/** What the actions of a run work with. */
+/** The context that the actions of a run share. */
 export interface ClusterRun {
   readonly state: ClusterState;
   readonly migrations: MemberMigrations;
@@ -84,7 +87,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   'go-on': ({ state }) => allFound(state),
 
-  /** Records name the migrations that have begun; others may be waiting to. */
+  /** Records name the migrations that have begun; others may be waiting to begin. */
   async 'find-members'({ state, migrations }) {
     const { rolloutId } = rolloutOf(state);
     const { members } = await checkMembers(state);
@@ -104,7 +107,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
         if (!contact.isRecalled && !state.hasSecondRules) member.isRecorded = 'yes';
-        // A report that came before the record was read has not been kept: it is asked at once.
+        // A report that arrived before the record was read was not kept, so request one at once.
         if (contact.sinceMs > 0 && patched('found-member-is-asked')) contact.sinceMs = 0;
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
@@ -119,7 +122,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   preflight: ({ state }) => preflight(state),
   'check-group': ({ state }) => checkNext(state),
 
-  /** Beside the loop: a rollback does not wait for the store. */
+  /** Runs outside the loop, so that a rollback does not wait for the store. */
   async 'read-window'(run) {
     const { state } = run;
     const { windows } = rolloutOf(state).policy;
@@ -175,7 +178,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
     } else {
       const until = closesMs === null ? {} : { notAfterMs: closesMs };
-      // One that is stopped is out already, and the cutover is its way back into the group.
+      // A stopped member is already out of the group, and the cutover is its way back in.
       const checked = candidateOf(member).staysUp ? { checkedUntilMs: nowMs + permitMs } : {};
       sendOrder(state, member, { order: 'approveCutover', by, proof, ...until, ...checked });
     }
@@ -188,7 +191,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     member.reason = back.next === 'again' ? null : reason;
     member.back = { ...(member.back ?? back), sentMs: Date.now() };
     if (!isOpen(member)) await migrations.attach(member);
-    // Resumed before it has turned round, it would take another step forward.
+    // If it were resumed before it has begun to roll back, it would take another step forward.
     if (state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
     if (!state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
@@ -200,7 +203,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const reason = `${member.spec.member} failed: ${member.reason ?? ''}`;
     const decision = { by: 'quorumshift', reason };
     member.isHandled = true;
-    // Another failure of the same migration is another line.
+    // Each failure of the same migration gets its own line.
     const key = `${member.report?.waiting?.sinceMs ?? ''}`;
     const text = `${memberText(state, member)}: ${member.reason ?? ''}`;
     log.add(clusterLine(state, { action: 'stop', reason: text, key }));

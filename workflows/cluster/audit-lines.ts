@@ -1,6 +1,6 @@
 /**
- * Lines of a rollout in the audit log. A line's id follows from what it says, so that one that is
- * written again, by whichever run of the rollout, is there once. Pure.
+ * A rollout's lines in the audit log. A line's id is derived from its content, so a line that any
+ * run of the rollout writes again appears only once. Pure.
  */
 import type { AuditEntry, ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
@@ -14,13 +14,13 @@ import type { Member, Rollback } from './members.ts';
 import { rolloutOf, type ClusterRequests, type ClusterState } from './state.ts';
 
 interface Line {
-  /** Absent: the rollout itself. */
+  /** Defaults to the rollout itself. */
   readonly by?: string;
   readonly action: string;
   readonly reason: string;
   /** Besides the rollout's own. */
   readonly digests?: readonly string[];
-  /** Tells it from another line that says the same. */
+  /** Distinguishes this line from another with the same content. */
   readonly key?: string;
 }
 
@@ -35,7 +35,7 @@ export function clusterLine(
   return { id: `${subject}/${rollout.rolloutId}/${said}`, by, action, subject, reason, digests };
 }
 
-/** Who began what, how carefully, and where. @param runId of the first run */
+/** Records who started what, with which policy, and where. @param runId the id of the first run */
 export function startLine(state: ClusterState, runId: string): AuditEntry {
   const { request, fleet } = state;
   const { rolloutId, members, policy, requestedBy } = rolloutOf(state);
@@ -50,7 +50,7 @@ export function startLine(state: ClusterState, runId: string): AuditEntry {
   });
 }
 
-/** `next-step` is a fleet's alone. */
+/** Only a fleet sends `next-step`. */
 export function requestLine(
   state: ClusterState,
   request:
@@ -78,13 +78,13 @@ export function beginLine(state: ClusterState, member: Member): AuditEntry {
   return clusterLine(state, { action: 'begin', reason: memberText(state, member), digests });
 }
 
-/** @param proof null: the member is to be stopped, and has no proof yet */
+/** @param proof null if the member is to be stopped, and has no proof yet */
 export function permitLine(
   state: ClusterState,
   { member, proof, untilMs }: { member: Member; proof: ProofName | null; untilMs: number | null },
 ): AuditEntry {
   const text = memberText(state, member);
-  // Permitted in another window it is another line.
+  // A permission in another window gets its own line.
   const key = untilMs === null ? {} : { key: `${untilMs}` };
   if (proof === null) return clusterLine(state, { action: 'stop-member', reason: text, ...key });
   const reason = `${text}: proof of generation ${proof.generation}`;

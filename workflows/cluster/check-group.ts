@@ -1,4 +1,4 @@
-/** Asks every member of a group by its own agent, all at once. */
+/** Queries all members of a group at once, each through its own agent. */
 import type { BindingView } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
@@ -9,7 +9,7 @@ import { failureOf } from '../shared/failures.ts';
 
 export interface MemberCheck extends SeenMember {
   readonly binding: BindingView | null;
-  /** Its agent does not answer: nothing is known of its record. */
+  /** Its agent does not respond, so its record is unknown. */
   readonly isAway: boolean;
 }
 

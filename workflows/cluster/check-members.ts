@@ -1,4 +1,4 @@
-/** Checks the group of a rollout, and keeps in its state what that says of each member. */
+/** Checks a rollout's group, and stores the result for each member in the rollout's state. */
 import { healthOf, orderOf, refusalsOf } from '../../core/raft/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
@@ -25,7 +25,7 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   return check;
 }
 
-/** Who is next, and what speaks against it now, are shown. */
+/** The status shows the next member, and the reasons against migrating it now. */
 export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   const progress = progressOf(state);
   const check = await checkMembers(state);

@@ -1,4 +1,4 @@
-/** The rules of next-action.ts for members that go back to their sources. Pure. */
+/** The rules of next-action.ts for members that roll back to their sources. Pure. */
 import { isInTransition } from '../../core/phases.ts';
 import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
@@ -6,7 +6,9 @@ import { atRisk } from './group-risk.ts';
 import { isGoingBack, isOpen, needsOperator, type Member, type Rollback } from './members.ts';
 import { goingBack, membersAt, type ClusterState } from './state.ts';
 
-/** One after another, the newest first; a member under way goes back before one that serves. */
+/**
+ * One at a time, the newest first. A member in progress rolls back before a member that is serving.
+ */
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const [member] = goingBack(state);
   if (member?.back == null) return null;
@@ -41,7 +43,10 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
   return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
 }
 
-/** It was told to go back, and needs an operator. A failure from before that order says nothing. */
+/**
+ * It was ordered to roll back, and needs an operator. A failure from before that order does not
+ * count.
+ */
 function isStuck({ hasOldRules }: ClusterState, member: Member, nowMs: number): boolean {
   const { stage, back, report } = member;
   if (stage !== 'failed' || back?.sentMs == null) return false;
@@ -53,7 +58,7 @@ function isStuck({ hasOldRules }: ClusterState, member: Member, nowMs: number): 
   return isOverdue && !isGoingBack(member);
 }
 
-/** Sent again after a while: an order that is not legal yet is ignored. */
+/** The order is resent after a while, because a member ignores an order that is not legal yet. */
 export function goBack(
   member: Member,
   { next, reason, by = 'quorumshift' }: Pick<Rollback, 'next' | 'reason'> & { by?: string },

@@ -1,6 +1,6 @@
 /**
- * Whether the group can lose a member now (ROLL-3, I14). Asked right before each step that puts one
- * at risk, with a check of the group that is seconds old. Pure.
+ * Decides whether the group can lose a member now (ROLL-3, I14). This runs right before each step
+ * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
 import { refusalsOf, successorOf } from '../../core/raft/quorum.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
@@ -8,18 +8,20 @@ import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
 import { progressOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
 
-/** A check of the group counts for so long. */
+/** A check of the group expires after this time. */
 export const freshMs = 2_000;
 
-/** What is waited for is checked again after this, doubled each time nothing has changed. */
+/**
+ * The delay before an awaited condition is checked again. It doubles each time nothing has changed.
+ */
 const firstCheckMs = 2_000;
 const longestCheckMs = 60_000;
 
-/** A leader that was asked to hand over, and has not, is asked again after this. */
+/** If the leader has not transferred its leadership within this time, the request is repeated. */
 const transferMs = 15_000;
 const transferCheckMs = 500;
 
-/** Null when the group can lose the member now, and somebody else leads it. */
+/** Null when the group can lose the member now, and another member is the leader. */
 export function atRisk(
   state: ClusterState,
   member: Member,
@@ -29,10 +31,10 @@ export function atRisk(
   const { member: name } = member.spec;
   const { atMs, problem, from } = state.transfer;
   const isAsked = from === name || state.hasOldRules;
-  // If another member has handed over since the check, this one may lead by now.
+  // If another member has transferred the leadership since the check, this one may lead by now.
   if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
   const candidate = candidateOf(member);
-  // What is wrong with the member itself is why it goes back: unless it leads, it does not count.
+  // The member's own problems are why it rolls back, so they do not count unless it is the leader.
   const itself = { ...candidate, staysUp: false, isUnderWay: true };
   if (isRollback && refusalsOf(group, itself).length === 0) return null;
   const refusals = refusalsOf(group, candidate);
@@ -53,7 +55,7 @@ export function atRisk(
   const why = problem === null ? '' : `: ${problem}`;
   const reason = `${name} is the leader, and must transfer its leadership to ${successor.member}${why}`;
   const waiting = { kind: 'health', reason, remedy: 'wait; the transfer is retried' } as const;
-  // Most hand over within a second; one that cannot is not asked all the time.
+  // Most transfers take under a second. A leader that cannot transfer is not asked constantly.
   const waitedMs = nowMs - waitingSince(state.waiting, waiting, nowMs);
   const afterMs = Math.max(transferCheckMs, waitedMs / 10);
   const untilMs = group.atMs + Math.min(longestCheckMs, afterMs);
@@ -62,8 +64,8 @@ export function atRisk(
 
 /**
  * The last check, unless it is old or a member has reported since. A small replica is stopped and
- * started within a second, by this rollout or by whoever held the group's lock before. A check from
- * before that does not show whether it has caught up.
+ * started within a second, by this rollout or by the previous holder of the group's lock. A check
+ * from before that does not show whether it has caught up.
  */
 export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
   const { group } = state;
@@ -71,7 +73,7 @@ export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null
   return state.hasOldRules || group.progress === progressOf(state) ? group : null;
 }
 
-/** What is waited for is checked again, the later the longer nothing has changed. */
+/** The delay before the next check, which grows the longer nothing has changed. */
 export function checkAgainMs(state: ClusterState, waiting: Reason, nowMs: number): number {
   const afterMs = Math.max(firstCheckMs, nowMs - waitingSince(state.waiting, waiting, nowMs));
   return nowMs + Math.min(longestCheckMs, afterMs);

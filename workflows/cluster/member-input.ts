@@ -1,4 +1,4 @@
-/** What a rollout asks of one member: the input of its migration, the same whenever it is made. */
+/** Builds the input of a member's migration. The result is the same whenever it is built. */
 import { migrationInputText } from '../../core/migration/migration-input-text.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -21,13 +21,13 @@ export function memberInput(migration: MemberMigration): MigrationInput {
     replica: { cluster, member: spec.member },
     host: spec.host,
     agentId: spec.agentId,
-    // A program is replaced where the storage lies by then.
+    // A program is replaced at the storage's location at that time.
     source: step === 'binary' ? target : spec.source,
     target,
     policy: {
       ...policy.replica,
       soakSeconds: policy.soakSeconds,
-      // The rollout approves, and completes.
+      // The rollout approves and finalizes.
       approval: 'manual',
       finalize: 'manual',
     },
@@ -37,12 +37,12 @@ export function memberInput(migration: MemberMigration): MigrationInput {
   };
 }
 
-/** As schemas/input-digest.ts has it. */
+/** The same digest as in schemas/input-digest.ts. */
 export function memberInputDigest(input: MigrationInput): string {
   return sha256Text(migrationInputText({ ...input }));
 }
 
-/** `<rollout>-s1`: at most 32 letters. */
+/** `<rollout>-s1`: at most 32 characters. */
 export function memberMigrationId(given: {
   readonly rolloutId: string;
   readonly step: 'storage' | 'binary';
@@ -51,7 +51,7 @@ export function memberMigrationId(given: {
   return `${given.rolloutId}-${given.step === 'storage' ? 's' : 'b'}${given.attempt}`;
 }
 
-/** Of a record's migration: which of the rollout's it is; null: none. */
+/** Which of the rollout's attempts a record's migration is; null if it is none of them. */
 export function memberAttemptOf(
   migrationId: string | null,
   rolloutId: string,

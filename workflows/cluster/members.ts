@@ -1,4 +1,4 @@
-/** How a rollout sees its members: each by the newest report of its migration. Pure. */
+/** A rollout's view of its members, each from the newest report of its migration. Pure. */
 import type { MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
@@ -8,20 +8,23 @@ export class Member {
   readonly spec: RolloutMember;
   stage: MemberStage = 'pending';
   step: 'storage' | 'binary';
-  /** Its migrations so far in this step; part of their ids. */
+  /** The number of its migrations so far in this step, which is part of their ids. */
   attempt = 1;
-  /** Null: none has been started, or the next is a new one. */
+  /** Null if none has been started, or if the next migration is a new one. */
   migrationId: string | null = null;
   report: MemberReport | null = null;
-  /** Another migration of the replica, which runs now. */
+  /** Another migration of the replica that is running now. */
   foreign: MemberReport | null = null;
   contact: Contact = { state: 'none', sinceMs: 0, tries: 0, isRecalled: false };
-  /** How its record says that it is moved; null: not known. */
+  /** The migration mode in its record; null if unknown. */
   mode: MigrationMode | null = null;
   size: MemberSize | null = null;
   reason: string | null = null;
   standing: MemberHealth | null = null;
-  /** Counted at each verified cutover of the rollout; 0: moved before it; null: not cut over. */
+  /**
+   * Its position among the rollout's verified cutovers; 0 if it moved before the rollout, and null
+   * if it is not cut over.
+   */
   movedAs: number | null = null;
   back: Rollback | null = null;
   /**
@@ -29,7 +32,10 @@ export class Member {
    * before it has taken the replica again does not report that.
    */
   isRecorded?: 'yes' | 'maybe';
-  /** It has reported that it rolls back; `cancelled`: and then that it does not any more. */
+  /**
+   * It has reported that it is rolling back. `cancelled` means that it then reported that it no
+   * longer is.
+   */
   turn?: 'back' | 'cancelled' | undefined;
   /** The rollout has ordered it to roll back. */
   isOrderedBack?: boolean;
@@ -39,7 +45,7 @@ export class Member {
   resumedFailureMs?: number;
   /** Who finalizes it, and when that was sent. */
   final: { readonly by: string; readonly sentMs: number | null } | null = null;
-  /** What the policy says of failures has been done for this one. */
+  /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */
   wantsRetry = false;
@@ -54,26 +60,29 @@ export class Member {
   }
 }
 
-/** With the workflow of its migration. */
+/** The contact with the workflow of its migration. */
 export interface Contact {
   /** `asked`: it was found running, and has not reported yet. `lost`: none runs. */
   state: 'none' | 'started' | 'asked' | 'heard' | 'lost';
   /** When it was heard from, started or asked. */
   sinceMs: number;
-  /** How often it was asked in vain. */
+  /** How many queries went unanswered. */
   tries: number;
-  /** Its record says that it has ended: what it came to is what counts. */
+  /** Its record says that it has ended, so only its outcome counts. */
   isRecalled: boolean;
 }
 
 export interface Rollback {
   readonly by: string;
   readonly reason: string;
-  /** `again`: it is tried anew; `out`: for good; `skip`: with nothing to decide after. */
+  /**
+   * `again`: it is retried. `out`: it stays out for good. `skip`: nothing is left to decide
+   * afterwards.
+   */
   readonly next: 'again' | 'out' | 'skip';
-  /** When that was sent last; null: not yet. */
+  /** When that was last sent; null if not yet. */
   readonly sentMs: number | null;
-  /** The rollout's pauses before it was decided: only a later one holds it up. */
+  /** The rollout's pause count when this was decided. Only a later pause delays it. */
   readonly pauses?: number;
 }
 
@@ -87,12 +96,12 @@ export function isBeginning({ stage, migrationId }: Member): boolean {
   return stage === 'pending' && migrationId !== null;
 }
 
-/** Paused by whomever: by its own operators, or by an earlier run of the rollout. */
+/** Paused by anyone, including its own operators or an earlier run of the rollout. */
 export function isWaitingPaused({ report }: Member): boolean {
   return report?.waiting?.kind === 'paused';
 }
 
-/** It rolls back now, and will report what it came to. */
+/** It rolls back now, and will report its outcome. */
 export function isGoingBack(member: Member): boolean {
   const { report } = member;
   if (report === null || !isOpen(member)) return false;
@@ -101,7 +110,7 @@ export function isGoingBack(member: Member): boolean {
   return report.rollingBack || isAsking;
 }
 
-/** It is tried again as soon as it has gone back, and needs no operator for that. */
+/** It is tried again as soon as it has rolled back, and needs no operator for that. */
 export function isRetrying({ wantsRetry, report }: Member): boolean {
   return wantsRetry && !needsOperator.includes(report?.waiting?.kind ?? '');
 }
@@ -142,7 +151,7 @@ export function takeReport(member: Member, report: MemberReport, moved: number):
   }
   const isKnown = member.report?.migrationId === report.migrationId;
   if (isKnown && report.seq <= (member.report?.seq ?? 0)) return;
-  // It was about to end as it was found: whoever is started next goes on from its record.
+  // It was about to end when it was found. The next migration continues from its record.
   const isLeft = report.failed || ['abandoned', 'superseded'].includes(report.outcome ?? '');
   if (contact.state === 'asked' && isLeft && member.report === null) {
     contact.state = 'lost';
@@ -150,7 +159,7 @@ export function takeReport(member: Member, report: MemberReport, moved: number):
   }
   if (hasEnded || !contact.isRecalled) Object.assign(contact, { state: 'heard', tries: 0 });
   member.foreign = null;
-  // How it was in another phase, down perhaps, says nothing of how it is.
+  // Its health in another phase, when it may have been down, says nothing about its health now.
   if (member.report?.phase !== report.phase) member.standing = null;
   member.report = report;
   const failure = failureOf(member, report);
@@ -163,7 +172,7 @@ export function takeReport(member: Member, report: MemberReport, moved: number):
   if (member.wantsRetry) retry(member);
 }
 
-/** Of one that failed, or went back: at once, or when its run has ended. */
+/** Retries a member that failed or rolled back, at once or when its run has ended. */
 export function retry(member: Member): void {
   member.wantsRetry = isGoingBack(member);
   if (member.turn === 'cancelled') member.turn = undefined;
@@ -186,14 +195,16 @@ export function noteResume(member: Member): void {
   member.report = withoutResumedFailure(member, report);
 }
 
-/** Taken for a new failure, it would cost the cluster its slot while the member moves. */
+/**
+ * If it were mistaken for a new failure, the cluster would lose its slot while the member moves.
+ */
 export function withoutResumedFailure(member: Member, report: MemberReport): MemberReport {
   const { kind = '', sinceMs } = report.waiting ?? {};
   const isResumed = needsOperator.includes(kind) && sinceMs === member.resumedFailureMs;
   return isResumed ? { ...report, waiting: null } : report;
 }
 
-/** Its next migration is another one if the last was rolled back. */
+/** If its last migration was rolled back, the next one is a new migration. */
 export function beginAnew(member: Member): void {
   const { spec, step, attempt, size, migrationId, report } = member;
   const isSpent = migrationId !== null && report?.outcome === 'rolled-back';
@@ -205,7 +216,7 @@ function failMember(member: Member, reason: string): void {
   const isKnown = member.stage === 'failed';
   if (!isKnown) member.isHandled = false;
   member.stage = 'failed';
-  // That it was rolled back then is what was to be.
+  // In that case the rollback was intended.
   if (!isKnown || member.report?.outcome !== 'rolled-back') member.reason = reason;
 }
 
@@ -220,7 +231,7 @@ function endMember(member: Member, { outcome, reason }: MemberReport): void {
   member.reason ??= reason;
 }
 
-/** Kinds of a migration's waits. */
+/** The reasons to wait that need an operator. */
 export const needsOperator: readonly string[] = ['failed', 'held', 'cancelled'];
 
 function failureOf(member: Member, report: MemberReport): string | null {

@@ -18,12 +18,12 @@ import { isBeginning, isOpen, type Member } from './members.ts';
 import { memberNamed, rolloutOf, sendOrder, type ClusterState, type Order } from './state.ts';
 
 export class MemberMigrations extends Children<Order, ClusterState> {
-  /** Starts the member's migration, or has the one that runs report. */
+  /** Starts the member's migration, or requests a report from the running one. */
   async attach(member: Member): Promise<void> {
     const { rolloutId } = rolloutOf(this.state);
     const { step, attempt, contact } = member;
     member.migrationId ??= memberMigrationId({ rolloutId, step, attempt });
-    // Its run has ended: the next one goes on from its machine's record.
+    // Its run has ended, so the next run continues from the machine's record.
     if (!isOpen(member)) member.report = null;
     const { migrationId } = member;
     if (await this.#start(member, migrationId)) {
@@ -32,7 +32,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     } else await this.ask(member, migrationId);
   }
 
-  /** Has whatever migration of the member runs report once, and this one from now on. */
+  /**
+   * Requests one report from any running migration of the member, and continuous reports from the
+   * rollout's own.
+   */
   async ask(member: Member, migrationId: string): Promise<void> {
     const { contact } = member;
     const coordinator = workflowInfo().workflowId;
@@ -81,7 +84,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     return child !== null;
   }
 
-  /** A run that has just been started knows of no request; its machine may not either. */
+  /** A run that has just been started knows of no request, and its machine may not either. */
   #catchUp(member: Member): void {
     const { state } = this;
     const { bytesPerSecond, paused } = state;
@@ -90,7 +93,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
       sendOrder(state, member, { order: 'throttle', by, bytesPerSecond });
     }
-    // One that serves goes back in its turn, after a check of the group, and is not finalized.
+    // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn && !state.hasOldRules) return;
     if (member.back !== null) {
@@ -114,7 +117,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (!isThere) this.#lose(member, migrationId);
   }
 
-  /** Its workflow was terminated: it is started again, and goes on from the record. */
+  /** Its workflow was terminated. It is started again, and continues from the record. */
   #lose(member: Member, migrationId: string): void {
     if (member.migrationId !== migrationId || !isOpen(member)) return;
     member.contact.state = 'lost';

@@ -1,13 +1,12 @@
 /**
- * What a rollout does next, and why it waits. The first rule that matches decides. Pure: the
- * workflow carries the answer out and asks again, so each step that puts a member at risk rests on
- * a check of the group that is seconds old.
+ * Decides what a rollout does next, and why it waits. The first rule that matches decides. Pure.
+ * The workflow carries out the action and asks again, so each step that puts a member at risk is
+ * based on a check of the group that is seconds old.
  *
- * On its way a rollout finds out what an earlier run has left (`toFind`), has all members checked
- * (`toCheck`), moves one after another (`toMove`), and waits until all have soaked (`toSoak`) and
- * are finalized (`toFinalize`). Rules before these serve what comes in between: migrations that do
- * not answer (`toReach`), and rollbacks (go-back.ts). Where a member has failed, nothing else
- * begins (`toStop`).
+ * A rollout finds out what an earlier run has left (`toFind`), has all members checked (`toCheck`),
+ * migrates one after another (`toMove`), and waits until all have soaked (`toSoak`) and are
+ * finalized (`toFinalize`). Earlier rules handle interruptions: migrations that do not respond
+ * (`toReach`), and rollbacks (go-back.ts). If a member has failed, nothing else begins (`toStop`).
  */
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
@@ -26,16 +25,20 @@ import {
   type ClusterState,
 } from './state.ts';
 
-/** Members that say nothing are asked whether their workflows still run: at first, later, idle. */
+/**
+ * When silent members are asked whether their workflows still run: at first, later, and when idle.
+ */
 const answerMs = 5_000;
 const silenceMs = 10 * 60_000;
 const idleSilenceMs = 60 * 60_000;
 
-/** Whether another migration still has a member is asked after this, doubled each time. */
+/**
+ * The delay before checking whether another migration still owns a member. It doubles each time.
+ */
 const firstAskMs = 1_000;
 const longestAskMs = 60_000;
 
-/** When the next action may be another one though nothing has been heard. */
+/** When the next action may change even without any news. */
 export function alarmMs(state: ClusterState, nowMs: number): number {
   // Under `detach` the end of a window counts for a member that waits for something else.
   const times = [deadlineMsOf(state), state.window?.untilMs ?? Infinity];
@@ -71,7 +74,7 @@ function silentUntilMs(member: Member): number {
   return contact.sinceMs + patienceMs;
 }
 
-/** A migration whose workflow is gone, or silent, is started again or asked. */
+/** A migration whose workflow is gone, or silent, is started again or queried. */
 function toReach(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.found === 'no') return null;
   const silent = state.members.find((one) => isOpen(one) && nowMs >= silentUntilMs(one));
@@ -94,7 +97,7 @@ function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
     .filter((one) => one.report === null || isOpen(one) || state.hasOldRules);
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the earlier migrations have not reported yet';
-  // One that is none of the rollout's may end without a report.
+  // A migration that does not belong to the rollout may end without a report.
   const asked = silent.filter((one) => !isOpen(one)).map(({ contact }) => contact.sinceMs);
   const untilMs = Math.min(...asked.map((sinceMs) => sinceMs + answerMs));
   if (nowMs >= untilMs) return { do: 'find-members' };
@@ -111,7 +114,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
     return { do: 'begin-second-step' };
   }
   if (finalized.length === members.length) return { do: 'end', outcome: 'finalized' };
-  // Whoever has come to the second step has its storage moved for good.
+  // A member that has reached the second step has had its storage migrated for good.
   const isMovedInPart = isStaged && members.some(({ step }) => step === 'binary');
   const isPartly = finalized.length > 0 || isMovedInPart;
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
@@ -150,7 +153,7 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   if (undecided.length === 0) return null;
   const failed = undecided.find(({ stage, isHandled }) => stage === 'failed' && !isHandled);
   if (failed !== undefined) return { do: 'handle-failure', member: failed.spec.member };
-  // One that rolls back by itself needs the group's lock, which one under way holds.
+  // A member that rolls back by itself needs the group's lock, which a member in progress holds.
   const [moving] = membersAt(state, 'moving');
   if (moving !== undefined && undecided.some(isGoingBack)) {
     return goBack(moving, { next: 'again', reason: 'another member is rolling back' }, nowMs);
@@ -175,7 +178,7 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const checked = freshCheck(state, nowMs);
   const next = memberNamed(state, state.order[0] ?? '');
   if (checked === null || next?.stage !== 'pending') return { do: 'check-group' };
-  // A program that is replaced has no cutover: with its stop it is out.
+  // A program upgrade has no cutover. The member is out as soon as it is stopped.
   if (next.step === 'binary' && state.approvedBy === null) return untilApproved(state);
   return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
 }
@@ -192,7 +195,7 @@ function untilBegun(state: ClusterState, member: Member, nowMs: number): Cluster
   return nowMs >= untilMs ? { do: 'attach', member: spec.member } : waitFor(waiting, untilMs);
 }
 
-/** A member is under way: it is permitted to be stopped, or cut over, once that is safe. */
+/** Permits the member in progress to be stopped or cut over, once that is safe. */
 function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterAction {
   const { policy } = rolloutOf(state);
   if (member.back !== null) return goBack(member, member.back, nowMs);

@@ -1,4 +1,4 @@
-/** What a rollout would find: its order, what speaks against it now, each member's checks. */
+/** Plans a rollout: its order, the current reasons against it, and each member's checks. */
 import type { Finding } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
@@ -15,14 +15,14 @@ export interface MemberPlan {
   readonly member: string;
   readonly host: string;
   readonly findings: readonly Finding[];
-  /** Null where its agent gave no answer; `problem` says why. */
+  /** Null if its agent did not respond; `problem` gives the reason. */
   readonly size: MemberSize | null;
   readonly problem: string | null;
 }
 
 export interface ClusterPlan {
   readonly order: readonly string[];
-  /** Against taking the first of them now. */
+  /** The reasons against starting with the first member now. */
   readonly refusals: readonly Refusal[];
   readonly members: readonly MemberPlan[];
   /** They do not keep the rollout from starting. Absent from workers of earlier releases. */
@@ -48,7 +48,7 @@ export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan>
   return { order, refusals: refusalsOf(group, candidate), members, warnings };
 }
 
-/** Of the members' adapters, then of their preflights. */
+/** The warnings about the members' adapters, then those of their preflights. */
 export function warningsOf(
   seen: readonly SeenMember[],
   plans: readonly Pick<MemberPlan, 'member' | 'findings'>[],
@@ -88,7 +88,7 @@ export async function planMember(
     if (isAway || rollout.policy.shape !== 'staged' || step === 'binary') {
       return { ...plan, findings };
     }
-    // What its second step needs is checked before the first one changes anything.
+    // The second step's prerequisites are checked before the first step changes anything.
     const second = { ...input, source: spec.source, target: spec.source, mode: 'binary' } as const;
     const later = await calls.measure.preflight({ ...request, input: second });
     const isNew = ({ check }: Finding) => findings.every((known) => known.check !== check);

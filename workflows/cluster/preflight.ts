@@ -1,4 +1,6 @@
-/** Before anything changes every member is reached, its state read, every check made (ROLL-2). */
+/**
+ * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
+ */
 import { patched } from '@temporalio/workflow';
 
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
@@ -10,7 +12,7 @@ import type { Member } from './members.ts';
 import { planMember } from './plan-cluster.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } from './state.ts';
 
-/** Checks those that are to begin; what keeps them from it is in the state then. */
+/** Checks the members that are to begin, and stores any obstacle in the state. */
 export async function preflight(state: ClusterState): Promise<void> {
   const others = ownedByOthers(state, await checkNext(state));
   if (others.length > 0) {
@@ -32,7 +34,7 @@ export async function preflight(state: ClusterState): Promise<void> {
     const remedy = 'start the agents, or the storage hosts, of these machines';
     return checkLater(state, { kind: 'host-unreachable', reason, remedy });
   }
-  // What was requested while the machines were asked may have repaired it.
+  // A request that arrived while the machines were queried may have fixed it.
   if (state.news !== seen) return;
   const remedy = 'fix the listed problems, then resume to repeat the checks';
   state.problem = { waiting: { kind: 'failed', reason, remedy }, untilMs: null };

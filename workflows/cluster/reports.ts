@@ -1,4 +1,4 @@
-/** Tells a rollout's fleet how it stands, whenever that matters to the fleet. */
+/** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
 import { keepSent } from '../shared/keep-sent.ts';
 import type { Outbox } from '../shared/outbox.ts';
@@ -36,7 +36,7 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
 }
 
 /**
- * It has failed, and a resume waits for its line in the audit log. The fleet would take a report
+ * It has failed, and a resume waits for its line in the audit log. The fleet would mistake a report
  * for another failure, and give away the slot that it has just given.
  */
 function isAboutToRetry(state: ClusterState): boolean {
@@ -45,13 +45,16 @@ function isAboutToRetry(state: ClusterState): boolean {
   return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
 }
 
-/** How a member gets on is its own to say, and what a check finds changes with each check. */
+/**
+ * Omits a member's progress, which the member reports itself, and check results, which change each
+ * time.
+ */
 function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
   if (waiting === null || waiting.kind === 'member') return null;
   return waiting.kind === 'health' ? [waiting.kind] : [waiting.kind, waiting.reason];
 }
 
-/** The whole of what a fleet knows of it. @param seq raised with each report */
+/** Everything that a fleet knows about the rollout. @param seq raised with each report */
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = rolloutOf(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');

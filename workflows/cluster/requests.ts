@@ -1,4 +1,4 @@
-/** What operators, and the rollout's fleet, may request of it. */
+/** The requests that operators and the rollout's fleet may send to it. */
 import { patched, setHandler } from '@temporalio/workflow';
 
 import {
@@ -44,7 +44,7 @@ import { clusterStatus } from './status.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
-/** They only hold still or go back, so they do not wait for the audit log. */
+/** These only pause or roll back, so they do not wait for the audit log. */
 const atOnce: readonly (keyof ClusterRequests)[] = ['pause', 'throttle', 'rollback', 'abandon'];
 
 export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
@@ -66,7 +66,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const stands = (one: Member) =>
         isUnderWay(one) || one.stage === 'failed' || one.isPaused || isWaitingPaused(one);
       sendToAll(state, stands, { order: 'resume', by });
-      // During a rollback what is back stays so.
+      // During a rollback, members that have rolled back stay so.
       const back = goingBack(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         const isLeftOpen = member.isRecorded === 'yes' && member.report?.outcome !== 'rolled-back';
@@ -144,12 +144,12 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
   setHandler(memberReportSignal, ({ cancelledMs, ...report }) => {
-    // Before its snapshot is read no member is known; each is asked for a report later.
+    // No member is known before the pinned configuration is read. Each is asked for a report later.
     if (state.rollout === null) return;
     chooseThirdRules(state);
     if (cancelledMs !== undefined && !state.hasThirdRules)
       receiveCancel(state, report, cancelledMs);
-    // An older run may have taken such a member for one that goes on: it stands by that.
+    // An older run may have treated such a member as continuing, and keeps to that.
     receiveReport(state, report, Date.now(), () => patched('recalled-member-ends'));
   });
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
@@ -170,27 +170,27 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
     },
     accept: (request) => {
       const { name, given } = request;
-      // One that only ends a pause leaves the second step to the fleet.
+      // A resume that only ends a pause leaves the second step to the fleet.
       const takesSlot = !state.paused;
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
   });
 }
 
-/** As a workflow's cancel, whoever asked for it. */
+/** Handles the cancellation of the workflow, whoever requested it. */
 export function cancelCluster(state: ClusterState, log: ClusterLog): void {
   if (state.abandon !== null || state.isOver) return;
   const operation = { by: 'cancel', operationId: 'cancel' };
   takeOrder(state, log, { ...operation, order: 'abandon', reason: 'workflow cancelled' });
 }
 
-/** Before the rollout has been read an order waits: lines of the audit log name the rollout. */
+/** An order waits until the rollout has been read, because audit lines name the rollout. */
 function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.rollout === null) state.early = [...state.early, order];
   else obey(state, log, order);
 }
 
-/** The rollout has been read: orders that came before are obeyed. */
+/** Obeys the orders that arrived before the rollout was read. */
 export function obeyEarly(state: ClusterState, log: ClusterLog): void {
   const orders = state.early;
   state.early = [];
@@ -228,7 +228,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   else accept(state, log, { name: order.order, given: order });
 }
 
-/** Begun, or about to: not one whose member another migration has. */
+/** Begun, or about to begin. Excludes a member that another migration owns. */
 function isUnderWay(member: Member): boolean {
   return member.stage === 'moving' || (isBeginning(member) && member.foreign === null);
 }

@@ -1,10 +1,13 @@
-/** What a cluster's rollout learns of its members' migrations, and what follows from it. */
+/** Applies the news from a cluster's migrations to the rollout's state. */
 import type { MemberReport } from '../messages.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
 import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
 
-/** All members are known as an earlier run has left them: what it had rolled back is tried anew. */
+/**
+ * Called when all members' states from an earlier run are known. Members that it rolled back are
+ * retried.
+ */
 export function allFound(state: ClusterState): void {
   state.found = 'yes';
   for (const member of state.members) {
@@ -30,15 +33,16 @@ export function receiveReport(
   const earlier = memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId);
   const isUnknown = member.migrationId === null || (state.found !== 'yes' && !member.report);
   const runs = report.outcome === null && !report.failed;
-  // Its record says that it has ended: it runs again only to report what it came to.
+  // Its record says that it has ended: it runs again only to report its outcome.
   const isEnding = () => contact.isRecalled && report.migrationId === member.migrationId;
   const isAdopted = isUnknown && runs && earlier !== null && !(isEnding() && awaitsEnd());
   if (isAdopted) {
     Object.assign(member, earlier, { migrationId: report.migrationId });
-    // Its record names the one before, which has ended.
+    // Its record names the previous migration, which has ended.
     member.contact.isRecalled = false;
   }
-  // Started again, it has not read its record yet: a permission that it got meanwhile is lost.
+  // It was started again and has not read its record yet, so a permission that it got meanwhile is
+  // lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
   if (isStartedAgain && !state.hasOldRules) member.granted = null;
   const moved = Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0));
@@ -52,7 +56,7 @@ export function receiveReport(
   state.news += 1;
 }
 
-/** Before the report itself, which does not show a rollback that was cancelled at once. */
+/** Runs before the report itself, which does not show a rollback that was cancelled at once. */
 export function receiveCancel(
   state: ClusterState,
   report: MemberReport,
@@ -80,7 +84,7 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
 
 /**
  * An operator has cancelled the member's rollback, which the rollout had ordered. No other member
- * goes back either, whatever the policy says of failures, until an operator has decided.
+ * rolls back either, whatever the policy says of failures, until an operator has decided.
  */
 function stopRollback(state: ClusterState, member: Member): void {
   member.turn = 'cancelled';

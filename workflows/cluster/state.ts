@@ -1,6 +1,6 @@
 /**
- * What a cluster's rollout knows: its members, what was requested, and what it was told of the
- * group. Plain JSON: a run that continues as new hands it over whole.
+ * The state of a cluster rollout: its members, the requests, and the last check of the group. It is
+ * plain JSON, so that a run that continues as new can hand over all of it.
  */
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -31,42 +31,42 @@ import {
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
-/** By the name of the update; what each says besides who requests it. */
+/** The payload of each update apart from its requester, by update name. */
 export interface ClusterRequests {
   pause: object;
-  /** Ends a pause, and tries again what failed, as a new migration where the old one has ended. */
+  /** Ends a pause, and retries what failed, as a new migration if the old one has ended. */
   resume: {
-    /** Those before it: a later one counts more. */
+    /** The pause count at the time of the request. A later pause takes precedence. */
     readonly pauses?: number;
     /** Its second step begins without a slot of its fleet. */
     readonly takesSlot?: boolean;
   };
   approve: object;
   throttle: { readonly bytesPerSecond: number | null };
-  /** Leaves the member where it is; it must not be under way. */
+  /** Leaves the member where it is. It must not be in progress. */
   skip: { readonly member: string };
   /** One member, or (null) all that have moved, the newest first. */
   rollback: { readonly member: string | null; readonly reason: string };
-  /** Finalizes all that soak. */
+  /** Finalizes all members in their soak. */
   complete: object;
-  /** Ends the workflow; the members' migrations go on by themselves. */
+  /** Ends the workflow; the members' migrations continue independently. */
   abandon: { readonly reason: string };
 }
 
-/** Why a wait, without its time. */
+/** The reason for a wait, without its time. */
 export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 
 export class ClusterState {
-  /** Raised by a change that a run under way could not read. */
+  /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
   /**
-   * It replays a history that an earlier release wrote, and has to decide as that one did. From the
-   * end of that history on, today's rules hold.
+   * It replays a history that an earlier release wrote, and has to decide as that release did. From
+   * the end of that history on, the current rules apply.
    */
   hasOldRules = false;
   /** The same for the rules that came after those: it is also true whenever `hasOldRules` is. */
   hasSecondRules = false;
-  /** And for the next ones. */
+  /** The same for the next set of rules. */
   hasThirdRules = false;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
@@ -74,7 +74,7 @@ export class ClusterState {
   readonly startedMs: number;
   outcome: RolloutOutcome | null = null;
   reason: string | null = null;
-  /** It has come to its outcome, which is being written down. */
+  /** It has reached its outcome, which is being recorded. */
   isOver = false;
   waiting: RolloutWaiting | null = null;
   news = 0;
@@ -84,9 +84,12 @@ export class ClusterState {
   found: 'no' | 'asked' | 'yes' = 'no';
   /** Every member that is to begin has passed its preflight. */
   isChecked = false;
-  /** What keeps it from beginning; looked at again then, or (null) after the next request. */
+  /**
+   * The obstacle to beginning. It is checked again at that time or, if null, after the next
+   * request.
+   */
   problem: { readonly waiting: Reason; readonly untilMs: number | null } | null = null;
-  /** Members whose machines do not say how they stand, and are needed now. */
+  /** Members that are needed now, but whose machines do not report their state. */
   away: readonly { readonly host: string; readonly reason: string }[] = [];
 
   /** The group, as its members answered last. */
@@ -101,7 +104,7 @@ export class ClusterState {
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
   bytesPerSecond: number | null;
-  /** Who lets cutovers begin; null: nobody yet. */
+  /** Who approved the cutovers; null if nobody has yet. */
   approvedBy: string | null = null;
   rollback: Decision | null = null;
   /** That rollback is of all members, not of one. */
@@ -110,7 +113,10 @@ export class ClusterState {
   /** Its second step begins when its fleet has a slot. */
   needsSlot = false;
 
-  /** Orders that came before the rollout was read: lines of the audit log name it. */
+  /**
+   * Orders that arrived before the rollout was read. They wait because audit lines name the
+   * rollout.
+   */
   early: readonly ClusterOrder[] = [];
   /** To be sent to members, oldest first. */
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
@@ -131,27 +137,27 @@ export class ClusterState {
 
 export interface LastCheck extends GroupHealth {
   readonly atMs: number;
-  /** {@link progressOf} when the members were asked; absent in what earlier releases have kept. */
+  /** {@link progressOf} when the members were queried; absent in state from earlier releases. */
   readonly progress?: string;
 }
 
-/** A leader was asked to hand over. */
+/** The last leadership transfer that was requested. */
 export interface LastTransfer {
   readonly atMs: number;
-  /** Who; absent in what earlier releases have kept. */
+  /** The leader at that time; absent in state from earlier releases. */
   readonly from?: string;
-  /** Why it could not be asked. */
+  /** Why the request failed. */
   readonly problem: string | null;
 }
 
 /** The fleet that the rollout reports to. */
 export interface FleetLink {
-  /** Its workflow id; null: there is none. */
+  /** Its workflow id; null if there is none. */
   coordinator: string | null;
   /** Raised whenever it asks for a report, or gives an order. */
   asked: number;
   reports: number;
-  /** Of the last order that named a slot; absent: none has. */
+  /** The slot of the last order that named one; absent if none has. */
   slotMs?: number;
 }
 
@@ -164,7 +170,7 @@ export function takeRollout(state: ClusterState, rollout: ClusterRollout): void 
   state.bytesPerSecond ??= policy.replica.bytesPerSecond;
 }
 
-/** @throws before its snapshot has been read */
+/** @throws before its pinned configuration has been read */
 export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRollout {
   if (rollout === null) throw new Error('the rollout’s pinned configuration has not been read yet');
   return rollout;
@@ -182,7 +188,7 @@ export function memberNamed(state: ClusterState, name: string): Member | undefin
   return state.members.find(({ spec }) => spec.member === name);
 }
 
-/** The earlier of its own deadline and its fleet's; Infinity: it has none. */
+/** The earlier of its own deadline and its fleet's; Infinity if it has none. */
 export function deadlineMsOf({ rollout, startedMs, request }: ClusterState): number {
   const seconds = rollout?.policy.deadlineSeconds ?? null;
   const own = seconds === null ? Infinity : startedMs + seconds * 1000;
@@ -200,7 +206,7 @@ export function goingBack(state: ClusterState): Member[] {
     .toSorted((a, b) => (b.movedAs ?? Infinity) - (a.movedAs ?? Infinity));
 }
 
-/** Nobody begins who has not passed the preflight. */
+/** No member begins unless it has passed the preflight. */
 export function isChecked(state: ClusterState): boolean {
   return state.isChecked || membersAt(state, 'pending').length === 0;
 }
@@ -215,14 +221,14 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
   const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
-  // A fleet takes this stage for the end of the soak, and gives the cluster's slot away.
+  // A fleet treats this stage as the end of the soak, and gives the cluster's slot away.
   const areAll =
     final.length + membersAt(state, 'finalized', 'skipped').length === state.members.length;
   if (final.length > 0 && (areAll || state.hasSecondRules)) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');
-  // What an earlier run has rolled back is tried again as soon as all members are found.
+  // Members that an earlier run rolled back are retried as soon as all members are found.
   const isFinding = state.found !== 'yes' && !state.hasSecondRules;
   const goesOn = isFinding || (undecided.every(isRetrying) && !state.hasOldRules);
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
@@ -238,7 +244,7 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   state.orders = [...state.orders, { to: member.spec.member, order }];
 }
 
-/** Rolls one member back, or (null) all that can be; what has not begun is left out. */
+/** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
 export function rollBack(state: ClusterState, name: string | null, { by, reason }: Decision): void {
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
   if (name === null) state.rollsBackAll = true;
@@ -247,7 +253,7 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
   const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses: state.pauses };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
-    // A resume from before must not begin it anew once it is back.
+    // An earlier resume must not restart it once it has rolled back.
     if (isMeant && !state.hasThirdRules) member.wantsRetry = false;
     if (isMeant) rollBackMember(member, back);
     else if (name !== null) continue;
@@ -260,7 +266,7 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
   }
 }
 
-/** One that never began, or has nothing left on its machine, is back at once. */
+/** A member that never began, or has nothing left on its machine, counts as rolled back at once. */
 function rollBackMember(member: Member, back: Rollback): void {
   const { migrationId, report } = member;
   const hasNothing = report?.phase === null && !isOpen(member) && member.isRecorded === undefined;
@@ -268,14 +274,14 @@ function rollBackMember(member: Member, back: Rollback): void {
   const stage = isBack ? 'rolled-back' : isBeginning(member) ? 'moving' : member.stage;
   Object.assign(member, { stage, back, reason: back.reason });
   if (member.turn !== 'cancelled') return;
-  // It serves again, so the group is checked before it goes back.
+  // It serves again, so the group is checked before it rolls back.
   member.turn = undefined;
   if (!isBack && report !== null && isOpen(member)) {
     member.stage = isSoaking(report) ? 'soaking' : 'moving';
   }
 }
 
-/** Another text whenever a member has reported. */
+/** A text that changes whenever a member has reported. */
 export function progressOf({ members }: ClusterState): string {
   return members.map(({ step, attempt, report }) => [step, attempt, report?.seq]).join(' ');
 }

@@ -1,4 +1,4 @@
-/** What a rollout's status says: where it stands, and what may be requested now. */
+/** Builds a rollout's status: its state, and the requests that are possible now. */
 import type { ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isWaitingPaused, memberStatus } from './members.ts';
@@ -19,7 +19,9 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
   };
 }
 
-/** A store that takes no line holds up whatever comes after it, except what holds still. */
+/**
+ * A store that accepts no lines blocks everything that follows, except requests that only pause.
+ */
 export function waitingOf({ waiting, log }: ClusterState): RolloutWaiting | null {
   if (log.problem === null) return waiting;
   const { sinceMs } = log.problem;

@@ -1,7 +1,7 @@
 /**
  * Migrates a cluster, member by member. The members' migrations are workflows of their own, which
  * outlive this one, and their machines' records say what has been done. So a run that follows one
- * that was terminated finds its members again, and goes on.
+ * that was terminated finds its members again, and continues.
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
@@ -36,7 +36,7 @@ export async function migrateCluster(
   const log: ClusterLog = new AuditLog(state, (asked) =>
     applyRequest(state, clusterRequests, asked),
   );
-  // Requests may have come with the start: its line is the first.
+  // Requests may have arrived with the start, but the start's line comes first.
   const { firstExecutionRunId: runId } = workflowInfo();
   if (state.rollout !== null) log.add(startLine(state, runId));
   serveCluster(state, log);
@@ -66,7 +66,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
     } else await carryOut(clusterActions, run, action);
   }
 
-  // It has ended once that is on record, be it days later: nothing more can be requested of it.
+  // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
   Object.assign(state, { isOver: true, waiting: null });
   state.reason = (state.abandon ?? state.rollback)?.reason ?? null;
   if (outcome === 'abandoned') {
@@ -82,7 +82,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   return { outcome, reason: state.reason, members: Object.fromEntries(members) };
 }
 
-/** What the status says while `action` is carried out. */
+/** Sets the status that is shown while `action` is carried out. */
 function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Checks are part of a wait, and so is whatever ends it.
   if (!('waiting' in action)) return;

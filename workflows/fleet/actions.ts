@@ -25,13 +25,13 @@ import {
   type FleetState,
 } from './state.ts';
 
-/** Clusters of a page: some kB. */
+/** The clusters per page, which is a few kB. */
 const pageClusters = 100;
 
-/** Clusters that were adopted report within this, or count as under way. */
+/** Clusters that were adopted report within this, or count as in progress. */
 const firstReportsMs = 30_000;
 
-/** What the actions of a run work with. */
+/** The context that the actions of a run share. */
 export interface FleetRun {
   readonly state: FleetState;
   readonly rollouts: ClusterRollouts;
@@ -51,7 +51,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     log.add(fleetLine(state, { by: requestedBy, action: 'start', reason: '' }));
   },
 
-  /** Clusters that run for this rollout, whoever began them, or have ended. */
+  /**
+   * Finds the clusters that are running for this rollout, whoever started them, or that have ended.
+   */
   async adopt({ state, rollouts }, { from }) {
     const { rolloutId } = state.request;
     const { clusters, next } = await readPage(state, from);
@@ -161,17 +163,17 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
         nameSlot(member);
-        // A run that is started anew knows of no rollback, and an operator may have cancelled it.
+        // A run that is newly started knows of no rollback, and an operator may have cancelled it.
         const isKnown = isAgain && !absent && state.hasOldRules;
         if (!isKnown) sendOrder(state, member, { order: 'rollback', reason });
-        // It stood still before its turn.
+        // It was paused until its turn.
         if (isAgain || standing === 'under-way') sendOrder(state, member, { order: 'resume' });
       }),
     );
   },
 };
 
-/** It keeps the slot that it is given now, whatever it has reported before it hears of that. */
+/** It keeps the slot that it is given now, whatever it has reported before it learns of that. */
 function nameSlot(member: FleetCluster): void {
   if (patched('slot-is-named')) member.namedSlotMs = Date.now();
 }

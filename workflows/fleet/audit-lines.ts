@@ -3,7 +3,10 @@ import type { AuditEntry } from '../../activities/contract.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import type { FleetState } from './state.ts';
 
-/** @param line `key` tells it from another of the same action; absent: its time does */
+/**
+ * @param line its `key` distinguishes it from another line of the same action; by default its time
+ *   does
+ */
 export function fleetLine(
   { request }: FleetState,
   line: Pick<AuditEntry, 'action' | 'reason'> & { readonly by?: string; readonly key?: string },

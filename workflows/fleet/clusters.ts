@@ -1,6 +1,6 @@
 /**
- * The clusters of a fleet that have begun and not ended: what each reported last. A run that
- * continues as new hands them over in short, since thousands may soak.
+ * The last report of each cluster of a fleet that has begun and not ended. A run that continues as
+ * new hands them over in compact form, since thousands may be in their soak.
  */
 import type { ClusterOrder, ClusterReport, ClusterStage, SentClusterReport } from '../messages.ts';
 import type { Unsigned } from '../shared/children.ts';
@@ -8,14 +8,14 @@ import type { Unsigned } from '../shared/children.ts';
 export type Standing =
   /** Takes its machines' slots and one of the fleet's. */
   | 'under-way'
-  /** Its storages are moved for good; its second step waits for a slot. */
+  /** Its storage is migrated for good; its second step waits for a slot. */
   | 'between-steps'
   | 'soaking'
   /** Has soaked as long as the policy says. */
   | 'soaked'
-  /** Stands still until an operator has decided. */
+  /** Paused until an operator has decided. */
   | 'failed'
-  /** Another rollout has the cluster: waited for. */
+  /** Waits for another rollout that has the cluster. */
   | 'foreign'
   /** Its result is being recorded. */
   | 'ended';
@@ -26,28 +26,28 @@ export class FleetCluster {
   readonly position: number;
   readonly cluster: string;
   hosts: readonly string[];
-  /** The how manieth of this fleet's starts: a rollback goes in reverse. */
+  /** Its position in the order of this fleet's starts. A rollback uses the reverse order. */
   readonly begun: number;
   standing: Standing = 'under-way';
-  /** Counts against the failure budget: until it soaks, or an operator leaves it out. */
+  /** Counts against the failure budget until it soaks, or an operator skips it. */
   counts = false;
-  /** To be started, or to go on, once its slots are free. */
+  /** To be started, or to continue, once its slots are free. */
   retry = false;
-  /** Its workflow does not run: it is started, not sent. */
+  /** Its workflow is not running, so it needs a start rather than a signal. */
   absent = false;
   /** Rolled back by the fleet. */
   rollingBack = false;
-  /** Told to finalize, with its wave. */
+  /** Ordered to finalize, with its wave. */
   finalizes = false;
-  /** When it was given a slot for its second step; null: not by this run. */
+  /** When it was given a slot for its second step; null if this run gave none. */
   slotMs: number | null = null;
-  /** The slot that its orders name, and its reports once they have arrived; absent: none. */
+  /** The slot that its orders name, and its reports once they have arrived; absent if none. */
   namedSlotMs: number | undefined;
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
   heardMs: number;
-  /** Why it stands so, where its own report does not say. */
+  /** The reason for its state, if its own report gives none. */
   reason: string | null = null;
 
   constructor(
@@ -67,15 +67,15 @@ export class FleetCluster {
   }
 }
 
-/** What soaks is by far the most, and needs no more than its place. */
+/** Most clusters are in their soak, and need nothing but their position. */
 export type PackedCluster =
   | readonly [position: number, cluster: string, begun: number, standing: Standing]
   | (Omit<FleetCluster, 'report'> & Partial<Pick<FleetCluster, 'report'>>);
 
 /**
- * Those that move or have failed keep their reports. Asked again instead, some hundred that have
- * failed would fill each new run with their answers.
- * @param letters of each reason in a report, at most
+ * Those that move or have failed keep their reports. If they were queried again instead, a few
+ * hundred failed clusters would fill each new run with their answers.
+ * @param letters the maximum length of each reason in a report
  */
 export function pack(member: FleetCluster, letters: number): PackedCluster {
   const { report, ...kept } = member;
@@ -96,7 +96,10 @@ function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number)
   return { ...rest, waiting: waits, reason: reason && cut(reason) };
 }
 
-/** @param takesReports false: as a release that knew of none, and asked for them again */
+/**
+ * @param takesReports if false, behaves like a release that kept no reports, and asked for them
+ *   again
+ */
 export function unpack(packed: PackedCluster, nowMs: number, takesReports: boolean): FleetCluster {
   if (!('length' in packed)) {
     const { report = null } = packed;
@@ -119,13 +122,13 @@ const standings: Readonly<Record<ClusterStage, Standing>> = {
   ended: 'ended',
 };
 
-/** Clusters under way that say nothing are asked after this. */
+/** Silent clusters in progress are queried after this time. */
 export const silenceMs = 10 * 60_000;
 
-/** A report that was on its way when a slot was given is taken to arrive within this. */
+/** A report that was on its way when a slot was given is assumed to arrive within this. */
 const crossingMs = 15_000;
 
-/** It says that the cluster stands still, and was sent before the cluster heard of its slot. */
+/** It says that the cluster is halted, and was sent before the cluster learned of its slot. */
 function hasCrossed(
   { standing, slotMs, namedSlotMs }: FleetCluster,
   report: SentClusterReport,
@@ -135,7 +138,8 @@ function hasCrossed(
   if (report.slotMs === undefined || namedSlotMs === undefined) {
     return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < crossingMs;
   }
-  // A run that somebody else has started since never hears of it: it is believed when it is asked.
+  // A run that somebody else has started since never learns of the slot, so its response to a query
+  // is trusted.
   const isOlder = report.slotMs < namedSlotMs && nowMs < namedSlotMs + silenceMs;
   return isOlder && standing === 'under-way' && (said === 'between-steps' || said === 'failed');
 }
@@ -149,7 +153,7 @@ function standingOf({ stage, waiting }: ClusterReport): Standing {
 }
 
 /**
- * Takes a report in; false when it says nothing new: two reports may overtake each other, and the
+ * Applies a report. Returns false if it is not new. Two reports may overtake each other, and the
  * newest counts.
  */
 export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs: number): boolean {
@@ -159,7 +163,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
   const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
-  // Its second step is finalized by another word.
+  // Its second step needs a separate order to finalize.
   if (standing === 'under-way' || standing === 'between-steps') member.finalizes = false;
   if (standing === 'failed') member.counts = !member.rollingBack;
   if (standing === 'soaking' || standing === 'soaked') member.counts = false;
@@ -176,7 +180,9 @@ const stages = {
   ended: 'ended',
 } as const;
 
-/** By whomever: also by an earlier run of the fleet's rollout, or for one of its members. */
+/**
+ * Paused by anyone, including an earlier run of the fleet rollout, or because a member is paused.
+ */
 export function isPaused({ report }: FleetCluster): boolean {
   return report?.paused === true || report?.waiting?.kind === 'paused';
 }

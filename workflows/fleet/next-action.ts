@@ -1,7 +1,7 @@
 /**
- * What a fleet's rollout does next: which clusters begin, go on or go back. The first rule that
- * matches decides. Pure: the workflow carries the answer out and asks again. Why it waits is said
- * by status.ts, from the same state.
+ * Decides what a fleet rollout does next: which clusters begin, continue or roll back. The first
+ * rule that matches decides. Pure. The workflow carries out the action and asks again. status.ts
+ * derives the reason for a wait from the same state.
  *
  * First it finds the clusters that an earlier run has begun (`toBegin`). Then clusters take their
  * steps as slots, windows, approvals and the failure budget allow (`toGoOn`), wave after wave,
@@ -25,19 +25,19 @@ import {
 
 /** See actions.ts. */
 export interface FleetActions {
-  /** Until something is requested or reported, or the time comes. */
+  /** Waits for a request, a report or the given time. */
   wait: { readonly untilMs?: number };
-  /** The store notes that the rollout has begun. */
+  /** Records in the store that the rollout has begun. */
   open: object;
   /** Finds clusters that an earlier run has begun, from this position on. */
   adopt: { readonly from: number };
-  /** Writes results down. */
+  /** Records results. */
   record: object;
   'read-clusters': { readonly from: number };
   /** Reads the machines of the cluster at this position, and of some before it. */
   'read-machines': { readonly position: number };
   'read-window': object;
-  /** Asks whether the workflows of clusters that say nothing still run. */
+  /** Checks whether the workflows of silent clusters are still running. */
   ask: { readonly clusters: readonly string[] };
   /** Started again, or resumed. */
   retry: { readonly clusters: readonly string[] };
@@ -52,13 +52,13 @@ export type FleetAction =
   | ActionOf<FleetActions>
   | { readonly do: 'end'; readonly outcome: RolloutOutcome };
 
-/** Clusters that soak, and say nothing, are asked after this. */
+/** Silent clusters in their soak are queried after this time. */
 const soakingSilenceMs = 60 * 60_000;
 
-/** Between two looks at a cluster that another rollout has. */
+/** The interval between checks of a cluster that another rollout has. */
 const foreignMs = 30_000;
 
-/** Candidates that are read ahead, since some are passed over while their machines are taken. */
+/** Candidates that are read ahead, since some are skipped while their machines are busy. */
 const lookahead = 100;
 
 export function nextAction(state: FleetState, nowMs: number): FleetAction {
@@ -70,7 +70,7 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
   );
 }
 
-/** Before anything else: what an earlier run has done counts against every limit. */
+/** Runs first, because what an earlier run has done counts against every limit. */
 function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   if (state.endings.length > 0) return { do: 'record' };
   if (!state.isOpened) return { do: 'open' };
@@ -87,7 +87,7 @@ function toEnd(state: FleetState, nowMs: number): FleetAction | null {
     const isBack = finalized === 0 && state.hasPartlyMoved !== true;
     return { do: 'end', outcome: isBack ? 'rolled-back' : 'partly' };
   }
-  // The last wave has begun and ended; what it does not reach is not migrated.
+  // The last wave has begun and ended. Clusters beyond it are not migrated.
   const isThrough = state.cursor >= (wavesOf(state).at(-1)?.to ?? 0);
   if (!isThrough && nowMs < deadlineMsOf(state)) return null;
   if (finalized === state.total) return { do: 'end', outcome: 'finalized' };
@@ -109,7 +109,7 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   if (state.rollback !== null) return toRollBack(state);
   const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
-  // A failed cluster may have a member out of service, which goes back when it is resumed.
+  // A failed cluster may have a member out of service, which rolls back when it is resumed.
   if (nowMs >= deadlineMsOf(state)) return state.hasOldRules ? null : toRetry(state);
   const { window, request } = state;
   if (request.policy.windows.length > 0) {
@@ -140,7 +140,7 @@ function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): Fle
   return { do: 'read-machines', position: unknown.position };
 }
 
-/** In reverse order of their beginning; what is under way stands still until its turn. */
+/** In reverse order of their start. Clusters in progress are paused until their turn. */
 function toRollBack(state: FleetState): FleetAction | null {
   const foreign = clustersAt(state, 'foreign');
   const open = clustersAt(state, 'under-way', 'between-steps', 'failed', 'soaking', 'soaked');
@@ -170,14 +170,14 @@ function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   const waves = wavesOf(state);
   const passed = (isCutShort ? waves[number] : undefined) ?? waves[number - 1];
   if (passed === undefined) return null;
-  // What failed and was repaired later follows its wave.
+  // A cluster that failed and was repaired later follows its wave.
   const due = clustersAt(state, 'soaked').filter(
     ({ position, finalizes }) => position < passed.to && !finalizes,
   );
   return due.length === 0 ? null : { do: 'finalize', wave: passed.name, clusters: namesOf(due) };
 }
 
-/** What has begun goes before what has not. */
+/** Clusters that have begun take precedence over those that have not. */
 function toTakeSecondStep(state: FleetState): FleetAction | null {
   // It has soaked once: its wave is finalized only when all of it has done so again.
   const limits = { ...state.request.policy.concurrency, soaking: null };
@@ -208,7 +208,7 @@ function slotsOf(state: FleetState): Slots {
   return new Slots(state.request.policy.concurrency, { underWay, soaking });
 }
 
-/** When the next action may be another one though nothing has been heard. */
+/** When the next action may change even without any news. */
 function alarmMs(state: FleetState, nowMs: number): number {
   const times = [deadlineMsOf(state), state.window?.untilMs ?? Infinity];
   return Math.min(...times.filter((ms) => ms > nowMs), ...state.clusters.map(silentUntilMs));

@@ -1,4 +1,4 @@
-/** What operators may request of a fleet's rollout. */
+/** The requests that operators may send to a fleet rollout. */
 import { patched, setHandler } from '@temporalio/workflow';
 
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
@@ -27,7 +27,7 @@ import { fleetStatus, stageOf } from './status.ts';
 
 export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
 
-/** They only hold still, so they do not wait for the audit log. */
+/** These only pause, so they do not wait for the audit log. */
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'throttle'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
@@ -80,7 +80,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     apply: (state, { by, reason }) => {
       state.rollback = { by, reason };
       if (isHeld(state)) return;
-      // What is under way stands still until its turn.
+      // Clusters in progress are paused until their turn.
       for (const member of clustersAt(state, 'under-way'))
         sendOrder(state, member, { order: 'pause' });
     },
@@ -114,7 +114,7 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
   });
 }
 
-/** A workflow's cancel is an emergency stop: nothing is undone, an operator decides. */
+/** Cancelling the workflow is an emergency stop. Nothing is undone, and an operator decides. */
 export function cancelFleet(state: FleetState): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
   hold(state, () => (state.stopped = stopped));
@@ -132,18 +132,18 @@ function hold(state: FleetState, set: () => void): void {
   set();
   state.pauses += 1;
   if (wasHeld) return;
-  // Those under way first: each is a signal, and all are sent at once.
+  // Clusters in progress first, because each needs a signal, and all are sent at once.
   const soaking = clustersAt(state, 'soaking', 'soaked');
   const moving = clustersAt(state, 'under-way', 'between-steps', 'failed');
   for (const member of [...moving, ...soaking]) sendOrder(state, member, { order: 'pause' });
 }
 
-/** What failed is tried again, each once its slots are free. */
+/** Retries each failed cluster once its slots are free. */
 function resume(state: FleetState, isThorough: boolean): void {
   const wasHeld = isHeld(state);
   Object.assign(state, { paused: false, stopped: null });
   for (const member of state.clusters) {
-    // Before its turn to go back, what is under way stands still.
+    // Clusters in progress stay paused until it is their turn to roll back.
     const goes = state.rollback === null || member.rollingBack;
     const isLeft = isThorough ? isPaused(member) : member.report?.waiting?.kind === 'paused';
     const stands = wasHeld || isLeft;
@@ -153,7 +153,7 @@ function resume(state: FleetState, isThorough: boolean): void {
   }
 }
 
-/** Nothing of it is moved by this rollout now. */
+/** This rollout is not migrating any of its members now. */
 function isStill({ standing }: FleetCluster): boolean {
   return ['failed', 'foreign', 'between-steps'].includes(standing);
 }

@@ -1,4 +1,4 @@
-/** What a fleet's rollout learns of its clusters, and what follows from it. */
+/** Applies the news from a fleet's clusters to the rollout's state. */
 import type { ClusterResult } from '../../activities/contract.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
@@ -23,7 +23,7 @@ export function countEnded(state: FleetState, outcome: ClusterResult['outcome'])
   else ended.skipped += 1;
 }
 
-/** It stands still until an operator has decided. */
+/** It is halted until an operator has decided. */
 export function failCluster(state: FleetState, member: FleetCluster, reason: string): void {
   const counts = !member.rollingBack;
   Object.assign(member, { standing: 'failed', counts, retry: false, reason });
@@ -38,8 +38,8 @@ export function startAgain(state: FleetState, member: FleetCluster): void {
 }
 
 /**
- * Its workflow is gone without a last report. The first time it is started again, and goes on from
- * its machines' records; then an operator is asked.
+ * Its workflow is gone without a last report. The first time it is started again, and continues
+ * from its machines' records. After that, an operator is asked.
  */
 export function loseCluster(state: FleetState, member: FleetCluster, reason: string): void {
   if (member.standing === 'ended' || member.absent) return;
@@ -72,7 +72,7 @@ function receiveEnd(
   if (outcome === null) return;
   const isBack = member.rollingBack && (outcome !== 'abandoned' || state.hasSecondRules);
   const isDone = isBack || outcome === 'finalized' || outcome === 'partly';
-  // At the deadline a cluster that has not been cut over goes back.
+  // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {
     endCluster(state, member, { outcome, reason });

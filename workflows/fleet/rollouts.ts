@@ -21,7 +21,7 @@ import {
   type FleetState,
 } from './state.ts';
 
-/** Described by one call of the store. */
+/** How many clusters one call to the store describes. */
 const describedAtOnce = 100;
 
 export class ClusterRollouts extends Children<Order, FleetState> {
@@ -65,7 +65,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
         cancellationType: 'ABANDON',
         workflowIdReusePolicy: 'ALLOW_DUPLICATE',
       });
-    // Until it is known whose it is, it gets no orders.
+    // It gets no orders until it is known which rollout it belongs to.
     const isOthers = () => void (member.standing = 'foreign');
     const child = await this.startOrFind(workflowId, start, isOthers);
     if (child === null) return this.#find(member);
@@ -73,7 +73,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     this.#catchUp(member, { paused, bytesPerSecond });
   }
 
-  /** One runs already: whose it is, is in its memo. */
+  /** A rollout is already running. Its memo says which one it is. */
   async #find(member: FleetCluster): Promise<void> {
     const { state } = this;
     const [run] = await this.describe([member]);
@@ -88,7 +88,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
-  /** Has them report to this fleet, now and from now on, under its present requests. */
+  /** Makes the clusters report to this fleet, now and from now on, under its current requests. */
   async coordinate(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const coordinator = fleetWorkflowId(state.request.fleet);
@@ -102,7 +102,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     await Promise.all(members.map(ask));
   }
 
-  /** Of clusters that say nothing: those whose workflows are gone are started again. */
+  /** Queries silent clusters, and restarts those whose workflows are gone. */
   async ask(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const silent: FleetCluster[] = [];
@@ -119,7 +119,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     await this.coordinate(silent);
   }
 
-  /** How their workflows stand on the server. */
+  /** The status of their workflows on the server. */
   async describe(members: readonly { readonly cluster: string }[]): Promise<RunAnswer[]> {
     const answers: RunAnswer[] = [];
     for (let from = 0; from < members.length; from += describedAtOnce) {
@@ -147,13 +147,18 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     if (!isThere && member !== undefined) this.#notReached(member, starts);
   }
 
-  /** @param starts when the signal was given: a later start has answered this loss already */
+  /**
+   * @param starts the start count when the signal was sent. A later start has already handled this
+   *   loss
+   */
   #notReached(member: FleetCluster, starts: number | undefined): void {
     if (starts !== this.#starts.get(member) && patched('loss-counts-once')) return;
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
-  /** What was requested since it was started; its wave is approved, or it would not have begun. */
+  /**
+   * Sends the requests made since it was started. Its wave is approved, or it would not have begun.
+   */
   #catchUp(member: FleetCluster, sent: { paused: boolean; bytesPerSecond: number | null }): void {
     const { state } = this;
     const { bytesPerSecond, request } = state;

@@ -1,9 +1,9 @@
 /**
  * A fleet's signals to its clusters go in batches, through an activity of the control worker.
  *
- * Signals that a workflow sends itself, the server delivers one after another, each while it holds
- * the sender's lock, and it gives that lock to every incoming report first. So the more clusters
- * were under way, the longer an emergency stop waited. An activity's signals need no lock of the
+ * The server delivers a workflow's own signals one after another, each while it holds the sender's
+ * lock, and it gives that lock to every incoming report first. So the more clusters are in
+ * progress, the longer an emergency stop would wait. An activity's signals need no lock of the
  * fleet. Nor does its start, on a server that hands it to the worker that asked for it ("eager").
  */
 import { condition, patched, proxyActivities, uuid4 } from '@temporalio/workflow';
@@ -11,10 +11,10 @@ import { condition, patched, proxyActivities, uuid4 } from '@temporalio/workflow
 import type { SignalActivities, SignalToSend } from '../../activities/control/send-signals.ts';
 import { signalTo, type Deliver } from '../shared/outbox.ts';
 
-/** Sent at once. The first ones of a stop are for the clusters that are under way. */
+/** How many are sent at once. The first signals of a stop go to the clusters in progress. */
 const batchSignals = 25;
 
-/** Retried until a control worker is there: without one the fleet stands still, too. */
+/** Retried until a control worker is available. Without one, the fleet cannot progress either. */
 const { sendSignals } = proxyActivities<SignalActivities>({
   // An attempt that takes longer has lost its process.
   startToCloseTimeout: 10_000,
@@ -26,7 +26,7 @@ interface Waiting {
   readonly answer: (isThere: boolean) => void;
 }
 
-/** Runs beside the workflow, to its end. */
+/** Runs alongside the workflow until it ends. */
 export function signalInBatches(): Deliver {
   const waiting: Waiting[] = [];
   const run = async () => {
@@ -53,6 +53,7 @@ async function sendBatch(batch: readonly Waiting[]): Promise<void> {
     if (isThere === null) open.push(one);
     else one.answer(isThere);
   }
-  // Fewer each time. Those that are never reached are retried by the server, without a history.
+  // Each round has fewer signals. Those that are never reached are retried by the server, without a
+  // history.
   if (open.length > 0) await sendBatch(open);
 }

@@ -1,6 +1,6 @@
 /**
- * What a fleet's rollout knows: its place in the fleet's order, the clusters that have not ended,
- * and what was requested. Whatever has ended is in the control plane's store.
+ * The state of a fleet rollout: its position in the fleet's order, the clusters that have not
+ * ended, and the requests. Clusters that have ended are in the control plane's store.
  */
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
@@ -23,12 +23,12 @@ import {
   type Standing,
 } from './clusters.ts';
 
-/** By the name of the update; what each says besides who requests it. */
+/** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {
   pause: object;
-  /** Ends a pause or stop; what failed is tried again. */
+  /** Ends a pause or stop, and retries what failed. */
   resume: {
-    /** Those before it: a later one counts more. */
+    /** The pause count at the time of the request. A later pause takes precedence. */
     readonly pauses?: number;
     /** Absent in requests of earlier releases: clusters with a paused member stay as they are. */
     readonly isThorough?: boolean;
@@ -36,41 +36,44 @@ export interface FleetRequests {
   /** Lets the next wave begin. */
   approve: object;
   throttle: { readonly bytesPerSecond: number | null };
-  /** Emergency stop: nothing begins, what is under way pauses, within seconds. */
+  /** Emergency stop: within seconds, nothing starts and everything in progress pauses. */
   stop: { readonly reason: string };
-  /** Leaves a cluster out that has failed, or has not begun. */
+  /** Skips a cluster that has failed, or has not begun. */
   skip: { readonly cluster: string };
   rollback: { readonly reason: string };
   complete: object;
 }
 
-/** A cluster that has not begun, with its place in the snapshot's order. */
+/** A cluster that has not begun, with its position in the pinned configuration. */
 export interface Candidate extends Listed {
   readonly position: number;
 }
 
 export class FleetState {
-  /** Raised by a change that a run under way could not read. */
+  /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
-  /** It replays a history that an earlier release wrote, and has to decide as that one did. */
+  /** It replays a history that an earlier release wrote, and has to decide as that release did. */
   hasOldRules = false;
   /** The same for the rules that came after those. */
   hasSecondRules = false;
   readonly request: MigrateFleetRequest;
   startedMs: number;
-  /** From here on, clusters that an earlier run has begun are looked for; null: all are known. */
+  /**
+   * The position from which to search for clusters that an earlier run has begun; null if all are
+   * known.
+   */
   adoptFrom: number | null = null;
-  /** The store knows of the rollout; `isResumed`: from before this chain of runs. */
+  /** The store knows of the rollout. `isResumed` means that it did before this chain of runs. */
   isOpened = false;
   isResumed = false;
-  /** Clusters that were adopted have reported by then, or count as under way. */
+  /** Clusters that were adopted have reported by then, or count as in progress. */
   settledMs = 0;
-  /** Clusters of the snapshot; 0: not read yet. */
+  /** The number of clusters in the pinned configuration; 0 until it is read. */
   total = 0;
   /** All positions below `cursor` have begun, and some after it. */
   cursor = 0;
   ahead: readonly number[] = [];
-  /** Read from the snapshot ahead of need; `nextPage` null: it is read to its end. */
+  /** Read ahead from the pinned configuration. `nextPage` is null once all of it has been read. */
   candidates: readonly Candidate[] = [];
   nextPage: number | null = 0;
   clusters: readonly FleetCluster[] = [];
@@ -83,9 +86,9 @@ export class FleetState {
   };
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
   hasPartlyMoved?: boolean;
-  /** Left out by name before they began. */
+  /** Skipped by name before they began. */
   skip: readonly string[] = [];
-  /** Waves that may begin, and those whose beginning is in the audit log: so many. */
+  /** The number of waves that may begin, and of those whose beginning is in the audit log. */
   approvedWaves: number;
   announcedWaves = 0;
   paused = false;
@@ -119,7 +122,7 @@ export interface PackedFleet extends Omit<FleetState, 'clusters' | 'candidates'>
   readonly clusters: readonly PackedCluster[];
 }
 
-/** Shared among the reports that are handed over: Temporal takes 2 MB for all of the state. */
+/** Shared among the reports that are handed over: Temporal allows 2 MB for all of the state. */
 const reasonLetters = 100_000;
 
 export function packFleet(state: FleetState): PackedFleet {
@@ -150,7 +153,7 @@ export function wavesOf({ request, total }: FleetState): readonly PlannedWave[] 
   return total === 0 ? [] : planWaves(request.policy.waves, total);
 }
 
-/** The wave whose clusters may begin, or are to soak. What failed within the budget is passed. */
+/** The wave whose clusters may begin, or are to soak. Failures within the budget are ignored. */
 export function waveNumber(state: FleetState): number {
   const waves = wavesOf(state);
   const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking', 'foreign');
@@ -164,7 +167,9 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
   return deadlineSeconds === null ? Infinity : startedMs + deadlineSeconds * 1000;
 }
 
-/** One that waits for its second step has recovered, and a spent budget would give it no slot. */
+/**
+ * A cluster that waits for its second step has recovered, and a spent budget would give it no slot.
+ */
 export function failuresOf({ clusters, hasOldRules }: FleetState): number {
   const failed = clusters.filter(({ counts }) => counts);
   return failed.filter(({ standing }) => hasOldRules || standing !== 'between-steps').length;
@@ -193,7 +198,7 @@ export function hasBegun({ cursor, ahead }: FleetState, position: number): boole
   return position < cursor || ahead.includes(position);
 }
 
-/** Notes that the cluster at this position has begun, or never will. */
+/** Records that the cluster at this position has begun, or never will. */
 export function passPosition(state: FleetState, position: number): void {
   const ahead = new Set([...state.ahead, position]);
   while (ahead.delete(state.cursor)) state.cursor += 1;
@@ -209,7 +214,7 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   state.orders = [...state.orders, { to, order: named }];
 }
 
-/** Clusters that an operator has left out before they began. */
+/** Clusters that an operator has skipped before they began. */
 export function leaveOut(state: FleetState): void {
   for (const { cluster, position } of state.candidates) {
     if (!state.skip.includes(cluster)) continue;

@@ -1,4 +1,4 @@
-/** What a fleet's rollout says of itself: where it stands, and why it waits. Pure. */
+/** Builds a fleet rollout's status: its state, and why it waits. Pure. */
 import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
@@ -15,7 +15,7 @@ import {
   type FleetState,
 } from './state.ts';
 
-/** Clusters that a status names: a message stays below some ten kB. */
+/** How many clusters a status names, so that a message stays below a few tens of kB. */
 const namedClusters = 100;
 
 type Reason = Omit<RolloutWaiting, 'sinceMs'>;
@@ -49,7 +49,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
   };
 }
 
-/** What needs somebody comes first. */
+/** Clusters that need an operator come first. */
 function rank(standing: Standing): number {
   return ['failed', 'foreign', 'under-way', 'between-steps', 'ended'].indexOf(standing) >>> 0;
 }
@@ -74,7 +74,7 @@ function waveState(state: FleetState, number: number): WaveStatus['state'] {
   return state.cursor < to || isMoving ? 'running' : 'soaking';
 }
 
-/** Null while something moves by itself. */
+/** Null while anything is progressing by itself. */
 export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | null {
   if (state.outcome !== null) return null;
   const reason = reasonOf(state, nowMs);
@@ -95,7 +95,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
   if (hasSpentBudget(state)) {
-    // Those are tried again; the others wait for how that ends.
+    // These are being retried, and the others wait for the outcome.
     if (failed.length === 0) return null;
     const { failureBudget } = state.request.policy;
     const spent = `${failuresOf(state)} of ${state.total} clusters failed`;
@@ -110,7 +110,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   return ofSoak(state);
 }
 
-/** Null while any cluster goes back, or is about to. */
+/** Null while any cluster is rolling back, or is about to. */
 function ofRollback({ clusters, hasSecondRules }: FleetState): Reason | null {
   const stuck = clusters.filter(
     (one) => one.standing === 'failed' && one.rollingBack && !one.retry,
@@ -120,7 +120,7 @@ function ofRollback({ clusters, hasSecondRules }: FleetState): Reason | null {
   return { kind: 'failed', reason, remedy: 'fix the cause, then resume; or skip the cluster' };
 }
 
-/** Why no other cluster begins; undefined: none is to. */
+/** Why no other cluster begins; undefined if none is due to begin. */
 function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined {
   const { request, window } = state;
   const { begun, total, moving, soaking } = countsOf(state);
@@ -166,7 +166,7 @@ function actionsOf(state: FleetState): string[] {
   const { failed, soaking } = countsOf(state);
   const wave = waveNumber(state);
   const asks = state.request.policy.approval === 'per-wave' && state.approvedWaves <= wave;
-  // Also by an earlier run of the rollout, which was terminated.
+  // It may also have been paused by an earlier run of the rollout, which was terminated.
   const isLeft = state.clusters.some(isPaused);
   return [
     ...(isHeld(state) || isLeft || failed > 0 ? ['resume'] : []),

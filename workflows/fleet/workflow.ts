@@ -1,8 +1,9 @@
 /**
  * Migrates many clusters: wave after wave, in a sliding window of children, within the slots of
- * machines and the failure budget. The order of clusters is the snapshot's, read page by page.
- * Nothing is lost with this run: clusters go on by themselves and report to whichever run there
- * is, and what has ended is in the store; a new start with the same rollout id goes on.
+ * machines and the failure budget. The order of clusters is that of the pinned configuration, which
+ * is read page by page. Nothing is lost with this run. Clusters continue independently and report
+ * to whichever run exists, and ended clusters are in the store. A new start with the same rollout
+ * id continues the rollout.
  */
 import {
   CancellationScope,
@@ -40,12 +41,12 @@ import {
 import { stageOf, waitingOf } from './status.ts';
 
 /**
- * A signal that crosses with the end of a run has the worker replay all of it, within the time of
- * one workflow task (10 s): for a run of 4,100 events that took 5 to 9 s on a busy worker.
+ * A signal that crosses with the end of a run makes the worker replay all of it, within the time of
+ * one workflow task (10 s). For a run of 4,100 events, that takes 5 to 9 s on a busy worker.
  */
 const longestRunEvents = 1_500;
 
-/** Waits that somebody is notified of. */
+/** The reasons to wait that trigger a notification. */
 const notifiedWaits = ['stopped', 'budget', 'wave-approval', 'failed', 'finalize'];
 
 export async function migrateFleet(
@@ -69,7 +70,8 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   const run = { state, rollouts, log };
   const isShown = showFleet(state);
   void sendNotices(state);
-  // Of a run before, which had not heard from them: they report to this one when they are asked.
+  // An earlier run had not heard from these clusters. They report to this run when they are
+  // queried.
   const open = clustersAt(state, 'under-way', 'failed');
   void rollouts.coordinate(open.filter(({ absent, report }) => !absent && report === null));
 
@@ -101,7 +103,7 @@ function isLong(): boolean {
   return continueAsNewSuggested || historyLength > longestRunEvents;
 }
 
-/** Notifies of what it waits for, once for each wait. */
+/** Sends one notification for each wait. */
 function show(state: FleetState, log: FleetLog, nowMs: number): void {
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
@@ -124,7 +126,7 @@ function showFleet(state: FleetState): () => boolean {
   return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });
 }
 
-/** Through the store, one after another, until the workflow ends. */
+/** Sends notifications through the store, one at a time, until the workflow ends. */
 async function sendNotices(state: FleetState): Promise<never> {
   const subject = fleetWorkflowId(state.request.fleet);
   for (;;) {

@@ -1,26 +1,26 @@
 /**
  * Who holds the lock of a Raft group, and what the lock does next. At most one voter of a group is
- * at risk at a time (I14). Pure: the workflow carries the answer out and asks again.
+ * at risk at a time (I14). Pure. The workflow carries out the action and asks again.
  */
 import type { GroupLeaseRequest, LeaseRequest, LeaseStatus } from '../messages.ts';
 
 export type Holder = LeaseStatus['holders'][number];
 
 export class GroupState {
-  /** Raised by a change that a run under way could not read. */
+  /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
   readonly group: string;
   holders: readonly Holder[] = [];
   queue: readonly LeaseRequest[] = [];
-  /** Until then only those who hold it already are known: an earlier run was lost. */
+  /** An earlier run was lost, so until this time the lock only learns who already holds it. */
   readonly sureAtMs: number;
-  /** Why the first of the queue waits; null: nobody does. */
+  /** Why the first of the queue waits; null if the queue is empty. */
   reason: string | null = null;
-  /** What each request that waits was answered last. */
+  /** The last response to each waiting request. */
   answered: readonly { readonly requestId: string; readonly reason: string }[] = [];
   /** When holders are checked next, and how long after that; 0: at once. */
   check: { readonly atMs: number; readonly afterMs: number } = { atMs: 0, afterMs: 0 };
-  /** Nobody has held or requested it since; null: somebody does. */
+  /** Since when nobody has held or requested the lock; null while somebody does. */
   idleSinceMs: number | null;
   news = 0;
 
@@ -39,10 +39,12 @@ export type GroupAction =
   | { readonly do: 'wait'; readonly untilMs: number }
   | { readonly do: 'end' };
 
-/** A holder repeats this often that it holds the lock: so a run that was lost is known anew. */
+/**
+ * How often a holder repeats that it holds the lock, so that the state of a lost run is rebuilt.
+ */
 export const heldAgainMs = 15 * 60_000;
 
-/** By then all have repeated it, also one that could not at once. */
+/** By then every holder has repeated it, even one that was delayed. */
 const unsureMs = 2 * heldAgainMs;
 
 /** Without holders and requests it ends, and the next request starts it again. */
@@ -75,7 +77,10 @@ function isAnswered(
   return said.requestId === requestId && said.reason === reason;
 }
 
-/** An operator answers for a standalone migration. `isHeld`: an earlier run has granted it. */
+/**
+ * An operator takes responsibility for a standalone migration. `isHeld`: an earlier run has granted
+ * it.
+ */
 function mayHold(
   { holders, sureAtMs }: GroupState,
   { standalone, isHeld, holder }: LeaseRequest,

@@ -1,7 +1,7 @@
 /**
- * The lock of a Raft group. Whoever requests it is answered by signal, now and whenever the answer
- * changes. Nothing depends on this run: whoever requests the lock starts it again, and holders
- * repeat that they hold it.
+ * The lock of a Raft group. Each requester is answered by signal, now and whenever the answer
+ * changes. Nothing depends on this run, because any requester starts it again, and holders repeat
+ * that they hold it.
  */
 import { continueAsNew, setHandler, workflowInfo } from '@temporalio/workflow';
 
@@ -68,7 +68,7 @@ async function carryOut(
     const { requestId } = request;
     const others = state.answered.filter((one) => one.requestId !== requestId);
     state.answered = [...others, { requestId, reason }];
-    // It was terminated while it waited: nothing of it has begun.
+    // It was terminated while it waited, so it has not begun anything.
     const isThere = await answer(state, request, { granted: false, reason });
     if (!isThere) takeRelease(state, request, Date.now());
   }
@@ -111,7 +111,7 @@ async function whyHeld(state: GroupState, holder: Holder): Promise<string | null
   }
 }
 
-/** @returns false when no workflow runs under the id of whoever requested it */
+/** @returns false when no workflow runs under the requester's id */
 function answer(
   { group }: GroupState,
   { holder, requestId }: LeaseRequest,

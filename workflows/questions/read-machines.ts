@@ -1,4 +1,6 @@
-/** Asks agents of their machines, all at once; changes nothing. Callers bound how many. */
+/**
+ * Queries agents about their machines, all at once, and changes nothing. Callers limit how many.
+ */
 import { proxyActivities } from '@temporalio/workflow';
 
 import type {
@@ -20,10 +22,10 @@ import { contractVersion, hostControlTaskQueue } from '../../core/ids.ts';
 import { askAgent } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
 
-/** An agent that is there answers in milliseconds. */
+/** An agent that is running answers in milliseconds. */
 const patienceMs = 5_000;
 
-/** A request without what each carries, and the machine that is asked. */
+/** A request without the common fields, plus the machine to query. */
 type On<Request> = Omit<Request, 'contractVersion'> & { readonly host: string };
 
 /** A machine's answer, or why there is none. */
@@ -36,7 +38,7 @@ interface Machines {
   readonly hosts: readonly string[];
 }
 
-/** Asks only who answers. A worker of an earlier release has the machines checked too. */
+/** Asks only who answers. A worker of an earlier release also checks the machines. */
 export type PingMachines = (
   given: Machines & { readonly isPing: true },
 ) => Promise<Asked<PingAnswer>[]>;
@@ -60,7 +62,7 @@ export function listMachineReplicas(given: {
   });
 }
 
-/** Of one replica, as the machine has them that it lies on. */
+/** The proofs of one replica, from the machine that stores it. */
 export function listReplicaProofs({
   host,
   ...page

@@ -28,19 +28,19 @@ import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts'
 import { phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 
-/** An agent that answers within this was not away: something else is wrong there. */
+/** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
 const retryMs = 10_000;
 
-/** What the actions of a run work with. */
+/** The context that the actions of a run share. */
 export interface ReplicaRun extends LockRun {
-  /** How often the replica was taken: part of the name under which it is. */
+  /** How often the replica was taken. This is part of the claim's name. */
   claims: number;
 }
 
 /**
- * Carries an action out, and notes its failure in the state: the next decision rests on that.
- * @returns what ends the run: the replica was refused before anything has changed; else null
+ * Carries out an action, and records its failure in the state for the next decision.
+ * @returns the error that ends the run if the replica was refused before any change; otherwise null
  */
 export async function attempt(
   run: ReplicaRun,
@@ -131,7 +131,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...(machine.computer !== undefined && { computer: machine.computer }),
       input,
       inputDigest,
-      // Asked for again under this name, the machine answers the same.
+      // A repeated request under this name gets the same response from the machine.
       claim: `${workflowInfo().runId}/${run.claims}`,
       expectedLease: machine.found?.lease ?? 0,
     });
@@ -196,13 +196,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         throw error;
       }
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
-      // The machine does not answer: that says nothing of how the replica serves.
+      // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
     }
   },
 };
 
-/** On whose word a step begins, where an operator's is needed: the machine's journal has it. */
+/** The operator who allowed the step, if it needs one. The machine's journal records this. */
 function decidedBy(
   { approval, complete }: ReplicaState,
   phase: StepPhase,
@@ -212,7 +212,7 @@ function decidedBy(
   return {};
 }
 
-/** After a failure: what may be done is decided by the record as it is now. */
+/** After a failure, the current record decides what may be done. */
 async function readAgain({ state, calls }: ReplicaRun): Promise<void> {
   const view = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
   const isSame = view?.lease === state.view?.lease;

@@ -13,10 +13,10 @@ import { addresseeOf } from './step-request.ts';
 const firstAgainMs = 500;
 const longestAgainMs = 5 * 60_000;
 
-/** To the end of the workflow, which does not wait for it. */
+/** Runs until the workflow ends, which does not wait for it. */
 export function keepControlled(state: ReplicaState): void {
   keepSent({
-    // Sent anew by each owner: the machine may hold what an earlier migration was asked for.
+    // Each owner sends it again, because the machine may hold the request of an earlier migration.
     value: () => (state.view === null ? null : `${state.view.lease}/${state.controlVersion}`),
     send: () => send(state),
   });

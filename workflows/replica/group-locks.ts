@@ -12,14 +12,14 @@ import type { ReplicaState } from './state.ts';
 /** A lock's workflow that ends between the signal and the start is started by the next try. */
 const tries = 10;
 
-/** What a migration works with. */
+/** The context of a migration. */
 export interface LockRun {
   readonly state: ReplicaState;
   readonly outbox: Outbox;
   readonly calls: AgentCalls;
 }
 
-/** A live replica's process goes on, so it puts no other group at risk. */
+/** A live replica's process keeps running, so it puts no other group at risk. */
 export async function findGroups({ state, calls }: LockRun): Promise<void> {
   const { locks, machine, input, view } = state;
   const { replica } = input;
@@ -46,7 +46,7 @@ export async function requestLock(
   await ask(run, group, { requestId });
 }
 
-/** Says again and again what it holds, to the end of the workflow. */
+/** Periodically confirms the locks that it holds, until the workflow ends. */
 export async function keepLocks(run: LockRun): Promise<never> {
   const { locks } = run.state;
   const granted = () => locks.held.filter(({ isGranted }) => isGranted);
@@ -54,7 +54,7 @@ export async function keepLocks(run: LockRun): Promise<never> {
     await condition(() => granted().length > 0);
     if (await condition(() => granted().length === 0, heldAgainMs)) continue;
     for (const { group, requestId } of granted()) {
-      // Released while the others were told.
+      // It was released while the other locks were being confirmed.
       if (!granted().some((lock) => lock.requestId === requestId)) continue;
       await ask(run, group, { requestId, isHeld: true });
     }
@@ -71,7 +71,7 @@ export async function releaseLocks({ state, outbox }: LockRun): Promise<void> {
   }
 }
 
-/** In its turn, so that no release is overtaken by an earlier request. */
+/** Sent in order, so that no release is overtaken by an earlier request. */
 function ask(
   { state, outbox }: LockRun,
   group: string,

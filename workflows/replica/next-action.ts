@@ -1,9 +1,9 @@
 /**
- * What a migration does next, and why it waits. The first rule that matches decides. Pure: the
- * workflow carries the answer out and asks again. From `start` to `finalize`:
+ * Decides what a migration does next, and why it waits. The first rule that matches decides. Pure.
+ * The workflow carries out the action and asks again. From `start` to `finalize`:
  *
- * 1. `toOwn`: nothing changes yet. The machine's record is read, the preflight made, and the Raft
- *    groups locked that lose a voter meanwhile. Then the record names this migration.
+ * 1. `toOwn`: nothing changes yet. The workflow reads the machine's record, runs the preflight, and
+ *    locks the Raft groups that lose a voter meanwhile. Then the record names this migration.
  * 2. `toMove`: the machine takes one step after another, as `core/phases.ts` orders them.
  * 3. `toSoak`: the replica runs on the target. It is probed until it is finalized, or rolled back.
  *
@@ -29,18 +29,18 @@ import {
 /** A lock whose workflow was terminated has forgotten who waits. */
 const requestAgainMs = 15 * 60_000;
 
-/** Whether an operator's recovery has ended is asked so often. */
+/** How often the workflow checks whether an operator's recovery has ended. */
 const recoveryEveryMs = 10_000;
 
-/** A lock that is granted within this is no wait to be reported. */
+/** A wait for a lock that is granted within this time is not reported. */
 const atOnceMs = 5_000;
 
 /** See actions.ts. */
 export interface ReplicaActions {
-  /** Until something is requested or reported, or the time comes. */
+  /** Waits for a request, a report or the given time. */
   wait: { readonly waiting: Problem | null; readonly untilMs?: number };
   'wait-for-agent': { readonly waiting: Problem };
-  /** An operator moves the replica: its record is read again then. */
+  /** An operator is recovering the replica. Its record is read again at that time. */
   'wait-for-recovery': { readonly waiting: Problem; readonly untilMs: number };
   /** Finds out whether one agent answers for the machine, or two. */
   'roll-call': object;
@@ -99,7 +99,7 @@ function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
   const { machine, input, view } = state;
   const { found } = machine;
   if (found === undefined) return { do: 'read-record' };
-  // The migration has ended: taken again, the machine answers with its outcome.
+  // The migration has ended. When it is taken again, the machine returns its outcome.
   if (found?.lastEnded === input.migrationId) return { do: 'own' };
   const recovering = untilRecovered(found, nowMs);
   if (recovering !== null) return recovering;
@@ -116,7 +116,7 @@ function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
   return nextLockAction(state, nowMs) ?? untilAllowed(state, machine.mode, nowMs) ?? { do: 'own' };
 }
 
-/** What an operator's recovery leaves is gone on with, from its record. */
+/** After an operator's recovery, the migration continues from the record. */
 function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction | null {
   if (found?.recovery?.isRunning !== true) return null;
   const waiting = {
@@ -225,7 +225,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   if (nowMs >= validateMs) return { do: 'step', phase: 'soak-validate' };
   const probeMs = dueMs(soak.probedMs ?? startedMs, policy.probeEverySeconds);
   const endsMs = dueMs(startedMs, policy.soakSeconds);
-  // A probe that takes as long as its interval is always due: after the end one is enough.
+  // A probe that takes as long as its interval is always due, so one after the soak's end is
+  // enough.
   const isWell = policy.finalize === 'auto' && soak.failures === 0;
   const isProbed = isWell && nowMs >= endsMs && (soak.probedMs ?? 0) >= endsMs;
   if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
@@ -240,7 +241,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }
 
-/** @param everySeconds null: never */
+/** @param everySeconds null for never */
 function dueMs(sinceMs: number, everySeconds: number | null): number {
   return everySeconds === null ? Infinity : sinceMs + everySeconds * 1000;
 }

@@ -1,4 +1,4 @@
-/** Tells a migration's rollout how it stands, whenever that matters to the rollout. */
+/** Reports a migration's state to its rollout, whenever that matters to the rollout. */
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import { keepSent } from '../shared/keep-sent.ts';
 import type { Outbox } from '../shared/outbox.ts';
@@ -6,8 +6,8 @@ import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
 
 /**
- * The end of a wait is reported with what follows it, or after this: each report is a task of two
- * workflows, and most steps take less.
+ * The end of a wait is reported with what follows it, or after this time. Each report is a task of
+ * two workflows, and most steps take less.
  */
 const settleMs = 5_000;
 
@@ -34,20 +34,20 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
   return () => isSent() && isAnswered();
 }
 
-/** Not each step: what a rollout decides by, and what it shows. */
+/** Only the fields that a rollout decides by or shows, not every step. */
 function whatMatters(state: ReplicaState): readonly unknown[] {
   const { rollout, waiting, view, outcome, hasFailed } = state;
   const { coordinator, asked, cancelledMs } = rollout;
   return [
     // What follows is urgent.
     [coordinator, asked, cancelledMs, view?.rollingBack, view?.direction, outcome, hasFailed],
-    // An operator had to decide, and has: what was reported before must not stand.
+    // An operator had to decide, and has done so. The earlier report must be replaced.
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
   ];
 }
 
-/** Nothing has happened but that a wait is over. */
+/** The only change is that a wait is over. */
 function isPassing(state: ReplicaState, sent: string | null): boolean {
   if (sent === null || state.waiting !== null) return false;
   const [urgentThen, stoodThen] = JSON.parse(sent) as readonly unknown[];

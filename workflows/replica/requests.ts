@@ -1,4 +1,4 @@
-/** What operators, and the migration's rollout, may request of it. */
+/** The requests that operators and the migration's rollout may send to it. */
 import { patched, setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
@@ -36,7 +36,7 @@ interface Because {
   readonly reason: string;
 }
 
-/** By the name of the update; what each says besides who requests it. */
+/** The payload of each update apart from its requester, by update name. */
 interface ReplicaRequests {
   pause: object;
   resume: object;
@@ -47,7 +47,7 @@ interface ReplicaRequests {
   cancelRollback: Because;
   /** Answers a step that waits because a disk was lost, wiped or restored. */
   accept: Because & { readonly loss: Loss };
-  /** Ends the soak and retires the source. */
+  /** Ends the soak and finalizes. */
   complete: object;
   /** Ends the workflow and leaves the machine as it is. */
   abandon: Because;
@@ -68,7 +68,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       askAgentsAgain(state);
       goOn(state);
       state.cancelled = false;
-      // Its rollout is gone: the operator answers for the group.
+      // Its rollout is gone, so the operator takes responsibility for the group.
       if (state.rollout.isGone && isAsked) state.rollout.mayStopUntilMs = never;
     },
   },
@@ -174,7 +174,7 @@ export function cancelReplica(state: ReplicaState): void {
   state.news += 1;
 }
 
-/** Another migration than the one that is meant reports once, and stays its operators'. */
+/** A migration other than the intended one reports once, and stays under its operators' control. */
 function link(
   { input, rollout }: ReplicaState,
   { coordinator, migrationId, asker }: CoordinateRequest,
@@ -188,7 +188,7 @@ function link(
   rollout.asked += 1;
 }
 
-/** A rollout's order that is not possible now changes nothing: a report says how it stands. */
+/** A rollout's order that is not possible now changes nothing. A report shows the current state. */
 function obey(state: ReplicaState, order: MemberOrder): void {
   const { migrationId } = state.input;
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
@@ -198,7 +198,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
   else if (order.order === 'approveCutover') {
     const { proof, by, notAfterMs: untilMs = never, checkedUntilMs: given } = order;
-    // A control worker of an earlier release may have taken the order, and passed this over.
+    // A control worker of an earlier release may have taken the order, and ignored this part.
     const checkedUntilMs = given !== undefined && patched('permission-lapses') ? given : never;
     if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
@@ -212,7 +212,10 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   } else replicaRequests[order.order].apply(state, order);
 }
 
-/** Ends what waits for an operator. A report sent before the loop goes on must not name it. */
+/**
+ * Ends a wait for an operator. A report that is sent before the loop continues must not name the
+ * wait.
+ */
 function goOn(state: ReplicaState): void {
   state.problem = null;
   const { waiting } = state;

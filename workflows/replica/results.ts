@@ -1,4 +1,4 @@
-/** What the answers of a machine change in a migration's state. Pure. */
+/** Applies a machine's responses to a migration's state. Pure. */
 import type { BindingView, RequestedControl, StepAnswer } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Phase } from '../../core/phases.ts';
@@ -18,13 +18,16 @@ const checksBeforeAsking = 3;
 /** Each copy that differs leaves a whole copy aside. */
 const copiesBeforeAsking = 2;
 
-/** Another proof or mirror is made, or a rollback decides anew, so often. */
+/**
+ * How often a proof or mirror is made again, or a rollback decides again, before an operator is
+ * asked.
+ */
 const mirrorsBeforeAsking = 5;
 
 /** How far a machine's clock may be from the server's. */
 const clockSlackMs = 10_000;
 
-/** Between two tries to reach a storage host, the longer it has been away. */
+/** The delay between attempts to reach a storage host, which grows the longer it has been down. */
 const retryAwayMs = 10_000;
 const longestRetryMs = 60_000;
 
@@ -116,12 +119,14 @@ function afterComparison({ soak }: ReplicaState, reason: string | null, nowMs: n
   soak.problem = reason === null ? null : `during the rollback: ${reason}`;
 }
 
-/** Its rollback is cancelled: the soak begins anew, and what was requested of the last one ends. */
+/**
+ * Its rollback is cancelled: the soak starts again, and requests about the previous soak expire.
+ */
 export function afterRollbackCancelled(state: ReplicaState): void {
   Object.assign(state, { forward: null, rollback: null, complete: null, soak: new SoakState() });
 }
 
-/** @param failure null: the replica serves as it should */
+/** @param failure null if the replica serves correctly */
 export function afterProbe(state: ReplicaState, failure: string | null): void {
   const { soak, input } = state;
   soak.problem = failure;
@@ -132,7 +137,10 @@ export function afterProbe(state: ReplicaState, failure: string | null): void {
   state.rollback ??= { by: 'quorumshift', reason };
 }
 
-/** What does not answer is waited for, whatever was asked. @returns whether that is the failure */
+/**
+ * Waits for an agent or storage host that does not respond, whatever the call was.
+ * @returns whether that is the failure
+ */
 export function afterSilence(
   { machine, waiting }: ReplicaState,
   { kind }: Failure,
@@ -148,7 +156,7 @@ export function afterSilence(
 
 /**
  * A step, or a change of direction, has failed; the record has been read again.
- * @param isResumed an operator has resumed since it began: it is tried again
+ * @param isResumed an operator has resumed since it began, so it is tried again
  */
 export function afterFailure(
   state: ReplicaState,
@@ -163,7 +171,7 @@ export function afterFailure(
   } else if (phase === 'soak-validate') afterComparison(state, reason, nowMs);
   else if (isResumed) return;
   else if (phase === 'fence' && state.rollback === null && canRollBack(state)) {
-    // Nothing has been moved that does not come back: the replica need not stay down.
+    // Nothing irreversible has been moved, so the replica need not stay down.
     state.rollback = { by: 'quorumshift', reason };
   } else {
     state.problem = { kind: 'failed', reason, remedy: orRollBack(state, remedy) };
@@ -171,7 +179,7 @@ export function afterFailure(
   }
 }
 
-/** A replica that stays down until somebody decides: what else may be decided. */
+/** Adds the alternatives for a replica that stays down until an operator decides. */
 function orRollBack(state: ReplicaState, remedy: string): string {
   if (state.rollback !== null || !canRollBack(state)) return remedy;
   const name = replicaText(state.input.replica);

@@ -12,7 +12,7 @@ import {
 import type { AgentCalls } from '../shared/agent-calls.ts';
 import type { ReplicaState } from './state.ts';
 
-/** While it waits, the agents are asked again after this, doubled each time. */
+/** While it waits, the agents are queried again after this time, doubled each time. */
 const firstAgainMs = 5_000;
 const longestAgainMs = 5 * 60_000;
 
@@ -44,7 +44,8 @@ export function afterRollCall(
   const { machine, input } = state;
   const { afterMs: lastMs = 0, clones: known = [] } = machine.doubt ?? {};
   const computers = agents.flatMap(({ computer }) => computer ?? []);
-  // The replica is partly moved on its computer, so a clone does not take over when that is down.
+  // The replica is partly migrated on its computer, so a clone does not take over when that is
+  // down.
   const isClone = machine.ownership === 'owned' && computers.some((one) => known.includes(one));
   if (agents.length === 1 && !isClone) return followAgent(state, computers[0]);
 

@@ -1,6 +1,7 @@
 /**
- * What a migration knows: its machine's record as it was read last, and what was requested. It is
- * plain JSON: a run that continues as new hands it over whole. The class only gives first values.
+ * The state of a migration: its machine's record as last read, and the requests. It is plain JSON,
+ * so that a run that continues as new can hand over all of it. The class only provides initial
+ * values.
  */
 import type { BindingView, Finding, ProofName } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
@@ -26,7 +27,7 @@ import type {
 export const never = Number.MAX_SAFE_INTEGER;
 
 export class ReplicaState {
-  /** Raised by a change that a run under way could not read. */
+  /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
   readonly input: MigrationInput;
   readonly inputDigest: string;
@@ -34,7 +35,7 @@ export class ReplicaState {
   readonly searchAttributes: readonly string[];
   stage: MigrationStatus['stage'] = 'preflight';
   outcome: MigrationOutcome | null = null;
-  /** Why it ended so, or why its run failed. */
+  /** The reason for its outcome, or why its run failed. */
   reason: string | null = null;
   hasFailed = false;
   /** What the status shows. */
@@ -46,7 +47,7 @@ export class ReplicaState {
   view: BindingView | null = null;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
-  /** Steps in a row that came to nothing, by what they came to. */
+  /** The number of consecutive unsuccessful steps, by outcome. */
   repeated = { held: 0, copied: 0, mirrored: 0 };
   /** Nothing moves before an operator has decided. */
   problem: Problem | null = null;
@@ -58,7 +59,10 @@ export class ReplicaState {
   bytesPerSecond: number | null;
   /** Raised by each pause and throttle: the machine is sent the newest. */
   controlVersion = 0;
-  /** Whether a pause, or a limit, was requested of this workflow; else the machine's own counts. */
+  /**
+   * Whether a pause, or a throttle, was requested of this workflow; otherwise the machine's own
+   * counts.
+   */
   isRequested = { pause: false, limit: false };
   /** Raised by each resume: a step that fails after one is tried again. */
   resumes = 0;
@@ -78,7 +82,10 @@ export class ReplicaState {
   locks = new LockState();
   rollout: RolloutLink;
 
-  /** @param nowMs start of the run: numbers of an earlier one, also a terminated one, lie below */
+  /**
+   * @param nowMs the start of the run; the numbers of any earlier run, even a terminated one, are
+   *   lower
+   */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;
@@ -92,7 +99,7 @@ export class ReplicaState {
 }
 
 export class MachineState {
-  /** Its agent; null: none has answered yet. */
+  /** Its agent; null if none has answered yet. */
   agentId: string | null = null;
   /** Where its agent runs; absent if the agent, or the run, is of an earlier release. */
   computer?: string;
@@ -106,10 +113,13 @@ export class MachineState {
     /** Computers that have answered side by side with another one. */
     readonly clones: readonly string[];
   };
-  /** What does not answer. Tried again at `retryAtMs`; null: once the agent is back. */
+  /**
+   * The component that does not respond. It is retried at `retryAtMs` or, if null, once the agent
+   * is back.
+   */
   away: { readonly what: 'agent' | 'storage host'; readonly retryAtMs: number | null } | null =
     null;
-  /** The record as it was read before the replica was taken; undefined: to be read. */
+  /** The record as it was read before the replica was taken; undefined if it has yet to be read. */
   found?: BindingView | null;
   /** `contested`: somebody has changed the record under this migration's fencing token. */
   ownership: 'none' | 'owned' | 'contested' = 'none';
@@ -130,7 +140,7 @@ export interface Approval extends ProofName {
   readonly by: string;
   /** End of the window that it was given for. */
   readonly untilMs: number;
-  /** Of a rollout: later the cutover needs another check of the group. */
+  /** Set by a rollout. After this time, the cutover needs another check of the group. */
   readonly checkedUntilMs?: number;
 }
 
@@ -139,15 +149,15 @@ export class SoakState {
   startedMs: number | null = null;
   probedMs: number | null = null;
   validatedMs: number | null = null;
-  /** Probes in a row that failed. */
+  /** The number of consecutive failed probes. */
   failures = 0;
-  /** What the last probe or comparison found; null: all was well. */
+  /** The problem that the last probe or comparison found; null if none. */
   problem: string | null = null;
 }
 
 /** Locks of Raft groups: one voter of a group is at risk at a time. */
 export class LockState {
-  /** Groups in the replica's process; null: not known. */
+  /** Groups in the replica's process; null if unknown. */
   groups: readonly string[] | null = null;
   held: readonly GroupLock[] = [];
   /** Granted to an earlier run, which was terminated before it released them. */
@@ -161,15 +171,15 @@ export interface GroupLock {
   readonly requestId: string;
   readonly requestedMs: number;
   readonly isGranted: boolean;
-  /** Why not yet; null: no answer so far. */
+  /** Why the lock is not granted yet; null if there is no response so far. */
   readonly reason: string | null;
 }
 
 /** The rollout that the migration reports to. */
 export class RolloutLink {
-  /** Its workflow id; null: there is none, or it has released this migration. */
+  /** Its workflow id; null if there is none, or it has released this migration. */
   coordinator: string | null;
-  /** Begun by a rollout, it does not go on by itself before its member was stopped. */
+  /** A rollout began it, so it does not continue by itself before its member has been stopped. */
   readonly isMember: boolean;
   /** No workflow ran under the id at the last report. */
   isGone = false;
@@ -181,7 +191,10 @@ export class RolloutLink {
   reports: number;
   /** It has allowed the replica to be stopped, until then. */
   mayStopUntilMs = 0;
-  /** When an operator last cancelled a rollback; absent: not in this chain of runs. */
+  /**
+   * When an operator last cancelled a rollback; absent if that has not happened in this chain of
+   * runs.
+   */
   cancelledMs?: number;
 
   constructor(coordinator: string | null, nowMs: number) {
@@ -191,7 +204,7 @@ export class RolloutLink {
   }
 }
 
-/** Where a record says that a migration stands; without one, as after its end. */
+/** The migration's position according to a record. Without a migration, it is as after the end. */
 export function positionOf({ phase, direction, mode = 'stopped' }: BindingView): Position {
   return { phase: phase ?? 'ended', direction, mode };
 }

@@ -1,4 +1,4 @@
-/** What a migration's status says: where it stands, and what an operator may request now. */
+/** Builds a migration's status: its state, and the requests that an operator may send now. */
 import { rollbackPlan } from '../../core/phases.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import {

@@ -1,4 +1,4 @@
-/** What the replica's machine is asked with: to whom, for which lease, and what was approved. */
+/** Builds the requests to the replica's machine, with addressee, lease and approval. */
 import type { Addressee, StepRequest } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { never, type ReplicaState } from './state.ts';

@@ -1,7 +1,7 @@
 /**
  * Migrates one replica. The binding record on its machine says what is to be done next; this
  * workflow asks for it step by step, and waits where operators, the policy or the Raft group
- * require it. Nothing depends on this run: a new one reads the record and goes on.
+ * require it. Nothing depends on this run, because a new run reads the record and continues.
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
@@ -53,17 +53,17 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
   state.hasFailed = refusal !== null;
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
-  // In transition it keeps its locks: whoever asks for one has its machine checked.
+  // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   await condition(() => outbox.isEmpty && isReported() && isShown());
   if (state.outcome === null) throw refusal;
   return { outcome: state.outcome, reason: state.reason };
 }
 
-/** What the status says while `action` is carried out. */
+/** Sets the status that is shown while `action` is carried out. */
 function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
   if (!('waiting' in action)) {
-    // A machine that is away has not answered yet; what is asked now and then is part of a wait.
+    // A machine that is down has not responded yet, and periodic queries are part of the wait.
     const isPart = ['probe', 'request-lock', 'read-record', 'roll-call'].includes(action.do);
     if (!isPart && state.machine.away === null) state.waiting = null;
     return;

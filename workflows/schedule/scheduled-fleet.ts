@@ -1,6 +1,6 @@
 /**
- * One run of a schedule: rolls the fleet out under an id that follows from the scheduled time, and
- * lasts as long as that, so that the schedule's overlap policy sees it.
+ * One run of a schedule: rolls the fleet out under an id that is derived from the scheduled time,
+ * and lasts as long as that rollout, so that the schedule's overlap policy sees it.
  */
 import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import {
@@ -17,7 +17,7 @@ import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts
 import { attributePairs } from '../shared/attributes.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
-/** Between two looks at a rollout of the fleet that somebody else has started. */
+/** The interval between checks of a rollout of the fleet that somebody else has started. */
 const lookMs = 30_000;
 
 const scheduledStart = defineSearchAttributeKey('TemporalScheduledStartTime', 'DATETIME');
@@ -42,7 +42,7 @@ export async function scheduledFleet(
       return { outcome: 'skipped', rolloutId, reason };
     }
     await sleep(lookMs);
-    // A rollout that soaks for a week is waited for as long.
+    // A rollout that soaks for a week keeps this run waiting for a week.
     if (workflowInfo().continueAsNewSuggested) {
       await continueAsNew<typeof scheduledFleet>({ ...request, rolloutId });
     }

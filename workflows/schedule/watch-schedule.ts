@@ -1,7 +1,7 @@
 /**
- * Tells of a schedule's missed runs: those that could not begin within the catch-up window, because
- * the server was away. No run is there to tell of itself, and one that was to be the only one has
- * none after it.
+ * Reports a schedule's missed runs, which could not begin within the catch-up window because the
+ * server was down. A missed run cannot report itself, and a one-time schedule has no later run that
+ * could.
  */
 import { continueAsNew, sleep, workflowInfo } from '@temporalio/workflow';
 
@@ -12,7 +12,7 @@ import { storeCalls } from '../shared/store-calls.ts';
 /** After the catch-up window of a minute it is known whether a run has begun. */
 const afterRunMs = 90_000;
 
-/** A schedule that is changed, or deleted, is noticed after this at the latest. */
+/** A schedule that is changed, or deleted, is detected after this time at the latest. */
 const longestSleepMs = 24 * 60 * 60_000;
 
 export async function watchSchedule({ schedule, told = 0 }: WatchScheduleRequest): Promise<void> {

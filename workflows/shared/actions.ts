@@ -1,6 +1,7 @@
 /**
- * What a workflow can do next. An interface says what each kind of action carries. `next-action.ts`
- * decides on one, and a table has the function of the same name, which carries it out.
+ * The pattern for a workflow's actions. An interface says what each kind of action carries.
+ * `next-action.ts` decides on one, and a table has the function of the same name, which carries it
+ * out.
  */
 
 /** Any action of the interface `Kinds`: `do` names its kind. */
@@ -8,7 +9,7 @@ export type ActionOf<Kinds> = {
   readonly [Kind in keyof Kinds]: { readonly do: Kind } & Kinds[Kind];
 }[keyof Kinds];
 
-/** @typeParam Run what the functions work with: the workflow's state, and whom it calls */
+/** @typeParam Run the functions' context: the workflow's state, and the services that it calls */
 export type ActionTable<Run, Kinds> = {
   readonly [Kind in keyof Kinds]: (run: Run, given: Kinds[Kind]) => Promise<unknown> | void;
 };
@@ -21,7 +22,7 @@ export async function carryOut<Run, Kinds, Kind extends keyof Kinds>(
   return table[action.do](run, action);
 }
 
-/** @param untilMs when it is decided anew though nothing has been requested or reported */
+/** @param untilMs when to decide again, even without a request or report */
 export function waitFor<const Reason>(waiting: Reason, untilMs = Infinity) {
   return { do: 'wait', waiting, untilMs } as const;
 }
@@ -32,7 +33,7 @@ interface Shown {
   readonly sinceMs: number;
 }
 
-/** Since when it has been waited for the same, by what is shown; now if for something else. */
+/** The start of the current wait if its displayed reason is unchanged, and otherwise now. */
 export function waitingSince(
   shown: Shown | null,
   { kind, reason }: Omit<Shown, 'sinceMs'>,

@@ -5,10 +5,13 @@ import type { ControlActivities, HostActivities } from '../../activities/contrac
 import { hostControlTaskQueue, hostTaskQueue } from '../../core/ids.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 
-/** A missing poller is noticed after this; the workflow then waits, named, and schedules again. */
+/**
+ * A missing poller is detected after this time. The workflow then reports the wait, and schedules
+ * again.
+ */
 const scheduleToStartTimeout = 60_000;
 
-/** Looks only, answers at once: tried once, the workflow asks again. */
+/** Read-only calls that return at once. They are tried once, and the workflow repeats them. */
 export const askAgent: ActivityOptions = {
   startToCloseTimeout: 5_000,
   scheduleToCloseTimeout: 10_000,
@@ -17,19 +20,19 @@ export const askAgent: ActivityOptions = {
 
 const transient = { initialInterval: 1_000, backoffCoefficient: 2, maximumInterval: 30_000 };
 
-/** Changes names and records: idempotent by token; ten tries, then a human is asked. */
+/** Changes names and records: idempotent by token; ten tries, then an operator is asked. */
 const changeOnHost: ActivityOptions = {
   startToCloseTimeout: 10 * 60_000,
   scheduleToStartTimeout,
-  // At least 30 s (a busy event loop, a slow disk); a killed agent is noticed after this.
+  // At least 30 s (a busy event loop, a slow disk); a killed agent is detected after this.
   heartbeatTimeout: 30_000,
   cancellationType: 'WAIT_CANCELLATION_COMPLETED',
   retry: { ...transient, maximumAttempts: 10 },
 };
 
 /**
- * Runs an operator's command, of at most an hour, once the one before has ended, of which the same
- * is true; and some minutes to end them. Three tries, then a human is asked.
+ * Runs an operator's command. The time-out allows an hour for the previous command to end, an hour
+ * for this one, and a few minutes to kill them. After three tries, an operator is asked.
  */
 const hookOnHost: ActivityOptions = {
   ...changeOnHost,
@@ -47,13 +50,16 @@ export function agentCalls(host: string) {
     proxyActivities<HostActivities>({ ...options, taskQueue: hostTaskQueue(host) });
   const byKind = {
     hook: onHost(hookOnHost),
-    /** Moves or reads bulk data: continues where a killed attempt was; bounded by a day. */
+    /**
+     * Moves or reads bulk data. It continues where a killed attempt stopped, and is limited to a
+     * day.
+     */
     bulk: onHost({ ...changeOnHost, startToCloseTimeout: 24 * 60 * 60_000 }),
     change: onHost(changeOnHost),
   };
   return {
     ask: onControl(askAgent),
-    /** Lies in the queue of a machine that is away until its agent is back, and takes it. */
+    /** Waits in the queue of a machine that is down, until its agent is back and picks it up. */
     back: onControl({
       startToCloseTimeout: 5_000,
       retry: { initialInterval: 1_000, maximumInterval: 30_000 },

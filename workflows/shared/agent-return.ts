@@ -1,12 +1,13 @@
 /**
- * Waiting for agents that are away. One call lies in the queue of each, however long: it is taken
- * as soon as the agent is back, and a history has no more events after a month than after a minute.
+ * Waits for agents that are down. One call waits in each agent's queue, for however long it takes.
+ * The agent picks it up as soon as it is back, and a history has no more events after a month than
+ * after a minute.
  */
 import { CancellationScope, condition } from '@temporalio/workflow';
 
 import { agentCalls } from './agent-calls.ts';
 
-/** @returns whether one is back; false: it is waited no longer, because `isOver` */
+/** @returns whether an agent is back; false if `isOver` ended the wait */
 export async function untilOneIsBack(
   hosts: readonly string[],
   isOver: () => boolean = () => false,
@@ -15,7 +16,7 @@ export async function untilOneIsBack(
   const scope = new CancellationScope();
   const answered = scope
     .run(() => Promise.race(hosts.map((host) => agentCalls(host).back.ping())))
-    // One that refuses has answered too.
+    // An agent that refuses the call has also responded.
     .then(
       () => void (isBack = true),
       () => void (isBack = true),

@@ -8,7 +8,7 @@ import { upsertSearchAttributes } from '@temporalio/workflow';
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
 import { keepSent } from './keep-sent.ts';
 
-/** Shorter states are passed over: each change is a write of the server's own database. */
+/** Shorter states are skipped, because each change is a write to the server's own database. */
 const showAfterMs = 5_000;
 
 export type AttributeValues = Partial<Record<SearchAttributeName, string>>;
@@ -23,7 +23,7 @@ export function attributePairs(
     .map(([name, value]) => ({ key: defineSearchAttributeKey(name, 'KEYWORD'), value }));
 }
 
-/** Shows them as they change. @returns whether the newest are shown */
+/** Publishes the attributes as they change. @returns whether the newest are published */
 export function keepShown(
   registered: readonly string[],
   { values, isOver }: { readonly values: () => AttributeValues; readonly isOver: () => boolean },

@@ -10,25 +10,28 @@ import { failureOf } from './failures.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './until-news.ts';
 
-/** The store is said to be away after this. */
+/** After this time, the store is reported as unavailable. */
 const patienceMs = 10_000;
 
 /** One line is written in milliseconds: an attempt that takes longer has lost its process. */
 const lineMs = 10_000;
 
-/** What the store refused is tried again after this: somebody may have repaired it. */
+/**
+ * A line that the store refused is retried after this time, because somebody may have repaired the
+ * store.
+ */
 const refusedMs = 30_000;
 
-/** A decision whose line takes longer than this rests on facts that are too old by then. */
+/** A decision whose line takes longer than this is based on facts that are too old by then. */
 const freshMs = 2_000;
 
-/** While the store is away, what else there is to be done is decided again after this. */
+/** While the store is unavailable, other work is decided again after this time. */
 const againMs = 60_000;
 
 export interface LogState<Request> {
   /** Oldest first; none of them is durable yet. */
   lines: readonly { readonly entry: AuditEntry; readonly request?: Request }[];
-  /** Why the store is waited for; null: it is not. */
+  /** Why the store is waited for; null if it is not. */
   problem: { readonly reason: string; readonly sinceMs: number } | null;
 }
 
@@ -42,7 +45,7 @@ export class AuditLog<Request> {
   readonly #apply: (request: Request) => void;
   readonly #durable = new Set<string>();
 
-  /** @param apply what a request leads to, once its line is durable */
+  /** @param apply applies a request once its line is durable */
   constructor(state: Logged<Request>, apply: (request: Request) => void) {
     this.#state = state;
     this.#apply = apply;
@@ -56,7 +59,8 @@ export class AuditLog<Request> {
 
   /**
    * Adds the line of a request, which takes effect once that is durable.
-   * @param isAtOnce it only holds still or goes back: safety must not depend on the audit log
+   * @param isAtOnce the request only pauses or rolls back, and safety must not depend on the audit
+   *   log
    */
   accept(entry: AuditEntry, request: Request, { isAtOnce }: { readonly isAtOnce: boolean }): void {
     if (isAtOnce) this.#apply(request);
@@ -71,8 +75,9 @@ export class AuditLog<Request> {
   }
 
   /**
-   * Adds the line of something that is about to be done. @returns whether it may be, which is only
-   * when the line was durable before: until then it is decided anew, on newer facts
+   * Adds the line for an action that is about to be taken.
+   * @returns whether the action may be taken, which requires that the line was already durable.
+   *   Until then the action is decided again, on newer facts
    */
   async permits(entry: AuditEntry): Promise<boolean> {
     const state = this.#state;
@@ -101,7 +106,7 @@ export class AuditLog<Request> {
   }
 }
 
-/** Calls the store until it answers; the status says meanwhile that it is waited for. */
+/** Calls the store until it answers. Meanwhile the status reports the wait. */
 export async function untilStored<Answer>(
   state: Logged<unknown>,
   call: () => Promise<Answer>,

@@ -1,20 +1,22 @@
 /**
  * How a rollout handles the workflows that it starts, members' migrations and clusters alike. They
  * outlive it. Each is started, or found running; it gets its orders one after another, each only
- * when the one before has arrived; and it reports its whole state. One that cannot be reached is
- * gone: it is started again, and goes on from what its machines have recorded.
+ * when the previous order has arrived; and it reports its whole state. A child that cannot be
+ * reached is gone. It is started again, and continues from what its machines have recorded.
  */
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import { condition, type ChildWorkflowHandle, type Workflow } from '@temporalio/workflow';
 
 import type { Outbox } from './outbox.ts';
 
-/** An order before it is signed: of each kind, since Omit alone would mix them. */
+/**
+ * An order before it is signed. It distributes over the kinds, since Omit alone would merge them.
+ */
 export type Unsigned<Order, Signature extends keyof Order> = Order extends unknown
   ? Omit<Order, Signature>
   : never;
 
-/** What a parent's state has for its children. */
+/** The part of a parent's state that concerns its children. */
 export interface Ordering<Order> {
   /** To be sent, oldest first. */
   orders: readonly { readonly to: string; readonly order: Order }[];
@@ -35,7 +37,7 @@ export abstract class Children<Order, State extends Ordering<Order>> {
     return this.state.orders.length === 0 && this.outbox.isEmpty;
   }
 
-  /** Sends an order; if nobody is there, the child is lost. */
+  /** Sends an order. If no workflow receives it, the child is lost. */
   protected abstract send(to: string, order: Order): Promise<void>;
 
   /**

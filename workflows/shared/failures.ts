@@ -1,4 +1,4 @@
-/** What a failed activity means to a workflow. Agents send errors as codes of the registry. */
+/** Interprets the failures of activities for a workflow. Agents send errors as registry codes. */
 import {
   ActivityFailure,
   ApplicationFailure,
@@ -22,7 +22,7 @@ export interface Failure {
     | 'other-computer'
     /** A newer attempt, or another owner, has changed the replica. */
     | 'superseded'
-    /** The window has ended that the cutover was approved for; nothing has changed. */
+    /** The window that the cutover was approved for has ended; nothing has changed. */
     | 'too-late'
     | 'other';
   readonly reason: string;
@@ -58,12 +58,12 @@ function isCode(text: string): text is ErrorCode {
   return Object.hasOwn(errorRegistry, text);
 }
 
-/** Nothing is wrong but that the storage host does not answer: it may be back in a moment. */
+/** The only problem is that the storage host does not respond, and it may be back in a moment. */
 export function areOfHostAway(failed: readonly Finding[]): boolean {
   return failed.length > 0 && failed.every(({ code }) => code === 'host.unreachable');
 }
 
-/** Throws what ends the run, or that the storage host is away. */
+/** Throws the error that ends the run, or reports that the storage host is down. */
 export function requirePassed(replica: string, findings: readonly Finding[]): void {
   const failed = findings.filter(({ ok }) => !ok);
   if (failed.length === 0) return;

@@ -1,16 +1,16 @@
-/** Keeps somebody informed of a value: whoever misses one version gets the newest. */
+/** Keeps a recipient informed of a value. If it misses one version, it gets the newest. */
 import { condition } from '@temporalio/workflow';
 
 export interface Informed {
-  /** The present value as text; null while there is nobody to be informed. */
+  /** The current value as text; null while there is no recipient. */
   readonly value: () => string | null;
   /** Sends what `value` stands for. It must not throw. */
   readonly send: () => Promise<unknown>;
-  /** How long a new value may wait for one that replaces it; 0: not at all. */
+  /** How long a new value may wait for one that replaces it; 0 sends it at once. */
   readonly delayMs?: (sent: string | null) => number;
 }
 
-/** Runs beside a workflow, to its end. @returns whether the newest value has been sent */
+/** Runs alongside a workflow until it ends. @returns whether the newest value has been sent */
 export function keepSent({ value, send, delayMs = () => 0 }: Informed): () => boolean {
   let sent: string | null = null;
   let isSending = false;

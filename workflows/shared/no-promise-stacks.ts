@@ -1,8 +1,8 @@
 /**
  * Spares workflows a stack trace for each promise. The SDK takes one by `new Error()` whenever a
  * promise is made, for its query `__stack_trace`, and has no setting against that
- * (temporalio/sdk-typescript#1587). It makes a replay take half as long again, and the status says
- * better what a workflow waits for.
+ * (temporalio/sdk-typescript#1587). It makes a replay take 50% longer, and the status says better
+ * what a workflow waits for.
  *
  * So in workflows an error without a message has no stack. All others keep theirs. This module is
  * loaded once for all runs (worker/control/workflow-bundle.ts).

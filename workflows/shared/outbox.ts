@@ -1,6 +1,6 @@
 /**
  * Signals to other workflows. Two signals from one workflow can overtake each other, so each target
- * gets its next signal only when the one before has been delivered. Targets wait for each other
+ * gets its next signal only when the previous one has been delivered. Targets wait for each other
  * only within one batch of a fleet, for seconds (fleet/signal-batches.ts).
  */
 import type { SignalDefinition } from '@temporalio/common';
@@ -13,9 +13,9 @@ const atOnce = 500;
 export type Deliver = typeof signalTo;
 
 export class Outbox {
-  /** For work in its turn; anybody else calls {@link send}. */
+  /** Only for work that is running in its turn. All other code calls {@link send}. */
   readonly deliver: Deliver;
-  /** By workflow id: resolves when all that was given for it is delivered. */
+  /** By workflow id: resolves when everything submitted for it has been delivered. */
   readonly #last = new Map<string, Promise<unknown>>();
   #underWay = 0;
 
@@ -37,7 +37,9 @@ export class Outbox {
     return this.inTurn(workflowId, () => this.deliver(workflowId, signal, ...args));
   }
 
-  /** Runs `work`, such as the start of the workflow, after everything given for the id before. */
+  /**
+   * Runs `work`, such as the start of the workflow, after everything submitted earlier for the id.
+   */
   async inTurn<Result>(workflowId: string, work: () => Promise<Result>): Promise<Result> {
     const before = this.#last.get(workflowId);
     const result = this.#after(before, work);

@@ -11,17 +11,19 @@ import type { Accepted, Operation } from '../messages.ts';
 /** Far more than an operator issues in one run. */
 const rememberedOperations = 500;
 
-/** What every workflow's state has for its requests. */
+/** The part of every workflow's state that concerns requests. */
 export interface Requestable {
   /** Ids of the newest operations: each counts once, in whichever run it arrives. */
   operationIds: readonly string[];
-  /** Raised by whatever may change what is to be done next. */
+  /** Raised by anything that may change the next action. */
   news: number;
   paused: boolean;
 }
 
 export interface RequestRow<State, Given> {
-  /** @throws {@link refuse} unless an operator may ask for it now; absent: always */
+  /**
+   * @throws {@link refuse} unless an operator may request it now. If absent, it is always allowed
+   */
   readonly check?: (state: State, given: Given) => void;
   readonly apply: (state: State, given: Given & Operation) => void;
 }
@@ -42,7 +44,7 @@ export type PendingRequest<Requests> = {
 export interface Serving<Requests> {
   /** Refuses every request, as when the workflow is about to end. */
   readonly check?: (name: string) => void;
-  /** What a new request leads to; absent: its effect, at once. */
+  /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
 }
 
@@ -78,7 +80,7 @@ export function applyRequest<State extends Requestable, Requests, Name extends k
   state.news += 1;
 }
 
-/** Notes an operation; false when it has been seen before. */
+/** Records an operation; false when it has been seen before. */
 export function isNew(state: Requestable, { operationId }: Operation): boolean {
   if (state.operationIds.includes(operationId)) return false;
   state.operationIds = [...state.operationIds, operationId].slice(-rememberedOperations);

@@ -5,7 +5,8 @@ import type { StoreActivities } from '../../activities/contract.ts';
 import { storeTaskQueue } from '../../core/ids.ts';
 
 /**
- * Idempotent, and needed: retried until the store is there. What waits for it says so itself.
+ * The calls are idempotent and essential, so they are retried until the store is available. The
+ * caller reports the wait.
  * @param startToCloseTimeout milliseconds, after which an attempt counts as lost with its process
  */
 export function storeCalls(startToCloseTimeout = 30_000) {

@@ -2,8 +2,8 @@
 import { condition, workflowInfo } from '@temporalio/workflow';
 
 /**
- * Until a request or report changes the state, the time comes, or the history is long: then the
- * run continues as new, and decides again.
+ * Waits until a request or report changes the state, the time comes, or the history is long. In the
+ * last case the run continues as new, and decides again.
  */
 export async function untilNews(
   state: { readonly news: number },

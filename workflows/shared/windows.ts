@@ -1,4 +1,6 @@
-/** Maintenance windows of a policy, as the store says that they stand: time zones need data. */
+/**
+ * The state of a policy's maintenance windows. The store computes it, because time zones need data.
+ */
 import { proxyActivities, type ActivityOptions } from '@temporalio/workflow';
 
 import type { StoreActivities } from '../../activities/contract.ts';
@@ -6,21 +8,21 @@ import { storeTaskQueue } from '../../core/ids.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 import type { RolloutWaiting } from '../messages.ts';
 
-/** The answer counts from when it was asked for: one that comes late is asked for anew. */
+/** The response is valid from the time of the request, so a late response is requested again. */
 const askStore: ActivityOptions = {
   startToCloseTimeout: 10_000,
   scheduleToCloseTimeout: 30_000,
   retry: { initialInterval: 500, maximumAttempts: 5 },
 };
 
-/** Asked again after this at the latest: the rules of time zones change. */
+/** The state is requested again after this time at the latest, because time zone rules change. */
 const longestMs = 7 * 24 * 60 * 60_000;
 
 export interface WindowState {
   readonly isOpen: boolean;
-  /** When that changes; null: never. */
+  /** When that changes; null if never. */
   readonly changesAtMs: number | null;
-  /** It is to be asked again then. */
+  /** When the state must be requested again. */
   readonly untilMs: number;
 }
 
@@ -36,7 +38,7 @@ export async function readWindow(windows: readonly MaintenanceWindow[]): Promise
   };
 }
 
-/** Of one that is closed. */
+/** The reason to wait while the window is closed. */
 export function windowWaiting({ changesAtMs }: WindowState): Omit<RolloutWaiting, 'sinceMs'> {
   const opens =
     changesAtMs === null

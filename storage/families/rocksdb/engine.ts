@@ -191,7 +191,7 @@ class RocksDbStore implements ChunkStore {
     return records;
   }
 
-  /** Unlike a scan, this checks RocksDB's checksums, so it never returns an overwritten value. */
+  /** Unlike a scan, this checks RocksDB's checksums, so it never returns a stale value. */
   #record(name: string): Promise<Buffer | null> {
     return new Promise((resolve, reject) => {
       this.#db.get(recordKey(name), { asBuffer: true }, (error, value) => {

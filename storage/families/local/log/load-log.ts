@@ -67,7 +67,7 @@ class CheckedSegment {
     return before !== undefined && modifiedNs === before && bytes === this.#stat.bytes;
   }
 
-  /** Identifies the file under any name. */
+  /** Finds the checked segment of this file, even if it was renamed. */
   static in(checked: Map<string, unknown> | undefined, stat: FileStat | null) {
     const found = stat === null ? undefined : checked?.get(`${stat.device}:${stat.inode}`);
     return stat !== null && found instanceof CheckedSegment && found.isOf(stat) ? found : null;
