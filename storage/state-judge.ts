@@ -41,7 +41,7 @@ export class StateJudge {
     return new StateJudge(cutOf(instance.state()), instance.hazards);
   }
 
-  /** Of the log's last entry. */
+  /** The term of the log's last entry. */
   get lastTerm(): bigint {
     return this.#lastTerm;
   }

@@ -21,10 +21,10 @@ process.stdin.once('end', endNow);
 process.stdin.resume();
 process.stdin.unref();
 
-/** The host holds the instances' locks. */
+/** The storage host holds the instances' locks. */
 const files: FileLayer = { ...nodeFileLayer, lock: async () => ({ release: async () => {} }) };
 
-/** The host may replace a snapshot or a log file while this process opens it. */
+/** The storage host may replace a snapshot or a log file while this process opens it. */
 const attempts = 4;
 
 const families = await withFamilyModules(defaultFamilies(), process.argv.slice(3));

@@ -48,7 +48,7 @@ export type Kept =
 /** The number of passes over a log that its process is writing. All but the first are short. */
 const passesAhead = 3;
 
-/** How often the host looks for a process that has not connected yet. */
+/** How often the storage host looks for a process that has not connected yet. */
 const reconnectionMs = 50;
 
 /** For the journal. */
@@ -66,7 +66,7 @@ export class ProcessReplicas {
 
   /**
    * New replicas whose processes have not created their storage yet. Only these may start empty
-   * (CUT-14). After a restart the host cannot know that any more, and refuses them.
+   * (CUT-14). After a restart the storage host cannot know that any more, and refuses them.
    */
   readonly #uncreated = new Set<string>();
 
@@ -239,7 +239,7 @@ export class ProcessReplicas {
   /**
    * Resolves when the storage host owns the replica. Requests it from its process or, if there is
    * no process, takes it directly.
-   * @throws the signal's reason; why the host cannot take it
+   * @throws the signal's reason; why the storage host cannot take it
    */
   async obtain(name: string, signal: AbortSignal): Promise<void> {
     const isThere = await this.#isConnected(name, signal);
@@ -267,8 +267,8 @@ export class ProcessReplicas {
   }
 
   /**
-   * Whether the replica's process runs. It may not have connected yet, because the host has just
-   * started. A running process holds the lock.
+   * Whether the replica's process runs. It may not have connected yet, because the storage host has
+   * just started. A running process holds the lock.
    */
   async #isConnected(name: string, signal: AbortSignal): Promise<boolean> {
     while (!this.#processes.isConnected(name) && (await this.#isLocked(name))) {

@@ -43,7 +43,7 @@ export interface MirrorBootstrapOptions {
   readonly digestElsewhere?: DigestElsewhere | undefined;
 }
 
-/** A copy that is slower than the node's log compaction would start again for ever. */
+/** A copy that is slower than the node's log compaction would start again forever. */
 const mostOvertakenCopies = 10;
 
 /** An instance at an earlier state of the primary. */

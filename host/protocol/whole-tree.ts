@@ -18,9 +18,9 @@ import { fileMessage, invalidRequest } from './messages.ts';
 
 /** The names of one snapshot as a client sends them. */
 export class IncomingTree {
-  /** The path of each listed directory, by its place. */
+  /** The path of each listed directory, keyed by its normalised path in the tree. */
   readonly #listedDirectories = new Map<string, string>();
-  /** Places that were written, and the directories above them or above an unlisted directory. */
+  /** Paths that were written, and the directories above them or above an unlisted directory. */
   readonly #written = new Set<string>();
   readonly #parents = new Set<string>();
   readonly #unlistedDirectories = new Set<string>();

@@ -15,7 +15,7 @@ export interface OwnSnapshots {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
   readonly replica: string;
-  /** What is refused, in words. */
+  /** A description of the refused action. */
   readonly action: string;
 }
 

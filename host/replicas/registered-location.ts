@@ -28,11 +28,16 @@ import { underReplicaLock } from './replica-record.ts';
 export interface Locating extends Hands {
   readonly places: AllowedRoots;
   readonly stateDir: string;
-  /** What the host's configuration or the earlier registration names; null after a release. */
+  /**
+   * The location that the storage host's configuration or the earlier registration names; null
+   * after a release.
+   */
   readonly named: InstanceUris | null;
 }
 
-/** Where the replica's storage belongs; null if neither the host nor a process has had it. */
+/**
+ * Where the replica's storage belongs; null if neither the storage host nor a process has had it.
+ */
 export async function knownLocation(store: RecordStore): Promise<InstanceUris | null> {
   const record = await store.read();
   if (record !== null) return record.primary.uris;

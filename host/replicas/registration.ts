@@ -50,7 +50,7 @@ export async function readRegistrations({ files, stateDir }: Place): Promise<Reg
   return found;
 }
 
-/** False for a replica of the host's configuration, and for one that was released. */
+/** False for a replica of the storage host's configuration, and for one that was released. */
 export async function isRegistered(
   { files, stateDir }: Place,
   replica: ReplicaName,

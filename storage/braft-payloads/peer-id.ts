@@ -65,7 +65,7 @@ export function normalisePeerText(text: string): string {
   return peer === null ? anyPeerText : peerText(peer);
 }
 
-/** FAM-10: what is wrong with a vote for braft, in words; null when it fits. */
+/** FAM-10: describes why braft cannot store a vote; null when it fits. */
 export function votedForProblem(bytes: Uint8Array): string | null {
   const text = Buffer.from(bytes).toString('latin1');
   const fits = strict.test(text) && parsePeerId(text) !== null;

@@ -14,7 +14,7 @@ const maxNameBytes = 255;
 /** PATH_MAX is 4096, including the tree's directory, for which the remainder is reserved. */
 const maxPathBytes = 2048;
 
-/** What is wrong with `path`, in words; null when it can be used. */
+/** Describes the problem with `path`; null when it can be used. */
 export function snapshotPathFault(path: string): string | null {
   if (path === '') return 'it is empty';
   if (Buffer.from(path).toString() !== path) return 'it is not UTF-8';

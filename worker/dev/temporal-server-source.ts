@@ -36,7 +36,7 @@ export interface ExternalServer {
 export interface ServerBinary {
   readonly kind: 'binary';
   readonly binary: string;
-  /** Of the server inside it; a database file belongs to one server version. */
+  /** The version of the server inside it. A database file belongs to one server version. */
   readonly serverVersion: string;
   readonly foundBy: string;
 }
@@ -160,7 +160,7 @@ function executable(path: string): boolean {
   }
 }
 
-/** The program's server version, or what is wrong with it, in words. */
+/** The program's server version, or a description of its problem. */
 async function probe(path: string, foundBy: string): Promise<ServerBinary | string> {
   try {
     const { stdout } = await promisify(execFile)(path, ['--version'], {

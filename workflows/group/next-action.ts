@@ -90,7 +90,7 @@ function mayHold(
   return nowMs >= sureAtMs && holders.every((other) => other.holder === holder);
 }
 
-/** Of two requests of one migration the newer counts. */
+/** If one migration sends two requests, the newer counts. */
 export function takeRequest(state: GroupState, request: LeaseRequest): void {
   const { holder, requestId } = request;
   if (state.holders.some((one) => isOf(one, { holder, requestId }))) return;

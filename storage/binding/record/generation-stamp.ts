@@ -54,7 +54,7 @@ function stampFile(directory: string, place: StampPlace): string {
 }
 
 /**
- * The stamp of the directory at this place; null when there is none, or no directory.
+ * The stamp of the directory at this path; null when there is none, or no directory.
  * @throws `data.corrupt`
  */
 async function readStamp(

@@ -50,7 +50,7 @@ declare module '@salto-io/rocksdb' {
     ): void;
     /** An error whose message begins "NotFound" where the key is absent. */
     get(key: Buffer, options: { readonly asBuffer: true }, callback: Callback<Buffer>): void;
-    /** Of an open database; empty for a name that RocksDB does not know. */
+    /** Reads a property of an open database; empty for a name that RocksDB does not know. */
     getProperty(name: string): string;
     iterator(options: IteratorOptions): RocksDbIterator;
   }
