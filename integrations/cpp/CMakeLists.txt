@@ -50,6 +50,7 @@ add_library(quorumshift
   src/shared_stores.cc
   src/snapshot_source.cc
   src/snapshot_target.cc
+  src/snapshot_tree.cc
   src/snapshots.cc
   src/status.cc
   src/store.cc

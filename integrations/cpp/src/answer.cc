@@ -76,17 +76,15 @@ Answer answer_of(const GrpcCall& call, Http2Connection::Ended ended, const std::
 Answer unreachable(const std::string& socket, const std::string& reason) {
   return Answer{Outcome::kInterrupted,
                 failed("host.unreachable",
-                       "Cannot ask the storage host at " + socket + ": it must answer: " + reason,
+                       "Cannot reach the storage host at " + socket + " (" + reason + ")",
                        "Start it (\"quorumshift host\").")};
 }
 
 Answer timed_out(const std::string& host, const Status& last) {
-  const std::string is = last.ok() ? "it has not" : "the last attempt failed: " + last.text();
+  const std::string cause = last.ok() ? "" : ", and the last attempt failed with " + last.text();
   return Answer{Outcome::kTimeout,
-                failed(kTimeout,
-                       "Cannot wait longer for the storage host (" + host +
-                           "): it must answer within the time that the options allow: " + is,
-                       "Find out why it is away or hangs.")};
+                failed(kTimeout, "The storage host (" + host + ") did not respond in time" + cause,
+                       "Find out why it is down or hangs.")};
 }
 
 Answer refused(Status status) {

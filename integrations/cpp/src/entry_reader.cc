@@ -9,8 +9,7 @@ namespace quorumshift {
 namespace {
 
 Status damaged(int64_t index) {
-  return corrupt("Cannot read entries from " + std::to_string(index) +
-                 " on: the host must send them as they were given: it sent others");
+  return corrupt("The storage host sent malformed entries from index " + std::to_string(index));
 }
 
 }  // namespace

@@ -33,7 +33,7 @@ Answer HostClient::unary(const std::string& method, const google::protobuf::Mess
   };
   Answer answer = streamed(method, request, read, limit);
   if (answer.ok() && !is_read)
-    return refused(corrupt("Cannot read the host's answer to " + method));
+    return refused(corrupt("Cannot read the storage host's answer to " + method));
   return answer;
 }
 

@@ -24,9 +24,8 @@ Log::Log(Session* session, const Options& options)
 Status Log::check(const protocol::ReplicaState& found) {
   std::lock_guard<std::mutex> lock(mutex_);
   if (!may_shrink_ && found.last_index() < range_.last) {
-    return corrupt("Cannot go on: the host must hold what it acknowledged, entries up to " +
-                   std::to_string(range_.last) + ": it ends at " +
-                   std::to_string(found.last_index()));
+    return corrupt("The storage host acknowledged entries up to " + std::to_string(range_.last) +
+                   ", but its log ends at " + std::to_string(found.last_index()));
   }
   found_.first = found.first_index();
   found_.last = found.last_index();
@@ -47,8 +46,8 @@ Status Log::open(const WaitLimit& limit) {
   if (!is_known_) return adopt(limit);
   std::lock_guard<std::mutex> lock(mutex_);
   if (found_.last == range_.last && found_.first == range_.first) return Status();
-  return corrupt("Cannot go on: the host must have the log as this process left it, " +
-                 text_of(range_.first, range_.last) + ": it has " +
+  return corrupt("This process handed over the entries " + text_of(range_.first, range_.last) +
+                 ", but the storage host has " +
                  text_of(found_.first, found_.last));
 }
 
@@ -115,6 +114,13 @@ Status Log::entry(int64_t index, Entry* entry) {
   }
   *entry = block->at(index);
   return Status();
+}
+
+bool Log::cached_entry(int64_t index, Entry* entry) const {
+  Block block;
+  if (!find(index, &block).ok() || block == nullptr) return false;
+  *entry = block->at(index);
+  return true;
 }
 
 Status Log::read(int64_t first, int64_t last, const EntryVisitor& visit) {
@@ -184,9 +190,9 @@ Status Log::check_size(int64_t first, size_t bytes) const {
   const uint64_t most = session_->max_write_bytes();
   if (bytes <= most) return Status();
   return failed("limit.exceeded",
-                "Cannot append entry " + std::to_string(first) + ": it must have at most " +
-                    std::to_string(most) + " bytes with its header: it has " +
-                    std::to_string(bytes),
+                "Cannot append entry " + std::to_string(first) + ", because it has " +
+                    std::to_string(bytes) + " bytes with its header and the limit is " +
+                    std::to_string(most),
                 "Give the state machine smaller commands.");
 }
 

@@ -37,6 +37,7 @@ class Log {
   int64_t term(int64_t index) const;
 
   Status entry(int64_t index, Entry* entry);
+  bool cached_entry(int64_t index, Entry* entry) const;
   Status read(int64_t first, int64_t last, const EntryVisitor& visit);
 
   Status read_configurations(const EntryVisitor& visit) const;

@@ -62,7 +62,8 @@ bool has_files(const std::string& path) {
 }
 
 Status needs_host(const std::string& actual) {
-  return failed(kNeedsHost, "Cannot open the storage without the storage host: " + actual,
+  return failed(kNeedsHost,
+                "Cannot open the storage without the storage host, because " + actual,
                 "Mount the disk, or start the storage host, which decides whether the node may "
                 "start there.");
 }
@@ -110,7 +111,8 @@ class OwnStorage::Impl {
       const Status locked = asked.status.is(kLocked) ? asked.status : lock(asked.ok());
       if (locks_.are_held()) return Status();
       if (asked.ok() && !locked.ok() && !locked.is(kLocked)) {
-        notices_.say(LogLevel::kWarning, "leaves its storage to the host: " + locked.text());
+        notices_.say(LogLevel::kWarning,
+                     "leaves its storage to the storage host: " + locked.text());
         return Status();
       }
       const Answer waited =
@@ -164,7 +166,7 @@ class OwnStorage::Impl {
       postponed_.clear();
       asked();
       if (postponed_.empty() || has_ended_) return;
-      notices_.repeat("cannot give its storage to the host yet: " + postponed_);
+      notices_.repeat("cannot hand over its storage yet: " + postponed_);
       protocol::PostponeRequest request;
       *request.mutable_replica() = session_.replica();
       request.set_reason(postponed_);
@@ -253,6 +255,7 @@ class OwnStorage::Impl {
               const std::function<bool(const protocol::KeepResponse&)>& take) {
     protocol::KeepRequest request;
     *request.mutable_registration() = session_.registration_request();
+    request.set_whole_tree(options_.whole_tree);
     for (const std::string& scheme : means_.schemes) request.add_schemes(scheme);
     const auto read = [&](const char* bytes, size_t size) {
       protocol::KeepResponse event;
@@ -263,7 +266,7 @@ class OwnStorage::Impl {
 
   Answer wait(Pauses* pauses, const Status& reason, const WaitLimit& limit) {
     const bool is_locked = reason.is(kLocked);
-    notices_.repeat((is_locked ? "waits: " : "waits to know who has its storage: ") +
+    notices_.repeat((is_locked ? "waits for another process: " : "waits for the storage host: ") +
                     reason.text());
     switch (limit.pause(pauses->next())) {
       case Waited::kReady:

@@ -48,9 +48,9 @@ Status lock_path(const std::string& path, int flags, FileDescriptor* lock) {
   }
   if (errno != EWOULDBLOCK) return io_failed("lock", path, errno);
   return failed(kLocked,
-                "Cannot open the replica: no other process may have it open: " +
-                    holder_of(file.get()) + " has it, and has locked \"" + path + "\"",
-                "End one of the two. This one goes on as soon as the other has ended.");
+                "Cannot open the replica, because " + holder_of(file.get()) + " has locked \"" +
+                    path + "\"",
+                "Stop one of the two processes. This one continues when the other has exited.");
 }
 
 }  // namespace quorumshift

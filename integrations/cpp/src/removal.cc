@@ -16,10 +16,8 @@ Status Store::remove(const Options& options, const std::string& reason) {
   const auto call = [&] { return session.client().unary("Delete", request, &response, limit); };
   const Status status = session.ask(call, limit).status;
   if (is_unimplemented(status)) {
-    return failed(
-        "client.host-version",
-        "Cannot delete the replica: its host must speak protocol 1.2 or later: it does not",
-        "Upgrade the host, or delete the storage by hand once the host does not serve it.");
+    return failed("client.host-version", "The storage host is too old to delete a replica",
+                  "Upgrade it, or delete the storage by hand after you have stopped it.");
   }
   return status.is("session.unknown-replica") ? Status() : status;
 }

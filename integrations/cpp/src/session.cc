@@ -18,6 +18,7 @@ constexpr uint32_t kProtocolMajor = 1;
 // From this minor on a session can be resumed, and no other process's.
 constexpr uint32_t kProtocolMinor = 1;
 constexpr uint32_t kWriteConnectionsMinor = 6;
+constexpr uint32_t kWholeTreesMinor = 8;
 
 // How long the end of a store may wait for its host.
 constexpr std::chrono::milliseconds kFarewell{1000};
@@ -40,8 +41,8 @@ std::string new_opener() {
 Status too_old(const protocol::DescribeResponse& host) {
   const std::string needed = std::to_string(kProtocolMajor) + "." + std::to_string(kProtocolMinor);
   return failed("client.host-version",
-                "Cannot open the replica: its host must speak protocol " + needed + " or a later " +
-                    std::to_string(kProtocolMajor) + ".x: it speaks " +
+                "This client needs protocol " + needed + " or a later " +
+                    std::to_string(kProtocolMajor) + ".x, but the storage host has version " +
                     std::to_string(host.protocol_major()) + "." +
                     std::to_string(host.protocol_minor()),
                 "Upgrade whichever of the two is older.");
@@ -153,6 +154,7 @@ Answer Session::describe(const WaitLimit& limit) {
   }
   max_write_bytes_ = host.max_write_bytes();
   has_write_connections_ = host.protocol_minor() >= kWriteConnectionsMinor;
+  has_whole_trees_ = host.protocol_minor() >= kWholeTreesMinor;
   const std::lock_guard<std::mutex> lock(mutex_);
   const bool is_told = !host.state_dir().empty();
   directory_ = is_told ? host.state_dir() + "/replicas/" + replica_name(replica_) : "";
@@ -212,7 +214,7 @@ Answer Session::pause(Pauses* pauses, const Answer& reason, const WaitLimit& lim
   // Fenced: another thread has resumed the session, or resuming it says that it is over.
   if (!reason.status.is(kFenced)) {
     const bool is_locked = reason.status.is(kLocked);
-    notices_.repeat((is_locked ? "waits: " : "waits for the storage host: ") +
+    notices_.repeat((is_locked ? "waits for another process: " : "waits for the storage host: ") +
                     reason.status.text());
   }
   switch (limit.pause(pauses->next())) {

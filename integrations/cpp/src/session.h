@@ -80,6 +80,8 @@ class Session {
   protocol::RegisterRequest registration_request() const;
   // Of the canonical entries of one change.
   uint64_t max_write_bytes() const { return max_write_bytes_; }
+  // Whether the storage host stores unlisted and absent files, as of the last session.
+  bool has_whole_trees() const { return has_whole_trees_; }
 
  private:
   // Checks the host's version.
@@ -103,7 +105,7 @@ class Session {
   std::atomic<uint64_t> max_write_bytes_{0};
   WriteConnections writes_;
   // The host may be of an earlier release.
-  std::atomic<bool> has_write_connections_{false};
+  std::atomic<bool> has_write_connections_{false}, has_whole_trees_{false};
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;

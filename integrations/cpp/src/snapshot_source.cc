@@ -6,7 +6,6 @@
 #include <cerrno>
 
 #include "errors.h"
-#include "snapshot_messages.h"
 
 namespace quorumshift {
 namespace {
@@ -15,14 +14,6 @@ constexpr size_t kPieceBytes = 256 << 10;
 
 }  // namespace
 
-SnapshotSource::SnapshotSource(const Snapshot& snapshot, const std::string& directory,
-                               const protocol::ReplicaName& replica, uint64_t epoch)
-    : snapshot_(snapshot), directory_(directory) {
-  *begin_.mutable_replica() = replica;
-  begin_.set_epoch(epoch);
-  *begin_.mutable_metadata() = message_of(snapshot.metadata);
-}
-
 GrpcCall::Next SnapshotSource::next(std::string* message) {
   protocol::WriteSnapshotRequest part;
   if (!has_begun_) {
@@ -30,7 +21,7 @@ GrpcCall::Next SnapshotSource::next(std::string* message) {
     *part.mutable_begin() = begin_;
   } else if (file_.is_open() && read_piece(&part)) {
     // A piece of the file, or why there is none.
-  } else if (next_file_ < snapshot_.files.size()) {
+  } else if (next_file_ < tree_.size()) {
     begin_file(&part);
   } else if (!has_ended_) {
     has_ended_ = true;
@@ -44,11 +35,18 @@ GrpcCall::Next SnapshotSource::next(std::string* message) {
 }
 
 void SnapshotSource::begin_file(protocol::WriteSnapshotRequest* part) {
-  const SnapshotFile& file = snapshot_.files[next_file_++];
-  part->mutable_file()->set_path(file.path);
-  if (!file.user_metadata.empty()) part->mutable_file()->set_user_metadata(file.user_metadata);
+  const TreeFile::Listing listing = tree_[next_file_].listing;
+  const SnapshotFile& file = tree_[next_file_++].file;
+  protocol::SnapshotFile& message = *part->mutable_file();
+  message.set_path(file.path);
+  if (listing == TreeFile::Listing::kUnlisted) {
+    message.set_unlisted(true);
+  } else if (begin_.whole_tree() || !file.user_metadata.empty()) {
+    message.set_user_metadata(file.user_metadata);
+  }
+  if (listing == TreeFile::Listing::kAbsent) return message.set_absent(true);
   if (!file.path.empty() && file.path.back() == '/') return;
-  path_ = directory_ + "/" + file.path;
+  path_ = directory_ + "/" + (begin_.whole_tree() ? place_in_tree(file.path) : file.path);
   file_ = FileDescriptor(open(path_.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file_.is_open()) status_ = io_failed("read", path_, errno);
 }

@@ -4,21 +4,23 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "file_descriptor.h"
 #include "grpc_call.h"
 #include "host_client.h"
-#include "quorumshift/snapshot.h"
 #include "quorumshift/status.h"
+#include "snapshot_tree.h"
 
 namespace quorumshift {
 
 // Never more than one piece of a file is in memory.
 class SnapshotSource {
  public:
-  // It refers to the snapshot and the directory.
-  SnapshotSource(const Snapshot& snapshot, const std::string& directory,
-                 const protocol::ReplicaName& replica, uint64_t epoch);
+  // It refers to its arguments.
+  SnapshotSource(const protocol::SnapshotBegin& begin, const std::vector<TreeFile>& tree,
+                 const std::string& directory)
+      : begin_(begin), tree_(tree), directory_(directory) {}
 
   // For GrpcCall::next. It stops when a file cannot be read: status() says why.
   GrpcCall::Next next(std::string* message);
@@ -28,9 +30,9 @@ class SnapshotSource {
   void begin_file(protocol::WriteSnapshotRequest* part);
   bool read_piece(protocol::WriteSnapshotRequest* part);
 
-  const Snapshot& snapshot_;
+  const protocol::SnapshotBegin& begin_;
+  const std::vector<TreeFile>& tree_;
   const std::string& directory_;
-  protocol::SnapshotBegin begin_;
   bool has_begun_ = false, has_ended_ = false;
   size_t next_file_ = 0;
   std::string path_;

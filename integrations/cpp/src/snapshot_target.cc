@@ -8,20 +8,14 @@
 
 #include "errors.h"
 #include "snapshot_messages.h"
+#include "snapshot_tree.h"
 
 namespace quorumshift {
 namespace {
 
-// Whether it stays below its directory: "a/b", and "a/" for a directory.
-bool is_safe(const std::string& path) {
-  if (path.empty() || path.find('\0') != std::string::npos) return false;
-  for (size_t begin = 0; begin < path.size();) {
-    const size_t end = std::min(path.find('/', begin), path.size());
-    const std::string part = path.substr(begin, end - begin);
-    if (part.empty() || part == "." || part == "..") return false;
-    begin = end + 1;
-  }
-  return true;
+bool stays_below(const std::string& path) {
+  return path.find('\0') == std::string::npos &&
+         ("/" + path + "/").find("/../") == std::string::npos;
 }
 
 Status sync_directory(const std::string& path) {
@@ -37,8 +31,8 @@ Status SnapshotTarget::clear() {
   missing_bytes_ = 0;
   snapshot_ = Snapshot();
   has_metadata_ = false;
-  for (; !files_.empty(); files_.pop_back()) {
-    if (unlink(files_.back().c_str()) != 0) return io_failed("remove", files_.back(), errno);
+  for (auto file = files_.begin(); file != files_.end(); file = files_.erase(file)) {
+    if (unlink(file->c_str()) != 0) return io_failed("remove", *file, errno);
   }
   for (; !directories_.empty(); directories_.pop_back()) {
     if (rmdir(directories_.back().c_str()) != 0) {
@@ -51,7 +45,7 @@ Status SnapshotTarget::clear() {
 bool SnapshotTarget::take(const char* bytes, size_t size) {
   protocol::ReadSnapshotResponse part;
   if (!part.ParseFromArray(bytes, static_cast<int>(size))) {
-    status_ = corrupt("Cannot read the snapshot that the host sends");
+    status_ = corrupt("Cannot read the snapshot that the storage host sent");
   } else if (part.has_metadata()) {
     has_metadata_ = true;
     snapshot_.metadata = metadata_of(part.metadata());
@@ -65,19 +59,25 @@ bool SnapshotTarget::take(const char* bytes, size_t size) {
 }
 
 Status SnapshotTarget::begin_file(const protocol::SnapshotFile& file) {
-  if (!is_safe(file.path())) {
-    return corrupt(
-        "Cannot write a file of the snapshot: its name must stay below the directory: \"" +
-        file.path() + "\"");
+  if (file.path().empty() || !stays_below(file.path())) {
+    return corrupt("Cannot write \"" + file.path() + "\", which is outside the snapshot");
   }
-  snapshot_.files.push_back(SnapshotFile{file.path(), file.user_metadata()});
-  const Status made = make_directories(file.path());
-  if (!made.ok() || file.path().back() == '/') return made;
+  const bool is_directory = !file.absent() && file.path().back() == '/';
+  if (!file.unlisted()) {
+    snapshot_.files.push_back(SnapshotFile{file.path(), file.user_metadata()});
+    if (is_directory && whole_tree_) snapshot_.files.back().path.pop_back();
+  }
+  if (file.absent()) return Status();
+  const std::string place = place_in_tree(file.path());
+  const Status made = make_directories(is_directory ? place + "/" : place);
+  if (!made.ok() || is_directory) return made;
   missing_bytes_ = file.bytes();
-  const std::string path = directory_ + "/" + file.path();
-  file_ = FileDescriptor(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
-  if (!file_.is_open()) return io_failed("create", path, errno);
-  files_.push_back(path);
+  path_ = directory_ + "/" + place;
+  // Two listed names may refer to one file.
+  const int how = files_.count(path_) > 0 ? O_TRUNC : O_CREAT | O_EXCL;
+  file_ = FileDescriptor(open(path_.c_str(), O_WRONLY | O_CLOEXEC | how, 0644));
+  if (!file_.is_open()) return io_failed("create", path_, errno);
+  files_.insert(path_);
   return Status();
 }
 
@@ -95,11 +95,11 @@ Status SnapshotTarget::make_directories(const std::string& path) {
 
 Status SnapshotTarget::write(const std::string& bytes) {
   if (!file_.is_open() || bytes.size() > missing_bytes_) {
-    return corrupt("Cannot read the snapshot: its files must have the sizes that the host says");
+    return corrupt("The storage host sent more bytes of a snapshot file than it announced");
   }
   for (size_t written = 0; written < bytes.size();) {
     const ssize_t size = ::write(file_.get(), &bytes[written], bytes.size() - written);
-    if (size < 0 && errno != EINTR) return io_failed("write", files_.back(), errno);
+    if (size < 0 && errno != EINTR) return io_failed("write", path_, errno);
     if (size > 0) written += static_cast<size_t>(size);
   }
   missing_bytes_ -= bytes.size();
@@ -109,17 +109,17 @@ Status SnapshotTarget::write(const std::string& bytes) {
 Status SnapshotTarget::end_file() {
   if (missing_bytes_ > 0) {
     return corrupt("Cannot read the snapshot: " + std::to_string(missing_bytes_) + " bytes of \"" +
-                   files_.back() + "\" are missing");
+                   path_ + "\" are missing");
   }
   if (!file_.is_open()) return Status();
-  if (fsync(file_.get()) != 0) return io_failed("sync", files_.back(), errno);
+  if (fsync(file_.get()) != 0) return io_failed("sync", path_, errno);
   file_ = FileDescriptor();
   return Status();
 }
 
 Status SnapshotTarget::finish() {
   if (!has_metadata_) {
-    return failed(kNoSnapshot, "Cannot read a snapshot: the host must hold one: it holds none",
+    return failed(kNoSnapshot, "The storage host has no snapshot of the replica",
                   "Start from the log alone.");
   }
   Status status = end_file();

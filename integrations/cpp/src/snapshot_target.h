@@ -3,6 +3,7 @@
 #define QUORUMSHIFT_SRC_SNAPSHOT_TARGET_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,7 +17,8 @@ namespace quorumshift {
 class SnapshotTarget {
  public:
   // It refers to the directory's name.
-  explicit SnapshotTarget(const std::string& directory) : directory_(directory) {}
+  SnapshotTarget(const std::string& directory, bool whole_tree)
+      : directory_(directory), whole_tree_(whole_tree) {}
 
   // Removes what it has made, to begin anew.
   Status clear();
@@ -36,10 +38,14 @@ class SnapshotTarget {
   Status make_directories(const std::string& path);
 
   const std::string& directory_;
+  const bool whole_tree_;
   Snapshot snapshot_;
   bool has_metadata_ = false;
   // In the order in which they were made.
-  std::vector<std::string> directories_, files_;
+  std::vector<std::string> directories_;
+  std::set<std::string> files_;
+  // Of the file that is being written.
+  std::string path_;
   FileDescriptor file_;
   uint64_t missing_bytes_ = 0;
   Status status_;

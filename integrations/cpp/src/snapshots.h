@@ -15,7 +15,7 @@ namespace quorumshift {
 // Any thread may call it.
 class Snapshots {
  public:
-  explicit Snapshots(Session* session) : session_(session) {}
+  Snapshots(Session* session, bool whole_tree) : session_(session), whole_tree_(whole_tree) {}
 
   // Takes what a session that opens found.
   void learn(const protocol::ReplicaState& found);
@@ -29,6 +29,7 @@ class Snapshots {
 
  private:
   Session* const session_;
+  const bool whole_tree_;
   // Held while one is written: the host ends an earlier one when another begins.
   std::mutex writing_;
   // Of what is known; never held while the host is asked.

@@ -19,7 +19,7 @@ std::string Status::text() const {
 }
 
 Status closed() {
-  return failed(kClosed, "Cannot use the store: it must be open: it is closed", "Open it again.");
+  return failed(kClosed, "The store is closed", "Open it again.");
 }
 
 Status invalid_argument(const std::string& message) {
@@ -28,7 +28,7 @@ Status invalid_argument(const std::string& message) {
 
 Status out_of_range(int64_t index, int64_t first, int64_t last) {
   return failed(kOutOfRange,
-                "Cannot read index " + std::to_string(index) + ": it must be within " +
+                "Cannot read index " + std::to_string(index) + ", which is outside " +
                     std::to_string(first) + ".." + std::to_string(last),
                 "Ask for an index of the retained range.");
 }

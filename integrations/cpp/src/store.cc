@@ -17,7 +17,7 @@ class Store::Impl {
       : session(options, [this](const protocol::ReplicaState& found) { return check(found); }),
         log(&session, options),
         votes(&session),
-        snapshots(&session) {}
+        snapshots(&session, options.whole_tree) {}
 
   Status open(const Options& options) {
     const WaitLimit limit = session.limit(options.open_timeout);
@@ -54,10 +54,8 @@ Status check(const Options& options) {
   }
   const size_t longest = 107;
   if (options.socket.size() <= longest) return Status();
-  return invalid_argument(
-      "Cannot open a store: the path of a unix socket must have at most 107 "
-      "bytes: \"" +
-      options.socket + "\" has " + std::to_string(options.socket.size()));
+  return invalid_argument("Cannot open a store, because the socket path \"" + options.socket +
+                          "\" is longer than 107 bytes");
 }
 
 }  // namespace
@@ -110,6 +108,10 @@ int64_t Store::term(int64_t index) const {
 
 Status Store::entry(int64_t index, Entry* entry) {
   return impl_->log.entry(index, entry);
+}
+
+bool Store::cached_entry(int64_t index, Entry* entry) const {
+  return impl_->log.cached_entry(index, entry);
 }
 
 Status Store::read(int64_t first, int64_t last, const EntryVisitor& visit) {

@@ -17,9 +17,9 @@ Status Votes::check(const protocol::ReplicaState& found) {
   const bool has_lost_vote = given.term() == known_.term && !known_.voted_for.empty() &&
                              given.voted_for() != known_.voted_for;
   if (given.term() < known_.term || has_lost_vote) {
-    return corrupt("Cannot go on: the host must hold what it acknowledged, term " +
-                   std::to_string(known_.term) + " with the vote for \"" + known_.voted_for +
-                   "\": it has term " + std::to_string(given.term()) + " with \"" +
+    return corrupt("The storage host acknowledged term " + std::to_string(known_.term) +
+                   " with the vote for \"" + known_.voted_for +
+                   "\", but has term " + std::to_string(given.term()) + " with \"" +
                    given.voted_for() + "\"");
   }
   known_.term = given.term();

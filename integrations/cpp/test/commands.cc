@@ -54,8 +54,8 @@ std::string text_of(const Entry& entry) {
          std::to_string(static_cast<int>(entry.type)) + ":" + (is_usual ? "usual" : payload);
 }
 
-// store, socket, cluster/member, append timeout, open timeout, whether it is
-// shared
+// store, socket, cluster/member, append timeout, open timeout, recent bytes,
+// "own", "shared" or "whole-tree"
 std::string open(const Words& words) {
   Options options;
   options.socket = words[2];
@@ -64,6 +64,7 @@ std::string open(const Words& words) {
   options.append_timeout = std::chrono::milliseconds(std::stoi(words[4]));
   options.open_timeout = std::chrono::milliseconds(std::stoi(words[5]));
   options.recent_bytes = static_cast<size_t>(std::stoul(words[6]));
+  options.whole_tree = words[7] == "whole-tree";
   if (words.size() > 8) {
     auto registration = std::make_shared<quorumshift::Registration>();
     registration->log = words[8];

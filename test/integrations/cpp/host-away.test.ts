@@ -138,7 +138,7 @@ describe.skipIf(missing('cpp'))('a store of the C++ client whose host', () => {
       await rename(`${path}-copy`, path);
     }
     await started(place);
-    const lost = /^data.corrupt: .*entries up to 9: it ends at 5 \(.*remove this member/;
+    const lost = /^data.corrupt: .*entries up to 9, but its log ends at 5 \(.*remove this member/;
     expect(await driver.append('s', [10, 10])).toMatch(lost);
     expect(await driver.ask('vote', 's', 2)).toMatch(lost);
   });

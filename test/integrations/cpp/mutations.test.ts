@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -56,7 +56,7 @@ describe.skipIf(missing('cpp'))('a store of the C++ client', () => {
     expect(await driver.append('s', [1, 40], { bytes: 300_000 })).toBe('ok');
     expect(await driver.append('s', [41, 41], { bytes: 20_000_000 })).toBe('ok');
     const refused = await driver.append('s', [42, 42], { bytes: 64 * 1024 * 1024 });
-    expect(refused).toMatch(/^limit.exceeded: .*entry 42: .*at most 67108864 bytes/);
+    expect(refused).toMatch(/^limit.exceeded: .*entry 42, .*the limit is 67108864/);
     expect(await driver.append('s', [42, 42])).toBe('ok');
     expect(await driver.ok('read', 's', 1, 42)).toBe(usual(1, 42));
     await driver.open('next', { socket: place.socket, member: 'local', recentBytes: 0 });
@@ -136,6 +136,37 @@ describe.skipIf(missing('cpp'))('a store of the C++ client', () => {
     expect(await write(12, 3, from, 'deep/empty')).toBe('ok');
   });
 
+  test('a whole tree keeps its unlisted, empty and absent parts, and what cannot be stored is refused [FAM-9]', async () => {
+    const { driver, place } = await opened('rocksdb');
+    const replica = { socket: place.socket, member: 'rocksdb' };
+    expect(await driver.open('t', { ...replica, wholeTree: true })).toBe('ok');
+    const [from, to] = [join(place.directory, 'from'), join(place.directory, 'to')];
+    for (const path of ['db/sub', 'empty/inner', '../to']) {
+      await mkdir(join(from, path), { recursive: true });
+    }
+    for (const name of ['state', 'extra', 'db/1.sst']) await writeFile(join(from, name), name);
+    await symlink('../extra', join(from, 'db/link'));
+    const listed = ['./state', 'db', 'gone/file', 'state'];
+    await driver.ok('write-snapshot', 't', 9, 3, from, ...listed);
+
+    const read = await driver.ok('read-snapshot', 't', to);
+    expect(read.split(' ').slice(3).toSorted()).toEqual(listed);
+    const tree = async (path: string) => (await readdir(path, { recursive: true })).toSorted();
+    expect(await tree(to)).toEqual(await tree(from));
+    for (const name of ['state', 'extra', 'db/1.sst', 'db/link']) {
+      expect(await readFile(join(to, name))).toEqual(await readFile(join(from, name)));
+    }
+
+    const next = () => driver.ask('write-snapshot', 't', 10, 3, from, ...listed);
+    await symlink('state', join(from, 'link'));
+    expect(await next()).toMatch(/^snapshot.unsupported-file: .*"link"/);
+    await rm(join(from, 'link'));
+    await writeFile(Buffer.concat([Buffer.from(`${from}/`), Buffer.of(0xff)]), '');
+    expect(await next()).toMatch(/^snapshot.unsupported-file: .*UTF-8/);
+    expect(await driver.open('old', replica)).toBe('ok');
+    expect(await driver.ask('read-snapshot', 'old', to)).toMatch(/^snapshot.client-too-old: /);
+  });
+
   test('a replica that the host does not know is registered, and deleted once its store is closed', async () => {
     const place = await makeHostPlace({}, (directory) => ({ roots: [directory] }));
     const { socket, directory } = place;
@@ -168,6 +199,6 @@ describe.skipIf(missing('cpp'))('a store of the C++ client', () => {
       /^session.unknown-replica: .*kv\/unknown.* \(Add the replica to the storage host/,
     );
     const long = await driver.open('x', { socket: `/${'x'.repeat(107)}`, member: 'local' });
-    expect(long).toMatch(/^client.invalid-argument: .*at most 107 bytes/);
+    expect(long).toMatch(/^client.invalid-argument: .*longer than 107 bytes/);
   });
 });

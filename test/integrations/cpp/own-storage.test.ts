@@ -83,8 +83,7 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
     expect(await first.state()).toBe('host 1');
     const second = await node(place);
     const opened = second.open();
-    const refusal =
-      /no other process may have it open: pid \d+ \(store-driver\).*End one of the two/;
+    const refusal = /pid \d+ \(store-driver\) has locked .*Stop one of the two/;
     await expect.poll(() => second.driver.lines.join('\n')).toMatch(refusal);
     // The host would give the storage back to a process that starts.
     await new Operator(place).drop();

@@ -14,6 +14,7 @@ export interface StoreOptions {
   readonly openTimeoutMs?: number;
   readonly recentBytes?: number;
   readonly shared?: boolean;
+  readonly wholeTree?: boolean;
   /** Where its storage lies, if it is to be registered. */
   readonly uri?: string;
 }
@@ -70,7 +71,8 @@ export class StoreDriver {
   open(store: string, options: StoreOptions): Promise<string> {
     const { socket, member, appendTimeoutMs = 0, openTimeoutMs = 0, shared = false } = options;
     const { recentBytes = 32 * 1024 * 1024 } = options;
-    const own = shared ? 'shared' : 'own';
+    const alone = options.wholeTree === true ? 'whole-tree' : 'own';
+    const own = shared ? 'shared' : alone;
     const limits = [appendTimeoutMs, openTimeoutMs, recentBytes];
     const registered = options.uri === undefined ? [] : [options.uri];
     return this.ask('open', store, socket, `kv/${member}`, ...limits, own, ...registered);

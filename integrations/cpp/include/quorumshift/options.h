@@ -59,6 +59,11 @@ struct Options {
   /// How much of the end of the log stays in memory, so that followers are served without the
   /// host, also while it is away. What this process has appended or read last is there.
   size_t recent_bytes = 32 << 20;
+
+  /// A snapshot is everything under its directory, and Snapshot::files has only the names that the
+  /// Raft library lists, which may be directories or missing on disk. Otherwise a snapshot is only
+  /// those files, and the storage host refuses what would lose others (snapshot.client-too-old).
+  bool whole_tree = false;
 };
 
 }  // namespace quorumshift

@@ -21,7 +21,7 @@ struct SnapshotMetadata {
 
 struct SnapshotFile {
   /// Relative to the snapshot's directory, "/"-separated, without "..". With "/" at its end it is a
-  /// directory.
+  /// directory. With Options::whole_tree it is the name that the library lists, unchanged.
   std::string path;
   /// Whatever the library keeps about the file (braft: a serialised LocalFileMeta). It comes back
   /// as it was given; empty is the same as absent.

@@ -72,6 +72,8 @@ class Store {
 
   /// One entry; kOutOfRange when the log does not hold it. Those after it are read in advance.
   Status entry(int64_t index, Entry* entry);
+  /// Whether entry() would need no storage host for this entry, and if so, the entry. From memory.
+  bool cached_entry(int64_t index, Entry* entry) const;
   /// Entries first..last inclusive. Ok also when the visitor ended it. Never more than a few MiB of
   /// them are in memory. Waits, and goes on where it was, while the host is away.
   Status read(int64_t first, int64_t last, const EntryVisitor& visit);
