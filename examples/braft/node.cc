@@ -12,6 +12,9 @@ DEFINE_string(peer, "127.0.0.1:8101:0", "address of this process");
 DEFINE_string(peers, "127.0.0.1:8101:0", "addresses of all, by commas, for the first start");
 DEFINE_string(groups, "kv", "names of the Raft groups, by commas");
 DEFINE_string(data, "./data", "directory; each group has one of its own in it");
+DEFINE_string(log_uri, "", "braft's URI in place of --data; {group} stands for the group's name");
+DEFINE_string(raft_meta_uri, "", "the same, with --log_uri");
+DEFINE_string(snapshot_uri, "", "the same, with --log_uri; empty: no snapshots");
 DEFINE_string(member, "", "this process's name for Quorumshift; empty: plain braft");
 DEFINE_string(socket, "/run/quorumshift/host.sock", "of the storage host");
 DEFINE_int32(election_timeout_ms, 5000, "of a follower that hears no leader");
@@ -20,17 +23,29 @@ DEFINE_int32(snapshot_interval, 3600, "seconds; 0: only when braft_cli asks for 
 namespace example {
 namespace {
 
+std::string of_group(std::string uri, const std::string& group) {
+  const std::string mark = "{group}";
+  const size_t at = uri.find(mark);
+  return at == std::string::npos ? uri : uri.replace(at, mark.size(), group);
+}
+
 /// Where a group's state is: the only difference between a plain service and one that can be
 /// migrated while it runs.
 void name_storage(const std::string& group, braft::NodeOptions* options) {
   const std::string data = FLAGS_data + "/" + group;
-  if (FLAGS_member.empty()) {
+  const std::string replica =
+      "quorumshift://" + group + "/" + FLAGS_member + "?socket=" + FLAGS_socket;
+  if (!FLAGS_log_uri.empty()) {
+    options->log_uri = of_group(FLAGS_log_uri, group);
+    options->raft_meta_uri = of_group(FLAGS_raft_meta_uri, group);
+    options->snapshot_uri = of_group(FLAGS_snapshot_uri, group);
+    if (!FLAGS_member.empty()) quorumshift::wrap_braft_storage(replica, options);
+  } else if (FLAGS_member.empty()) {
     options->log_uri = "local://" + data + "/log";
     options->raft_meta_uri = "local://" + data + "/raft_meta";
     options->snapshot_uri = "local://" + data + "/snapshot";
   } else {
-    options->log_uri = options->raft_meta_uri = options->snapshot_uri =
-        "quorumshift://" + group + "/" + FLAGS_member + "?data=" + data + "&socket=" + FLAGS_socket;
+    options->log_uri = options->raft_meta_uri = options->snapshot_uri = replica + "&data=" + data;
   }
 }
 

@@ -35,6 +35,7 @@ add_library(quorumshift_braft
   src/braft.cc
   src/change_gate.cc
   src/durable.cc
+  src/existing_data.cc
   src/failure.cc
   src/host_log.cc
   src/host_meta.cc
@@ -45,7 +46,8 @@ add_library(quorumshift_braft
   src/replica_uri.cc
   src/snapshot_cache.cc
   src/snapshot_files.cc
-  src/snapshot_storage.cc)
+  src/snapshot_storage.cc
+  src/waiting.cc)
 add_library(quorumshift::braft ALIAS quorumshift_braft)
 target_compile_features(quorumshift_braft PUBLIC cxx_std_14)
 set_target_properties(quorumshift_braft PROPERTIES POSITION_INDEPENDENT_CODE ON)

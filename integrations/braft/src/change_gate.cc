@@ -4,9 +4,16 @@
 
 namespace quorumshift {
 
-void ChangeGate::begin_call() {
+void ChangeGate::begin_call(Wait wait) {
   std::unique_lock<std::mutex> lock(mutex_);
-  changed_.wait(lock, [this] { return !is_changing_; });
+  while (is_changing_) {
+    lock.unlock();
+    wait([this] {
+      std::unique_lock<std::mutex> waiting(mutex_);
+      changed_.wait(waiting, [this] { return !is_changing_; });
+    });
+    lock.lock();
+  }
   ++calls_;
 }
 
@@ -17,7 +24,15 @@ void ChangeGate::end_call() {
 
 std::shared_ptr<const LeftStorage> ChangeGate::begin_short_call() {
   std::unique_lock<std::mutex> lock(mutex_);
-  changed_.wait(lock, [this] { return !is_changing_ || left_ != nullptr; });
+  const auto can_answer = [this] { return !is_changing_ || left_ != nullptr; };
+  while (!can_answer()) {
+    lock.unlock();
+    wait_under_lock([&] {
+      std::unique_lock<std::mutex> waiting(mutex_);
+      changed_.wait(waiting, can_answer);
+    });
+    lock.lock();
+  }
   if (!is_changing_) ++calls_;
   return left_;
 }

@@ -6,15 +6,15 @@
 #include <mutex>
 
 #include "quorumshift/own_storage.h"
+#include "waiting.h"
 
 namespace quorumshift {
 
-/// Keeps braft's calls and a change of hands of their storage apart. Any thread may call it, and
-/// waits as for an fsync.
+/// Keeps braft's calls and a handover of their storage apart. Any thread may call it.
 class ChangeGate {
  public:
   /// A call waits for the end of a change.
-  void begin_call();
+  void begin_call(Wait wait);
   void end_call();
   /// For calls that must not wait for long. Not null: the storage changes hands, this is what it
   /// holds meanwhile, and no call has begun.

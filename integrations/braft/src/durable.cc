@@ -11,7 +11,7 @@
 namespace quorumshift {
 
 int sync_path(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const int fd = open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   const int failed = fd < 0 || fsync(fd) != 0 ? errno : 0;
   if (fd >= 0) close(fd);
   if (failed) PLOG(ERROR) << "Cannot make " << path << " durable";

@@ -8,7 +8,7 @@ namespace quorumshift {
 
 int errno_of(const Status& status, const char* action) {
   if (status.ok()) return 0;
-  LOG(ERROR) << "Cannot " << action << " in the storage host: " << status.text();
+  LOG(ERROR) << "Cannot " << action << ": " << status.text();
   return EIO;
 }
 

@@ -4,6 +4,7 @@
 #include <braft/log_entry.h>
 
 #include "failure.h"
+#include "waiting.h"
 
 namespace quorumshift {
 namespace {
@@ -41,22 +42,33 @@ bool add(const braft::LogEntry& entry, EntryBatch* batch) {
   return true;
 }
 
+/// 0 or an errno.
+template <typename Change>
+int change(const char* action, Change make) {
+  return errno_of(result_of(wait_yielding, make), action);
+}
+
 }  // namespace
 
 int HostLog::init(braft::ConfigurationManager* configurations) {
   bool is_damaged = false;
-  const Status read = store_->read_configurations([&](const Entry& entry) {
+  const auto add_configuration = [&](const Entry& entry) {
     const scoped_refptr<braft::LogEntry> converted = to_braft(entry);
     is_damaged = converted == nullptr;
     if (!is_damaged) configurations->add(braft::ConfigurationEntry(*converted));
     return !is_damaged;
-  });
+  };
+  const Status read =
+      result_of(wait_yielding, [&] { return store_->read_configurations(add_configuration); });
   return is_damaged ? EINVAL : errno_of(read, "read the configurations of the log");
 }
 
 braft::LogEntry* HostLog::get_entry(const int64_t index) {
   Entry entry;
-  const Status status = store_->entry(index, &entry);
+  Status status;
+  if (!store_->cached_entry(index, &entry)) {
+    wait_yielding([&] { status = store_->entry(index, &entry); });
+  }
   // braft asks for entries that a snapshot has replaced, to find out that it has.
   if (status.is(kOutOfRange)) return nullptr;
   if (errno_of(status, "read an entry")) return nullptr;
@@ -85,7 +97,7 @@ int HostLog::append_entries(const std::vector<braft::LogEntry*>& entries,
   for (const braft::LogEntry* entry : entries) {
     if (!add(*entry, &batch)) return 0;
   }
-  const int failed = errno_of(store_->append(std::move(batch)), "append to the log");
+  const int failed = change("append to the log", [&] { return store_->append(std::move(batch)); });
   if (metric != nullptr) metric->append_entry_time_us += butil::cpuwide_time_us() - begun;
   if (!failed) return static_cast<int>(entries.size());
   return static_cast<int>(std::max<int64_t>(0, store_->last_index() - first + 1));
@@ -94,15 +106,16 @@ int HostLog::append_entries(const std::vector<braft::LogEntry*>& entries,
 int HostLog::truncate_prefix(const int64_t first_index_kept) {
   // braft asks for it again after a restart.
   if (first_index_kept <= store_->first_index()) return 0;
-  return errno_of(store_->truncate_prefix(first_index_kept), "truncate the log's beginning");
+  return change("truncate the log's beginning",
+                [&] { return store_->truncate_prefix(first_index_kept); });
 }
 
 int HostLog::truncate_suffix(const int64_t last_index_kept) {
-  return errno_of(store_->truncate_suffix(last_index_kept), "truncate the log's end");
+  return change("truncate the log's end", [&] { return store_->truncate_suffix(last_index_kept); });
 }
 
 int HostLog::reset(const int64_t next_log_index) {
-  return errno_of(store_->reset(next_log_index), "reset the log");
+  return change("reset the log", [&] { return store_->reset(next_log_index); });
 }
 
 }  // namespace quorumshift

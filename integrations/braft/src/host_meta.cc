@@ -1,6 +1,7 @@
 #include "host_meta.h"
 
 #include "failure.h"
+#include "waiting.h"
 
 namespace quorumshift {
 namespace {
@@ -13,7 +14,8 @@ const int64_t kFirstTerm = 1;
 butil::Status HostMeta::set_term_and_votedfor(const int64_t term, const braft::PeerId& peer,
                                                  const braft::VersionedGroupId&) {
   const std::string vote = peer.is_empty() ? "" : peer.to_string();
-  return to_braft(store_->save_vote(term, vote), "save term and vote");
+  const Status saved = result_of(wait_under_lock, [&] { return store_->save_vote(term, vote); });
+  return to_braft(saved, "save term and vote");
 }
 
 butil::Status HostMeta::get_term_and_votedfor(int64_t* term, braft::PeerId* peer,

@@ -26,7 +26,8 @@ int LogStorage::append_entries(const std::vector<braft::LogEntry*>& entries,
 }
 
 int LogStorage::truncate_prefix(const int64_t first_index_kept) {
-  return Replica::Call(replica_.get()).log()->truncate_prefix(first_index_kept);
+  const Replica::Call call(replica_.get());
+  return call.log()->truncate_prefix(replica_->first_needed(first_index_kept));
 }
 
 int LogStorage::truncate_suffix(const int64_t last_index_kept) {

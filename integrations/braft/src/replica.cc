@@ -3,7 +3,9 @@
 #include <braft/configuration_manager.h>
 #include <butil/logging.h>
 #include <butil/time.h>
+#include <sys/stat.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <map>
@@ -12,6 +14,7 @@
 #include <vector>
 
 #include "durable.h"
+#include "existing_data.h"
 #include "failure.h"
 #include "host_log.h"
 #include "host_meta.h"
@@ -38,9 +41,19 @@ std::shared_ptr<Place> place_of(const Options& options) {
   return place;
 }
 
+bool has_started_before(const ReplicaUri& uri) {
+  struct stat about;
+  return lstat(snapshot_link(uri.snapshots).c_str(), &about) == 0 ||
+         lstat((uri.snapshots + "/replica").c_str(), &about) == 0;
+}
+
 }  // namespace
 
 Status Replica::share(const ReplicaUri& uri, std::shared_ptr<Replica>* replica) {
+  return result_of(wait_yielding, [&] { return share_blocking(uri, replica); });
+}
+
+Status Replica::share_blocking(const ReplicaUri& uri, std::shared_ptr<Replica>* replica) {
   static const int is_registered = std::atexit([] {
     std::vector<std::shared_ptr<Replica>> open;
     {
@@ -68,7 +81,7 @@ Status Replica::share(const ReplicaUri& uri, std::shared_ptr<Replica>* replica) 
 }
 
 Replica::~Replica() {
-  close();
+  wait_under_lock([this] { close(); });
 }
 
 void Replica::close() {
@@ -84,6 +97,12 @@ bool Replica::has_failed() {
 }
 
 Status Replica::open() {
+  const bool registers = uri_.options.registration != nullptr;
+  // Later, the paths may be in the middle of a migration, and the storage host checks them.
+  if (registers && !has_started_before(uri_)) {
+    const Status whole = require_whole_state(uri_);
+    if (!whole.ok()) return whole;
+  }
   if (uri_.keeps_storage && make_directory(uri_.snapshots) == 0) {
     const OwnStorage::Means means = {uri_.snapshots + "/replica", {"local"}};
     const Status status = OwnStorage::begin(uri_.options, means, &own_);
@@ -109,8 +128,12 @@ void Replica::use_host(std::shared_ptr<Store> store) {
 
 int Replica::open_log(braft::ConfigurationManager* configurations) {
   const Call call(this);
-  // A node that has ended may have left its own.
-  if (store_ == nullptr) log_.reset(braft::LogStorage::create(own_->places().log));
+  if (store_ == nullptr) {
+    const Status whole = require_log_meta(path_of(own_->places().log));
+    if (!whole.ok()) return errno_of(whole, "open the log");
+    // A node that has ended may have left its own.
+    log_.reset(braft::LogStorage::create(own_->places().log));
+  }
   const int failed = log_ == nullptr ? EINVAL : log_->init(configurations);
   if (is_opening_ && !failed) {
     is_opening_ = false;
@@ -127,6 +150,13 @@ butil::Status Replica::open_meta() {
 
 std::string Replica::snapshots() const {
   return store_ == nullptr ? path_of(own_->places().snapshot) : uri_.snapshots;
+}
+
+int64_t Replica::first_needed(int64_t wanted) const {
+  if (store_ == nullptr || !has_snapshots_) return wanted;
+  SnapshotMetadata held;
+  store_->latest_snapshot(&held);
+  return std::min(wanted, held.last_included_index + 1);
 }
 
 template <typename OfLeft, typename OfLog>
@@ -161,10 +191,10 @@ void Replica::give_to_host() {
   for (;;) {
     int64_t copied = 0;
     const butil::Status status = copy_latest_snapshot(snapshots, uri_.snapshots, &copied);
-    if (!status.ok()) return own_->postpone("its latest snapshot: " + status.error_str());
+    if (!status.ok()) return own_->postpone(status.error_str());
     // braft syncs a segment that it closes only if it is told to, and no names of files.
     if (const int failed = log.sync()) {
-      return own_->postpone(std::string("its log cannot be made durable: ") + strerror(failed));
+      return own_->postpone(std::string("cannot sync the log (") + strerror(failed) + ")");
     }
     if (!gate_.begin_change()) return;
     begun.start();
@@ -189,8 +219,8 @@ void Replica::give_to_host() {
   gate_.end_change();
   begun.stop();
   if (given.ok()) {
-    LOG(INFO) << name << " has given its storage to the host: writes waited " << begun.u_elapsed()
-              << " us, " << closed_us << " us of them to close it";
+    LOG(INFO) << name << " has handed its storage over to the storage host, and writes waited "
+              << begun.u_elapsed() << " us, including " << closed_us << " us to close it";
   }
 }
 

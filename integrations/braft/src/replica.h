@@ -3,6 +3,7 @@
 
 #include <braft/storage.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <thread>
@@ -28,7 +29,9 @@ class Replica {
   /// A call of braft. The storage changes hands before it or after it.
   class Call {
    public:
-    explicit Call(Replica* replica) : replica_(replica) { replica_->gate_.begin_call(); }
+    explicit Call(Replica* replica, Wait wait = wait_yielding) : replica_(replica) {
+      replica_->gate_.begin_call(wait);
+    }
     ~Call() { replica_->gate_.end_call(); }
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
@@ -51,12 +54,19 @@ class Replica {
   int64_t last_log_index();
   int64_t term(int64_t index);
 
+  /// The node's snapshots are part of the replica.
+  void use_snapshots() { has_snapshots_ = true; }
+  /// Where the log may begin when braft wants it to begin at this index. The storage host keeps
+  /// the entries after its own snapshot, which may be older than braft's. Within a call.
+  int64_t first_needed(int64_t wanted) const;
+
   ChangeGate* gate() { return &gate_; }
   /// Where the latest snapshot's files are: in the storage itself, or in the cache. Within a call.
   std::string snapshots() const;
 
  private:
   explicit Replica(const ReplicaUri& uri) : uri_(uri) {}
+  static Status share_blocking(const ReplicaUri& uri, std::shared_ptr<Replica>* replica);
   Status open();
   void close();
   bool has_failed();
@@ -78,6 +88,7 @@ class Replica {
   std::shared_ptr<Store> store_;
   /// The log was not opened yet since the process has the replica.
   bool is_opening_ = false;
+  std::atomic<bool> has_snapshots_{false};
   std::thread watcher_;
 };
 

@@ -14,7 +14,15 @@ struct ReplicaUri {
   std::string snapshots;
   /// Whether the process opens the storage itself while nothing moves it.
   bool keeps_storage = false;
+  /// The parameter `data` as an absolute path, or empty.
+  std::string data;
+  /// The LevelDB of `local-merged` metadata, or empty. It is spelled as the service spelled it,
+  /// because braft shares an open database between groups by that text.
+  std::string merged;
 };
+
+/// One of braft's URIs as the value of a parameter.
+std::string escape_uri(const std::string& uri);
 
 /// @param parameter what follows "quorumshift://"
 /// @param problem why it is refused, and what it should be

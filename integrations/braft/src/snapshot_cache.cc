@@ -3,6 +3,7 @@
 #include <butil/file_util.h>
 #include <butil/files/file_enumerator.h>
 #include <butil/logging.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,11 +26,14 @@ int failed_to(const char* action, const std::string& path) {
 }
 
 butil::Status cannot(const char* action, const std::string& path, int error) {
-  return butil::Status(error, "cannot %s %s: %s", action, path.c_str(), strerror(error));
+  return butil::Status(error, "cannot %s %s (%s)", action, path.c_str(), strerror(error));
 }
 
 butil::Status copy_file(const std::string& from, const std::string& to) {
-  if (link(from.c_str(), to.c_str()) == 0) return butil::Status::OK();
+  // A relative symbolic link would point elsewhere in the cache.
+  if (linkat(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), AT_SYMLINK_FOLLOW) == 0) {
+    return butil::Status::OK();
+  }
   // Another file system, or one that is not this user's.
   errno = 0;
   if (butil::CopyFile(butil::FilePath(from), butil::FilePath(to))) return butil::Status::OK();
@@ -44,6 +48,11 @@ butil::Status copy_tree(const std::string& from, const std::string& to) {
       butil::FileEnumerator::FILES | butil::FileEnumerator::DIRECTORIES);
   for (std::string path; !(path = entries.Next().value()).empty();) {
     const std::string copy = to + path.substr(from.size());
+    // A link to nothing is a listed file that is not on disk.
+    if (access(path.c_str(), F_OK) != 0 && errno == ENOENT &&
+        butil::IsLink(butil::FilePath(path))) {
+      continue;
+    }
     copied.push_back(copy);
     if (entries.GetInfo().IsDirectory()) {
       if (const int failed = make_directory(copy)) return cannot("make", copy, failed);

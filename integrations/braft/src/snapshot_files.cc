@@ -2,7 +2,9 @@
 
 #include <butil/file_util.h>
 #include <butil/files/dir_reader_posix.h>
+#include <butil/files/file_enumerator.h>
 #include <butil/logging.h>
+#include <sys/stat.h>
 
 #include <cinttypes>
 #include <cstdio>
@@ -51,17 +53,16 @@ bool describe_to(const Snapshot& snapshot, braft::SnapshotWriter* writer) {
   return writer->save_meta(meta) == 0;
 }
 
-int sync_files(const std::string& directory, const Snapshot& snapshot) {
-  std::set<std::string> directories = {directory};
-  for (const SnapshotFile& file : snapshot.files) {
-    const std::string path = directory + "/" + file.path;
+int sync_files(const std::string& directory) {
+  using Files = butil::FileEnumerator;
+  Files entries(butil::FilePath(directory), true,
+                Files::FILES | Files::DIRECTORIES | Files::SHOW_SYM_LINKS);
+  for (std::string path; !(path = entries.Next().value()).empty();) {
+    const mode_t mode = entries.GetInfo().stat().st_mode;
+    if (!S_ISREG(mode) && !S_ISDIR(mode)) continue;
     if (const int failed = sync_path(path)) return failed;
-    directories.insert(path.substr(0, path.rfind('/')));
   }
-  for (const std::string& path : directories) {
-    if (const int failed = sync_path(path)) return failed;
-  }
-  return 0;
+  return sync_path(directory);
 }
 
 namespace {

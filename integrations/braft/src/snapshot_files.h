@@ -17,7 +17,7 @@ bool describe_to(const Snapshot& snapshot, braft::SnapshotWriter* writer);
 
 /// Makes the snapshot's files durable, which braft does not do: the cache may be used after a power
 /// loss, once the host holds the same. 0 or an errno.
-int sync_files(const std::string& directory, const Snapshot& snapshot);
+int sync_files(const std::string& directory);
 
 /// As braft names its directory.
 std::string snapshot_name(int64_t last_included_index);

@@ -3,6 +3,7 @@
 #include "failure.h"
 #include "removal.h"
 #include "snapshot_files.h"
+#include "waiting.h"
 
 namespace quorumshift {
 
@@ -19,7 +20,7 @@ class SnapshotStorage::Copier : public braft::SnapshotCopier {
     if (!files_->ok()) {
       set_error(files_->error_code(), "%s", files_->error_cstr());
     } else if (const int failed = storage_->give_to_host()) {
-      set_error(failed, "the storage host has not taken the snapshot");
+      set_error(failed, "the storage host has not stored the snapshot");
     }
   }
 
@@ -37,11 +38,19 @@ int SnapshotStorage::init() {
   }
   const Replica::Call call(replica_.get());
   const std::string directory = replica_->snapshots();
+  if (directory.empty()) {
+    LOG(ERROR) << "The replica was registered without a snapshot directory, so it cannot have a "
+               << "snapshot_uri";
+    return EINVAL;
+  }
+  replica_->use_snapshots();
   for (const std::string& path : {uri_.snapshots, directory}) {
     if (const int failed = make_directory(path)) return failed;
   }
   if (const int failed = point_snapshots(uri_.snapshots, directory)) return failed;
-  if (call.store() != nullptr) return init_cache(call.store());
+  if (call.store() != nullptr) {
+    return result_of(wait_yielding, [&] { return init_cache(call.store()); });
+  }
   keep_only_snapshot(uri_.snapshots, 0);
   return LocalSnapshotStorage::init();
 }
@@ -57,7 +66,7 @@ int SnapshotStorage::init_cache(Store* store) {
 }
 
 braft::SnapshotWriter* SnapshotStorage::create() {
-  const Replica::Call call(replica_.get());
+  const Replica::Call call(replica_.get(), wait_under_lock);
   braft::SnapshotWriter* writer = LocalSnapshotStorage::create();
   if (writer != nullptr) replica_->gate()->pin();
   return writer;
@@ -66,7 +75,7 @@ braft::SnapshotWriter* SnapshotStorage::create() {
 int SnapshotStorage::close(braft::SnapshotWriter* writer) {
   const bool is_whole = writer->ok();
   int failed = LocalSnapshotStorage::close(writer);
-  if (!failed && is_whole) failed = give_to_host();
+  if (!failed && is_whole && give_to_host() == EIO) failed = EIO;
   replica_->gate()->unpin();
   return failed;
 }
@@ -85,7 +94,7 @@ int SnapshotStorage::close(braft::SnapshotReader* reader) {
 }
 
 braft::SnapshotCopier* SnapshotStorage::start_to_copy_from(const std::string& uri) {
-  const Replica::Call call(replica_.get());
+  const Replica::Call call(replica_.get(), wait_under_lock);
   braft::SnapshotCopier* files = LocalSnapshotStorage::start_to_copy_from(uri);
   if (files == nullptr) return nullptr;
   replica_->gate()->pin();
@@ -102,6 +111,10 @@ int SnapshotStorage::close(braft::SnapshotCopier* copier) {
 int SnapshotStorage::give_to_host() {
   const Replica::Call call(replica_.get());
   if (call.store() == nullptr) return 0;
+  return result_of(wait_yielding, [&] { return send(call.store()); });
+}
+
+int SnapshotStorage::send(Store* store) {
   braft::SnapshotReader* reader = LocalSnapshotStorage::open();
   if (reader == nullptr) {
     LOG(ERROR) << "The snapshot in " << uri_.snapshots << " cannot be opened";
@@ -110,19 +123,22 @@ int SnapshotStorage::give_to_host() {
   Snapshot snapshot;
   int failed = describe_snapshot(reader, &snapshot);
   SnapshotMetadata held;
-  const bool is_held = !failed && call.store()->latest_snapshot(&held) &&
+  const bool is_held = !failed && store->latest_snapshot(&held) &&
                        held.last_included_index == snapshot.metadata.last_included_index;
-  if (!failed && !is_held) failed = sync_files(reader->get_path(), snapshot);
-  if (!failed && !is_held) {
-    failed = errno_of(call.store()->write_snapshot(snapshot, reader->get_path()),
-                      "save the snapshot");
+  if (!failed && !is_held &&
+      (sync_files(reader->get_path()) != 0 ||
+       errno_of(store->write_snapshot(snapshot, reader->get_path()), "store the snapshot") != 0)) {
+    failed = store->failure().ok() ? EINVAL : EIO;
+    LOG_IF(ERROR, failed == EINVAL)
+        << "The log of " << uri_.options.cluster << "/" << uri_.options.member
+        << " keeps growing until the storage host can store a snapshot";
   }
   LocalSnapshotStorage::close(reader);
   return failed;
 }
 
 int SnapshotStorage::fetch(const SnapshotMetadata& held, Store* store) {
-  LOG(INFO) << "Reads the snapshot of entry " << held.last_included_index
+  LOG(INFO) << "Reading the snapshot of entry " << held.last_included_index
             << " from the storage host into " << uri_.snapshots;
   braft::SnapshotWriter* writer = LocalSnapshotStorage::create();
   if (writer == nullptr) return EIO;
@@ -146,7 +162,7 @@ braft::SnapshotStorage* SnapshotStorage::new_instance(const std::string& uri) co
   }
   if (parsed.snapshots.empty()) {
     LOG(ERROR) << "Cannot keep snapshots of \"quorumshift://" << uri
-               << "\": it must name a directory for their files: &snapshots=<directory>";
+               << "\" without a directory for their files. Add &snapshots=<directory>";
     return nullptr;
   }
   return new SnapshotStorage(parsed);

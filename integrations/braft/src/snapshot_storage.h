@@ -18,6 +18,10 @@ namespace quorumshift {
 /// state machines write and read a snapshot as files. A new snapshot is given to the host before
 /// braft drops the log entries that it replaces. At a start the cache is made equal to what the
 /// host holds.
+///
+/// braft puts its node into ERROR if a snapshot cannot be saved. So a snapshot that the storage
+/// host cannot store stays in the cache alone, and the storage host keeps its older snapshot with
+/// the log after it (Replica::first_needed).
 class SnapshotStorage : public braft::LocalSnapshotStorage {
  public:
   SnapshotStorage() = default;
@@ -45,9 +49,10 @@ class SnapshotStorage : public braft::LocalSnapshotStorage {
   int init_cache(Store* store);
   /// Fills it from the host.
   int fetch(const SnapshotMetadata& held, Store* store);
-  /// Gives the host the snapshot that braft's own storage has just taken, if the host has the
-  /// replica; 0 or an errno.
+  /// Sends the snapshot that braft's own storage has just taken to the storage host, if that has
+  /// the replica. Returns 0, EIO if the node cannot continue, or EINVAL if only this one failed.
   int give_to_host();
+  int send(Store* store);
 
   ReplicaUri uri_;
   std::shared_ptr<Replica> replica_;

@@ -36,7 +36,7 @@ export interface LoadResult {
 
 export interface ClusterOptions {
   readonly groups?: readonly string[];
-  /** Flags of every node besides, such as `--raft_max_segment_size=65536`. */
+  /** More flags of every node, in which `{dir}` stands for the node's directory. */
   readonly flags?: readonly string[];
 }
 
@@ -98,7 +98,7 @@ export class BraftCluster {
   }
 
   /** @param storage braft's own files, or those that the storage host keeps */
-  startNode(name: string, storage: 'plain' | 'host' = 'host'): void {
+  startNode(name: string, storage: 'plain' | 'host' = 'host', flags = this.#flags): void {
     const directory = this.directory(name);
     mkdirSync(directory, { recursive: true });
     const args = [
@@ -106,9 +106,9 @@ export class BraftCluster {
       `--peers=${this.names.map((other) => this.peer(other)).join(',')}`,
       `--groups=${this.groups.join(',')}`,
       `--data=${directory}/storage`,
-      ...this.#flags,
     ];
     if (storage === 'host') args.push(`--member=${name}`, `--socket=${directory}/host.sock`);
+    args.push(...flags.map((flag) => flag.replaceAll('{dir}', directory)));
     this.#start(`${name} node`, this.#programs.node, args);
   }
 
@@ -161,6 +161,19 @@ export class BraftCluster {
     const text = await (await fetch(url, { signal: AbortSignal.timeout(2000) })).text();
     const lines = text.split(/\r?\n/).map((line) => /^(\w+): *(.*?) *$/.exec(line));
     return new Map(lines.flatMap((found) => (found ? [[found[1] ?? '', found[2] ?? '']] : [])));
+  }
+
+  /** Whether the node has acknowledged one write. */
+  async put(name: string, group: string): Promise<boolean> {
+    const [ip, port] = this.peer(name).split(':');
+    const body = JSON.stringify({ group, key: 'key', value: 'value' });
+    const signal = AbortSignal.timeout(patienceMs);
+    const answer = await fetch(`http://${ip}:${port}/KeyValues/Put`, {
+      method: 'POST',
+      body,
+      signal,
+    });
+    return ((await answer.json()) as { done: boolean }).done;
   }
 
   /** Lets a node take a snapshot, and waits for it. */

@@ -1,5 +1,5 @@
 /** The plug-in of integrations/braft in a cluster of real braft. */
-import { readdir, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -74,22 +74,117 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     const leader = await braft.leader();
     await braft.load({ seconds: 1 });
     await braft.snapshot(leader);
-    const snapshots = join(braft.directory(leader), 'storage/kv/snapshot');
-    const [latest = ''] = await readdir(snapshots);
-    // Nobody can open a link to itself.
-    const unreadable = join(snapshots, latest, 'unreadable');
-    await symlink('unreadable', unreadable);
+    const cache = join(braft.directory(leader), 'storage/kv.snapshots');
+    await rename(cache, `${cache}.aside`);
+    await writeFile(cache, '');
     const target = `rocksdb://${braft.directory(leader)}/mirror`;
     const mirrored = braft.replica(leader, ['mirror', target]);
-    const reason = `${latest}/unreadable: Too many levels`;
+    const reason = `cannot make ${cache}/coming`;
     await braft.until('the reason is shown', async () =>
       (await braft.replica(leader, ['show'])).includes(reason),
     );
     expect(await braft.load({ seconds: 1 })).toMatchObject({ lost: 0, failed: 0 });
-    await rm(unreadable);
+    await rm(cache);
+    await rename(`${cache}.aside`, cache);
     await mirrored;
     expect(await braft.load({ seconds: 1 })).toMatchObject({ lost: 0, failed: 0 });
   }, 120_000);
+
+  test('any three URIs are adopted, also with local-merged, and a part of the state is refused', async () => {
+    const layout = (meta: string) => [
+      '--log_uri=local://{dir}/fast/{group}-wal',
+      `--raft_meta_uri=${meta}`,
+      '--snapshot_uri=local://{dir}/slow/{group}',
+    ];
+    const flags = layout('local-merged://{dir}/votes');
+    const braft = await BraftCluster.create(programs, { groups: ['kv', 'other'], flags });
+    cluster = braft;
+    const termOf = async (name: string) => Number((await braft.status(name)).get('term'));
+    const startAlone = async (storage: 'plain' | 'host') => {
+      braft.startNode('n1', storage);
+      await braft.until('n1 responds', async () => (await termOf('n1')) > 0);
+      return termOf('n1');
+    };
+    const stopAll = () => Promise.all(braft.names.map((n) => braft.end(`${n} node`, 'SIGKILL')));
+    for (const name of braft.names) braft.startNode(name, 'plain');
+    await braft.leader();
+    await braft.load({ seconds: 1, everyNode: true });
+    const first = await termOf('n1');
+    await stopAll();
+
+    for (const name of braft.names) braft.startHost(name);
+    const wrong = [
+      [layout('local://{dir}/elsewhere'), 'elsewhere does not have its term and vote'],
+      [['--data={dir}/fast', '--groups=kv-wal'], 'would start with an empty log'],
+    ] as const;
+    for (const [others, reason] of wrong) {
+      braft.startNode('n1', 'host', others);
+      expect(await braft.ended('n1 node')).toBe(1);
+      expect(await braft.logs()).toContain(reason);
+    }
+    expect(await startAlone('host')).toBe(first);
+
+    // The next election is saved through the storage host.
+    await braft.migrate('n1', `rocksdb://${braft.directory('n1')}/moved`);
+    for (const name of ['n2', 'n3']) braft.startNode(name);
+    await braft.leader();
+    expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
+    const second = await termOf('n1');
+    expect(second).toBeGreaterThan(first);
+    await stopAll();
+    // Plain braft finds the vote in the LevelDB, even beside a new log.
+    braft.startNode('n1', 'plain', [
+      ...flags,
+      '--log_uri=local://{dir}/new/{group}',
+      '--snapshot_uri=',
+    ]);
+    await braft.until('plain braft has the term', async () => (await termOf('n1')) === second);
+  }, 240_000);
+
+  test('leaders of more groups than brpc has workers keep committing without their storage host', async () => {
+    const groups = Array.from({ length: 12 }, (_, i) => `g${i}`);
+    const braft = await BraftCluster.create(programs, { groups });
+    cluster = braft;
+    braft.startHost('n1');
+    // The others wait so long that n1 leads every group.
+    for (const name of ['n2', 'n3'])
+      braft.startNode(name, 'plain', ['--election_timeout_ms=600000']);
+    braft.startNode('n1', 'host', ['--socket={dir}/host.sock&storage=host']);
+    for (const group of groups)
+      await braft.until(`${group} takes writes`, () => braft.put('n1', group));
+    await braft.end('n1 host', 'SIGKILL');
+    for (let round = 0; round < 2; round += 1) {
+      const written = await Promise.all(groups.map((group) => braft.put('n1', group)));
+      expect(written).not.toContain(false);
+    }
+  }, 240_000);
+
+  test('the whole tree of a snapshot is restored from the storage host [FAM-9]', async () => {
+    const braft = await BraftCluster.create(programs);
+    cluster = braft;
+    braft.startAll();
+    await braft.leader();
+    await braft.load({ seconds: 1, everyNode: true });
+    await braft.snapshot('n1');
+    const storage = join(braft.directory('n1'), 'storage');
+    const [latest = ''] = await readdir(join(storage, 'kv/snapshot'));
+    const snapshot = join(storage, 'kv/snapshot', latest);
+    await mkdir(join(snapshot, 'empty'));
+    await writeFile(join(snapshot, 'unlisted'), 'kept');
+    await symlink('unlisted', join(snapshot, 'link'));
+    const target = `sqlite://${braft.directory('n1')}/moved`;
+    await expect(braft.migrate('n1', target)).rejects.toThrow('link');
+    await rm(join(snapshot, 'link'));
+    await braft.migrate('n1', target);
+
+    await braft.end('n1 node', 'SIGKILL');
+    await rm(join(storage, 'kv.snapshots'), { recursive: true });
+    braft.startNode('n1');
+    await braft.until('n1 responds', async () => (await braft.status('n1')).has('term'));
+    const restored = join(storage, 'kv.snapshots', latest);
+    expect(await readFile(join(restored, 'unlisted'), 'utf8')).toBe('kept');
+    expect(await readdir(join(restored, 'empty'))).toEqual([]);
+  }, 240_000);
 
   test('a node that was away gets the snapshot of a leader whose host has the storage since [I6]', async () => {
     const braft = await BraftCluster.create(programs, { flags: ['--raft_max_segment_size=65536'] });

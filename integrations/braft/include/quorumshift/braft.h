@@ -1,6 +1,12 @@
 #ifndef QUORUMSHIFT_BRAFT_H_
 #define QUORUMSHIFT_BRAFT_H_
 
+#include <string>
+
+namespace braft {
+struct NodeOptions;
+}
+
 namespace quorumshift {
 
 /// Lets the storage of braft's nodes be migrated while they run. As long as nothing moves it, braft
@@ -20,10 +26,13 @@ namespace quorumshift {
 /// Parameters of the URI, all optional:
 ///
 /// - `data`: the directory that holds `log`, `raft_meta` and `snapshot` of plain braft, or will.
-///   The node registers it with the host. Without `data`, the host's configuration must name the
-///   replica.
-/// - `snapshots`: a directory of the process, outside of `data`, for the files of the latest
-///   snapshot while the host has the replica. Default: `data` with `.snapshots` appended.
+///   The node registers it with the storage host. Without `data` or `log`, the storage host's
+///   configuration must name the replica.
+/// - `log`, `meta`, `snapshot`: plain braft's URIs, in place of those below `data`, with "%" and
+///   "&" written as %25 and %26. wrap_braft_storage sets them.
+/// - `snapshots`: a directory of the process, outside of the storage, for the files of the latest
+///   snapshot while the storage host has the replica. Default: `data` with `.snapshots` appended,
+///   or else the snapshot directory (without one, the log directory) with `.cache` appended.
 /// - `socket`: the host's socket. Default: `/run/quorumshift/host.sock`.
 /// - `storage=host`: the host has the replica always, and every write goes through it. So it is
 ///   without `data`, too.
@@ -31,6 +40,15 @@ namespace quorumshift {
 /// While the host has the replica and is away, the node waits for it. A node whose replica another
 /// process has opened there goes into braft's ERROR state at its next write.
 void register_braft_storage();
+
+/// Puts the plug-in in front of the three URIs that the options have, wherever they point. They
+/// must be `local://`, and the metadata may also be `local-merged://` or `local-mixed://`.
+///
+///     quorumshift::wrap_braft_storage("quorumshift://counter/n1", &node_options);
+///
+/// The URI may have the parameters `snapshots`, `socket` and `storage`. This function also calls
+/// register_braft_storage. braft::Node::init reports any problem with the URIs.
+void wrap_braft_storage(const std::string& uri, braft::NodeOptions* options);
 
 }  // namespace quorumshift
 
