@@ -10,6 +10,8 @@ import { parseUri } from '../../storage/uris/instance-uris.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Check } from './findings.ts';
 
+const recordsAtOnce = 32;
+
 /** Adds a finding only if the migration uses a family that is not built in. */
 export async function checkFamilies(
   context: AgentContext,
@@ -33,12 +35,16 @@ export async function checkFamilies(
 export async function checkMachineFamilies(context: AgentContext, check: Check): Promise<void> {
   const { files, families, config } = context;
   await check('families loaded', 'those of the records and of the storage host', async () => {
-    for (const store of await knownReplicas(files, config.stateDir)) {
+    const [hosted, stores] = await Promise.all([
+      storageHostSchemes(context),
+      knownReplicas(files, config.stateDir),
+    ]);
+    for (let at = 0; at < stores.length; at += recordsAtOnce) {
       // A record that cannot be read is reported with its replica.
-      requireFamilies(families, await store.read().catch(() => null));
+      const reads = stores.slice(at, at + recordsAtOnce).map((one) => one.read().catch(() => null));
+      for (const record of await Promise.all(reads)) requireFamilies(families, record);
     }
     const own = families.schemes;
-    const hosted = await storageHostSchemes(context);
     if (hosted !== null) {
       requireSchemes('the storage host', { needed: own, loaded: hosted });
       requireSchemes('the agent', { needed: hosted, loaded: own });
@@ -57,9 +63,14 @@ function requireSchemes(
 }
 
 /** Null if no storage host answers, which other checks report. */
-async function storageHostSchemes({ config }: AgentContext): Promise<readonly string[] | null> {
+async function storageHostSchemes({
+  files,
+  config,
+}: AgentContext): Promise<readonly string[] | null> {
+  const { hostAdminSocket: socket } = config;
+  if ((await files.stat(socket)) === null) return null;
   try {
-    const { hostAdminSocket: socket } = config;
+    // The whole report of a machine must arrive within a few seconds.
     const signal = AbortSignal.timeout(2_000);
     const schemes = await AdminClient.use({ socket, signal }, (client) => client.schemes());
     // A storage host of an earlier release does not report them.
