@@ -184,7 +184,7 @@ describe('a promotion is refused, and nothing changes', () => {
     const args = ['promote', 'kv/n1', '--reason', 'its disk is gone'];
     expect((await replica(place, ...args)).stderr).toContain('pair.below-watermark');
     await rm(`${mirror}/quorumshift-generation.json`);
-    expect((await replica(place, ...args)).stderr).toContain('its stamp must be kv/n1');
+    expect((await replica(place, ...args)).stderr).toContain('its stamp must be that of kv/n1');
     await rm(mirror, { recursive: true });
     await rename(`${place.directory}/b-now`, mirror);
     expect((await replica(place, ...args)).code).toBe(0);
