@@ -15,8 +15,8 @@ import {
   writeMarkers,
   writeMarking,
 } from '../../storage/binding/locations/location-marker.ts';
+import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasDecidedOn, resultsOf } from '../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../storage/binding/migration/needs-choice.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { PathAccess } from '../../storage/files/file-layer.ts';
 import {

@@ -6,8 +6,8 @@
 import { lossNames, type Side } from '../../core/migration/losses.ts';
 import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
 import { isSame, urisNow } from '../../storage/binding/fences/parking.ts';
+import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../storage/binding/migration/needs-choice.ts';
 import { outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { stampOf } from '../../storage/binding/record/generation-stamp.ts';

@@ -16,7 +16,7 @@ import {
   startClusterSchema,
   type StartCluster,
 } from '../../schemas/http/rollout.ts';
-import { requireApprover } from '../auth/approving-start.ts';
+import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';

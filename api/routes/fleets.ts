@@ -14,7 +14,7 @@ import {
   startFleetSchema,
   type StartFleet,
 } from '../../schemas/http/rollout.ts';
-import { requireApprover } from '../auth/approving-start.ts';
+import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';

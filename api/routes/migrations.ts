@@ -22,7 +22,7 @@ import {
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
-import { requireApprover } from '../auth/approving-start.ts';
+import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { migrationInput } from '../requests/migration-input.ts';

@@ -1,7 +1,7 @@
 /** `quorumshift inventory update`: writes the members' current locations into the file. */
 import pc from 'picocolors';
 
-import { presentSources, type PresentSources } from '../../client/present-sources.ts';
+import { presentSources, type PresentSources } from '../../client/current-sources.ts';
 import { MachineClient } from '../../client/temporal/machine-client.ts';
 import { withSources } from '../../control/inventory/inventory-edit.ts';
 import { parseInventory, readInventoryText } from '../../control/inventory/inventory-file.ts';

@@ -23,7 +23,6 @@ import {
   type OpenedSession,
   type SessionOpener,
 } from '../replicas/served-replica.ts';
-import { requireCarriedSnapshot } from './carried-snapshot.ts';
 import { AskedProcesses } from './handover-requests.ts';
 import {
   completeWrites,
@@ -35,6 +34,7 @@ import {
   whyKept,
   type Hands,
 } from './handover.ts';
+import { requireCarriedSnapshot } from './snapshot-check.ts';
 
 /** Who owns a replica when its process starts and, if not the process, why. */
 export type Kept =

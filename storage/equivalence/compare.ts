@@ -23,7 +23,7 @@ import { logDifference, metaDifference, snapshotDifference, type EntryPair } fro
 import { readEqualLeaves } from './equal-leaves.ts';
 import { ReadBack, type MadeLeaf } from './read-back.ts';
 import { Side } from './side.ts';
-import { checkStated } from './stated-payloads.ts';
+import { checkStated } from './single-payload-check.ts';
 
 export type Comparison =
   | {

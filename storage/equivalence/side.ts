@@ -6,7 +6,7 @@ import type { DigestedFile } from '../image/digest/digest-tree.ts';
 import { StateDigester, type StateDigesterOptions } from '../image/digest/state-digester.ts';
 import type { StateDigest, StateSection } from '../image/state-section.ts';
 import type { ReadAhead } from './equal-leaves.ts';
-import { statesChecksumsOf } from './stated-payloads.ts';
+import { statesChecksumsOf } from './single-payload-check.ts';
 
 /** What is known about entries whose bytes equal those of the other side. */
 export interface EqualEntries {

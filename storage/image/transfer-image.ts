@@ -10,10 +10,10 @@ import { StateDigester } from './digest/state-digester.ts';
 import type { ImageHeader } from './format/image-format.ts';
 import { readImage, verifiedState } from './image-reader.ts';
 import type { ImageSink } from './image-sink.ts';
+import { JudgedImage } from './image-soundness.ts';
 import type { ImageBytes } from './image-source.ts';
 import { writeImage, type WrittenImage } from './image-writer.ts';
 import { importState } from './import-state.ts';
-import { JudgedImage } from './judged-image.ts';
 import type { StateCounts, StateDigest, StateSection } from './state-section.ts';
 import {
   exportState,

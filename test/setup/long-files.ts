@@ -20,7 +20,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/local/crash.test.ts',
   'storage/replication/crash.test.ts',
   // Data safety: the storage contract, and the steps that copy, hand over or delete.
-  'activities/steps/again.test.ts',
+  'activities/steps/repeated-attempts.test.ts',
   'cli/copy.test.ts',
   'cli/discard.test.ts',
   'control/control-store.test.ts',
@@ -65,7 +65,7 @@ export const gateAndAll: readonly string[] = [
 
 /** Run only by `npm test -- --all`: more cases of the kinds that the gate has. */
 export const onlyAll: readonly string[] = [
-  'activities/steps/late.test.ts',
+  'activities/steps/late-attempts.test.ts',
   'activities/steps/owners.test.ts',
   'api/busy-server.test.ts',
   'api/changes.test.ts',
@@ -77,13 +77,13 @@ export const onlyAll: readonly string[] = [
   'cli/inspect.test.ts',
   'cli/quick-status.test.ts',
   'cli/remedies.test.ts',
-  'cli/server-away.test.ts',
+  'cli/server-down.test.ts',
   'cli/transfer.test.ts',
   'control/audit.test.ts',
   'control/control-commands.test.ts',
   'control/doctor-and-diff.test.ts',
   'control/inventory-file.test.ts',
-  'control/notices.test.ts',
+  'control/notifications.test.ts',
   'control/store-worker.test.ts',
   'control/windows.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
@@ -104,7 +104,7 @@ export const onlyAll: readonly string[] = [
   'e2e/fleet/late-orders.test.ts',
   'e2e/fleet/long-waits.test.ts',
   'e2e/fleet/schedules.test.ts',
-  'e2e/fleet/wishes-in-time.test.ts',
+  'e2e/fleet/request-timing.test.ts',
   'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',
   'e2e/replica/continued-as-new.test.ts',

@@ -9,7 +9,7 @@ import { untilOneIsBack } from '../shared/agent-return.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { failureOf } from '../shared/failures.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { untilNews } from '../shared/until-news.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import type { ClusterActions } from './action.ts';
 import {

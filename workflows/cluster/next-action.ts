@@ -6,14 +6,15 @@
  * A rollout finds out what an earlier run has left (`toFind`), has all members checked (`toCheck`),
  * migrates one after another (`toMove`), and waits until all have soaked (`toSoak`) and are
  * finalized (`toFinalize`). Earlier rules handle interruptions: migrations that do not respond
- * (`toReach`), and rollbacks (go-back.ts). If a member has failed, nothing else begins (`toStop`).
+ * (`toReach`), and rollbacks (rollback-rules.ts). If a member has failed, nothing else begins
+ * (`toStop`).
  */
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
-import { goBack, toRollBack } from './go-back.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
 import { isBeginning, isGoingBack, isOpen, isWaitingPaused, type Member } from './members.ts';
+import { goBack, toRollBack } from './rollback-rules.ts';
 import {
   deadlineMsOf,
   haveAllEnded,

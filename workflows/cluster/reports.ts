@@ -1,7 +1,7 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
-import { keepSent } from '../shared/keep-sent.ts';
 import type { Outbox } from '../shared/outbox.ts';
+import { keepSent } from '../shared/send-latest-value.ts';
 import { isWaitingPaused } from './members.ts';
 import {
   membersAt,

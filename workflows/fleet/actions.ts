@@ -6,7 +6,7 @@ import { clusterWorkflowId } from '../../core/ids.ts';
 import type { ActionTable } from '../shared/actions.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { untilNews } from '../shared/until-news.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';

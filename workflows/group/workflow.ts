@@ -17,7 +17,7 @@ import {
 } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { signalTo } from '../shared/outbox.ts';
-import { untilNews } from '../shared/until-news.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import {
   GroupState,
   grant,

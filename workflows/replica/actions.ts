@@ -12,7 +12,7 @@ import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf, requirePassed } from '../shared/failures.ts';
-import { untilNews } from '../shared/until-news.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import {

@@ -4,7 +4,7 @@ import { condition } from '@temporalio/workflow';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf } from '../shared/failures.ts';
-import { keepSent } from '../shared/keep-sent.ts';
+import { keepSent } from '../shared/send-latest-value.ts';
 import { afterOtherComputer } from './second-agent.ts';
 import type { ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';

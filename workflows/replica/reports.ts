@@ -1,7 +1,7 @@
 /** Reports a migration's state to its rollout, whenever that matters to the rollout. */
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
-import { keepSent } from '../shared/keep-sent.ts';
 import type { Outbox } from '../shared/outbox.ts';
+import { keepSent } from '../shared/send-latest-value.ts';
 import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
 

@@ -6,7 +6,7 @@ import { defineSearchAttributeKey, type SearchAttributePair } from '@temporalio/
 import { upsertSearchAttributes } from '@temporalio/workflow';
 
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
-import { keepSent } from './keep-sent.ts';
+import { keepSent } from './send-latest-value.ts';
 
 /** Shorter states are skipped, because each change is a write to the server's own database. */
 const showAfterMs = 5_000;

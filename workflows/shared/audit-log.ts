@@ -8,7 +8,7 @@ import type { AuditEntry } from '../../activities/contract.ts';
 import type { RolloutWaiting } from '../messages.ts';
 import { failureOf } from './failures.ts';
 import { storeCalls } from './store-calls.ts';
-import { untilNews } from './until-news.ts';
+import { untilNews } from './wait-for-event.ts';
 
 /** After this time, the store is reported as unavailable. */
 const patienceMs = 10_000;

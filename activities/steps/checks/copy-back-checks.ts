@@ -7,12 +7,12 @@
 import { exitCodes } from '../../../core/error-registry.ts';
 import { assert, hasCode, messageOf, QuorumshiftError } from '../../../core/errors.ts';
 import type { LeftAside, MigrationState } from '../../../schemas/binding-record.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import {
   hasAccepted,
   recordedOutline,
   resultsOf,
 } from '../../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';

@@ -6,8 +6,8 @@ import { fail } from '../../../core/errors.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted } from '../../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { requireLocation, requireOrAsk } from '../../step-runner/step-locations.ts';
 import {

@@ -3,8 +3,8 @@
  * is damaged or gone, the step ends as `lost`, and `rollback-digest` decides again (CUT-11).
  */
 import { hasCode } from '../../../core/errors.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';

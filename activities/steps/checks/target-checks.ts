@@ -2,8 +2,8 @@
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { StepInfo } from '../../../schemas/binding-record.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
 import { inspect, markSide, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';

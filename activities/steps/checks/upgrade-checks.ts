@@ -2,11 +2,11 @@
  * Keeps a program upgrade from starting its node on less state than the node had when it was
  * stopped (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
  */
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import {
   hasAccepted,
   recordedOutline,
 } from '../../../storage/binding/migration/migration-history.ts';
-import { needsChoice } from '../../../storage/binding/migration/needs-choice.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
 import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';

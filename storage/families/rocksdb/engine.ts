@@ -39,9 +39,9 @@ import { recordNames } from '../../engines/engine-records.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { shareNativeHeaps } from '../../os/malloc-limit.ts';
 import { BulkValues, contentOf, plainValue, type ChunkValue } from './chunk-value.ts';
-import { withoutFailedEdit } from './failed-edit.ts';
 import { offerFastChecksum } from './fast-checksum.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
+import { withoutFailedEdit } from './torn-manifest-edit.ts';
 import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
 
 const chunkTag = 'e'.charCodeAt(0);

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { makeHostPlace, type HostPlace } from '../support/host-process.ts';
 import { openReplica } from '../support/host-session.ts';
 import { started } from '../support/hosts-of-a-test.ts';
-import { mortalHost } from '../support/mortal-host.ts';
+import { mortalHost } from '../support/killable-host.ts';
 import { OwnStorageProcess } from '../support/own-storage-process.ts';
 
 const makePlace = () => makeHostPlace({}, (directory) => ({ roots: [`${directory}/data`] }));

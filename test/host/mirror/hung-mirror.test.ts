@@ -8,7 +8,7 @@ import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { StandingFiles } from '../../storage/replication/standing-files.ts';
+import { StandingFiles } from '../../storage/replication/hanging-files.ts';
 import { FailingFiles } from '../support/failing-files.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);

@@ -9,7 +9,7 @@ import { defaultFamilies } from '../../../storage/families/registry.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
-import { StandingFiles } from '../../storage/replication/standing-files.ts';
+import { StandingFiles } from '../../storage/replication/hanging-files.ts';
 import { makeHostPlace, type HostPlace } from '../support/host-process.ts';
 import {
   appendMessage,

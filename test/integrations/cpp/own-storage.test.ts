@@ -6,7 +6,7 @@ import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { makeHostPlace, type HostPlace } from '../../host/support/host-process.ts';
 import { readEntries } from '../../host/support/host-session.ts';
 import { Operator, started } from '../../host/support/hosts-of-a-test.ts';
-import { mortalHost } from '../../host/support/mortal-host.ts';
+import { mortalHost } from '../../host/support/killable-host.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { buildMs, cppPrograms } from './cpp-programs.ts';
 import { repeatedly } from './repeatedly.ts';

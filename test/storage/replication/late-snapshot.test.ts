@@ -9,7 +9,7 @@ import type { Pair } from '../../../storage/replication/open-pair.ts';
 import { entriesOf, snapshotOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { openPairAt } from '../../../storage/testing/pair-family.ts';
-import { StandingFiles } from './standing-files.ts';
+import { StandingFiles } from './hanging-files.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 400 });
 const file = { path: 'state.bin', userMeta: null };

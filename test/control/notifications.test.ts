@@ -95,7 +95,7 @@ describe('notices', () => {
     ));
 
   test.each([
-    ['that fails', ['sh', '-c', 'echo no route >&2; exit 3'], /ended with 3: no route/],
+    ['that fails', ['sh', '-c', 'echo no route >&2; exit 3'], /exited with 3: no route/],
     ['that hangs', ['sh', '-c', 'sleep 60 & wait'], /did not exit within 3000 ms/],
     ['that does not exist', ['/no/such/hook'], /ENOENT/],
   ])('a hook %s is named, and does not stop the next notice', (_what, exec, says) =>
