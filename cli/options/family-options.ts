@@ -11,7 +11,7 @@ export function familyModuleOption(): Option {
   return new Option(
     '--family-module <module>',
     'load a backend family from this file or package; may be repeated',
-  ).argParser((module, earlier: readonly string[] = []) => [...earlier, module]);
+  ).argParser((module, earlier?: readonly string[]) => [...(earlier ?? []), module]);
 }
 
 /** @throws `family.module-invalid` */

@@ -55,6 +55,13 @@ export const hostErrors = {
     remedy:
       'The replica receives writes faster than they can be copied. Try again under a lower write load.',
   },
+  'mirror.only-copy': {
+    ...refused,
+    message:
+      'Cannot delete the second copy of {replica}: only that copy has the snapshot file "{file}"',
+    remedy:
+      'Nothing was deleted. Make the node take a new snapshot, then try again or resume. Do not restart the node before that, because the primary may have lost the file.',
+  },
   'mirror.overtaken': {
     ...refused,
     message:

@@ -15,7 +15,9 @@ process.stdin.resume();
 process.stdin.unref();
 
 try {
-  process.stdout.write(await digestOf(JSON.parse(process.argv[2] ?? '') as InstanceUris));
+  const digest = await digestOf(JSON.parse(process.argv[2] ?? '') as InstanceUris);
+  // A storage host of an earlier release names no modules, and expects the digest alone.
+  process.stdout.write(process.argv.length > 3 ? `\n${digest}` : digest);
 } catch (error) {
   const code = error instanceof QuorumshiftError ? `${error.code}: ` : '';
   process.stderr.write(code + messageOf(error));

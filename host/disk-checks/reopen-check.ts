@@ -47,7 +47,8 @@ export async function reopenElsewhere(
   signal.throwIfAborted();
   // It kills itself once it has printed a whole line.
   if (error !== null && !stdout.endsWith('\n')) throw error;
-  return JSON.parse(stdout) as Reopened[];
+  // A family's module may have printed something before.
+  return JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '') as Reopened[];
 }
 
 export function reachOf({ lastIndex, snapshot, meta }: DurableState): Reach {

@@ -36,7 +36,7 @@ for (const uris of JSON.parse(process.argv[2] ?? '') as InstanceUris[]) {
   }
   found.push(last);
 }
-process.stdout.write(`${JSON.stringify(found)}\n`, endNow);
+process.stdout.write(`\n${JSON.stringify(found)}\n`, endNow);
 
 function endNow(): void {
   process.kill(process.pid, 'SIGKILL');

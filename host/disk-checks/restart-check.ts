@@ -36,7 +36,8 @@ export async function digestElsewhere(
   const { pid } = run.child;
   if (pid !== undefined) setPriority(pid, niceness);
   try {
-    return (await run).stdout;
+    // A family's module may have printed something before.
+    return (await run).stdout.split('\n').at(-1) ?? '';
   } catch (cause) {
     // A process that is being killed may still hold the instance.
     const { exitCode, signalCode } = run.child;

@@ -31,7 +31,13 @@ export async function freezeSnapshot(
   // The mirror's snapshot may be the only complete one.
   if ((await lostSnapshotFile(engine.primary, engine.mirror)) !== null) return false;
   // Beginning a snapshot aborts the one that is being written, which must not be the client's.
-  while (engine.snapshots.areWritten) await engine.snapshots.ended();
+  if (engine.snapshots.areWritten) {
+    await engine.snapshots.ended();
+    // The state shows a published snapshot only once its mutation has returned.
+    await instance.runExclusive(async () => {});
+    await freezeSnapshot(freezing, options);
+    return true;
+  }
   const meta = instance.state().snapshot;
   if (meta === null) return false;
   const writer = await instance.snapshots.begin(meta);
@@ -57,7 +63,13 @@ export async function freezeSnapshot(
     await freezeSnapshot(freezing, options);
     return true;
   }
-  await instance.apply({ snapshot: prepared });
+  try {
+    await instance.apply({ snapshot: prepared });
+  } catch (error) {
+    // A newer snapshot was published just before this one began, and has replaced the changing one.
+    if (!hasCode(error, 'snapshot.older')) throw error;
+    await prepared.abort();
+  }
   return true;
 }
 

@@ -28,7 +28,6 @@ import type { GiveWay } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import { withPinned } from '../../storage/replication/pinned-pair.ts';
-import { hasMoreUnlisted } from '../../storage/snapshots/snapshot-listing.ts';
 import { isUnreadable } from '../disk-checks/lost-state.ts';
 import type { ReopenElsewhere } from '../disk-checks/reopen-check.ts';
 import type { DigestElsewhere } from '../disk-checks/restart-check.ts';
@@ -44,6 +43,7 @@ import { HeldProof } from './incremental-proof.ts';
 import { barrierBytes, MirrorBootstrap } from './mirror-bootstrap.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import { MirrorRecord, type PreparedChange } from './mirror-record.ts';
+import { fileOnlyInSecond } from './only-copy.ts';
 import { PairValidation, type Validated, type ValidateOptions } from './pair-validation.ts';
 import { nameMirror } from './reserve-mirror.ts';
 
@@ -368,9 +368,7 @@ export class LiveMirror {
     const { families, store } = this.#options;
     const { deletes, parks = false, lost = false } = options;
     await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
-    // A mirror that an earlier release made has none of the snapshot's unlisted files.
-    const { primary, mirror } = this.sides;
-    const isKept = !deletes || (mirror !== null && (await hasMoreUnlisted(mirror, primary)));
+    const isKept = !deletes || (await this.#fileOnlyInSecond()) !== null;
     await this.#leave(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
       if (!wasPrimary) {
         throw conflict(store, 'finalize', 'it has not been cut over; "drop" removes a mirror');
@@ -389,6 +387,9 @@ export class LiveMirror {
   async drop(caller = this.#byHand, { lost = false } = {}): Promise<void> {
     const { families, store } = this.#options;
     await this.#requireDispensable(caller, { depth: 'read', lost });
+    const file = await this.#fileOnlyInSecond();
+    if (file !== null)
+      throw fail('mirror.only-copy', { replica: replicaText(store.replica), file });
     const { mirror, former } = presentOf(store, await store.read());
     // Only a mirror in dual write is detached and kept.
     const wasWhole = mirror === null ? former?.next === 'keep' : mirror.stage === 'dual';
@@ -417,6 +418,12 @@ export class LiveMirror {
     else await this.#checks.requirePrimary(depth);
     if (!lost) await requireRecognised(store, families, second);
     await this.#requireLeftUnused();
+  }
+
+  async #fileOnlyInSecond(): Promise<string | null> {
+    const { families, store } = this.#options;
+    const record = presentOf(store, await store.read());
+    return fileOnlyInSecond({ families, files: store.files, ...this.sides }, record);
   }
 
   /** @throws `instance.locked`: earlier writes to a failed mirror may still reach its files */

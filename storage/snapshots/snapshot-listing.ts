@@ -64,11 +64,17 @@ export async function latestTree(
   return reader;
 }
 
-/** Whether the snapshot of `instance` has an unlisted file that the one of `other` has not. */
-export async function hasMoreUnlisted(instance: Instance, other: Instance): Promise<boolean> {
+/** A file that `instance` has in the same snapshot and `other` lacks; null if there is none. */
+export async function fileOnlyIn(instance: Instance, other: Instance): Promise<string | null> {
   const [own, copy] = [await latestTree(instance).catch(() => null), await latestTree(other)];
-  const copied = new Set(copy?.files.map(({ path }) => path));
-  return pathsThatAre('unlisted', own?.files ?? []).some((path) => !copied.has(path));
+  if (own === null || own.meta.lastIncludedIndex !== copy?.meta.lastIncludedIndex) return null;
+  const held = new Set(copy.files.filter(isOnDisk).map(({ path }) => path));
+  return own.files.find((file) => isOnDisk(file) && !held.has(file.path))?.path ?? null;
+}
+
+/** Directories are left out, because one is named only while it is empty or listed. */
+export function isOnDisk({ path, listing }: SnapshotFileName): boolean {
+  return listing !== 'absent' && !path.endsWith('/');
 }
 
 /**

@@ -121,7 +121,7 @@ describe('snapshots', () => {
       });
       await expect(store.snapshots.cluster({ snapshot, cluster: 'other' })).rejects.toMatchObject({
         code: 'snapshot.unknown',
-        message: expect.stringContaining('without cluster "other"'),
+        message: expect.stringContaining('it has no cluster "other"'),
       });
     }));
 });

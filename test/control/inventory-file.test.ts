@@ -175,8 +175,8 @@ describe('an inventory file', () => {
       `a: &a ${'x'.repeat(100_000)}\nb: [${'*a,'.repeat(100_000)}]`,
       /expand to too much data/,
     ],
-    ['an alias of what holds it', 'a: &a { b: *a }', /^1:12 : the alias "\*a" names nothing/],
-    ['lists in lists', `${'['.repeat(300)}1${']'.repeat(300)}`, /more than 100 deep/],
+    ['an alias of what holds it', 'a: &a { b: *a }', /^1:12 : the alias "\*a" refers to no/],
+    ['lists in lists', `${'['.repeat(300)}1${']'.repeat(300)}`, /more than 100 levels deep/],
     ['lists in lists without an end', '['.repeat(200_000), /./],
   ])('%s: refused at once', (_what, text, says) => {
     const began = performance.now();
@@ -284,6 +284,6 @@ describe('the rollouts of an inventory', () => {
     expect(names({ clusters: ['10', 'zeta'] })).toEqual(['10', 'zeta']);
     expect(() => names({ labels: { env: 'none' } })).toThrow(/none of its 2 clusters/);
     expect(() => names({ clusters: ['kv'] })).toThrow(/"kv": the inventory has no cluster/);
-    expect(() => parseLabels(['env'])).toThrow(/"env" selects no label/);
+    expect(() => parseLabels(['env'])).toThrow(/"env" is not a label selector/);
   });
 });

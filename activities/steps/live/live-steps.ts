@@ -33,10 +33,12 @@ export const beginMirror: StepBody = async (step) => {
     await askHost(step, (client, asked) => client.drop(asked));
   }
   const { uris } = migration.target;
+  // A storage host that reports no schemes is of a release that copies only listed files.
+  const copiesWholeTree = (await askHost(step, (client) => client.schemes())).length > 0;
   await askForBulk(step, (client, asked, onProgress) =>
     client.mirror({ ...asked, target: uris, bytesPerSecond: null }, onProgress),
   );
-  return { outcome: 'done', info: { mirror: uris.log, digestVersion } };
+  return { outcome: 'done', info: { mirror: uris.log, ...(copiesWholeTree && { digestVersion }) } };
 };
 
 /** Reads back and compares both sides of the pair while writes continue. */

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 
 import type { Instance } from '../../contracts.ts';
 import { termAt } from '../../entry-batch.ts';
-import { latestTree, pathsThatAre } from '../../snapshots/snapshot-listing.ts';
+import { isOnDisk, latestTree, pathsThatAre } from '../../snapshots/snapshot-listing.ts';
 
 export interface StateOutline {
   readonly firstIndex: bigint;
@@ -17,6 +17,8 @@ export interface StateOutline {
   readonly snapshotIndex: bigint;
   /** How many files the snapshot lists that are not on disk; absent for none. */
   readonly absentFiles?: bigint;
+  /** How many listed files, or files in listed directories, are on disk. Older outlines lack it. */
+  readonly listedFiles?: bigint;
   readonly term: bigint;
   /** As text if it is short and printable, else its hash. */
   readonly vote: string | null;
@@ -31,8 +33,18 @@ export async function outlineOf(instance: Instance): Promise<StateOutline> {
     for await (const batch of instance.read(lastIndex, lastIndex)) lastTerm = termAt(batch, 0);
   }
   const vote = meta.votedFor && voteText(meta.votedFor);
-  const outline = { firstIndex, lastIndex, lastTerm, snapshotIndex, term: meta.term, vote };
-  const absent = pathsThatAre('absent', (await latestTree(instance))?.files ?? []);
+  const files = (await latestTree(instance))?.files ?? [];
+  const listedFiles = BigInt(files.filter((file) => !file.listing && isOnDisk(file)).length);
+  const outline = {
+    firstIndex,
+    lastIndex,
+    lastTerm,
+    snapshotIndex,
+    listedFiles,
+    term: meta.term,
+    vote,
+  };
+  const absent = pathsThatAre('absent', files);
   return absent.length === 0 ? outline : { ...outline, absentFiles: BigInt(absent.length) };
 }
 
@@ -59,6 +71,10 @@ export function regression(now: StateOutline, before: StateOutline): string | nu
   const [absent, wereAbsent] = [now.absentFiles ?? 0n, before.absentFiles ?? 0n];
   if (absent > wereAbsent && (wereAbsent === 0n || now.snapshotIndex === before.snapshotIndex)) {
     return `${absent - wereAbsent} of the files that its snapshot lists are missing`;
+  }
+  const lost = (before.listedFiles ?? 0n) - (now.listedFiles ?? before.listedFiles ?? 0n);
+  if (lost > 0n && now.snapshotIndex === before.snapshotIndex) {
+    return `${lost} of the files of its snapshot are missing`;
   }
   return null;
 }

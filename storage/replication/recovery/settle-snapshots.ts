@@ -18,7 +18,9 @@ import type {
   SnapshotReader,
 } from '../../contracts.ts';
 import {
+  latestTree,
   lostSnapshotFile,
+  pathsThatAre,
   requireKept,
   requireSupported,
 } from '../../snapshots/snapshot-listing.ts';
@@ -38,11 +40,20 @@ export async function settleSnapshots(
   if (from !== null) {
     const to = from === 'primary' ? 'mirror' : 'primary';
     published = await follow({ from: sides[from], to: sides[to] }, named);
-  }
+  } else await requireWholeSnapshot(sides);
   // The mirror first. While it holds a prepared snapshot, the lack of one on the primary shows that
   // the primary has published it.
   await discardFound(sides.mirror, published);
   await discardFound(sides.primary, published);
+}
+
+/** A node must not load the primary's snapshot without a file that the mirror still has. */
+async function requireWholeSnapshot({ primary, mirror }: RecoverySides): Promise<void> {
+  const tree = await latestTree(primary).catch(() => null);
+  if (pathsThatAre('absent', tree?.files ?? []).length === 0) return;
+  const reason = await lostSnapshotFile(primary, mirror);
+  if (reason !== null)
+    throw fail('data.corrupt', { file: primary.uris.snapshot, offset: 0, reason });
 }
 
 /** Aborts whatever a crash left prepared, except what was published meanwhile. */

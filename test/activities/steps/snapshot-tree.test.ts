@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import type { Phase } from '../../../core/phases.ts';
+import { regression } from '../../../storage/binding/migration/state-outline.ts';
 import { families, planMachine } from '../preflight/plan-machine.ts';
 import { forgetDigestVersion } from './earlier-copy.ts';
 import { MachineDriver, migrationInput, replica } from './machine-driver.ts';
@@ -88,4 +89,12 @@ test('plan refuses a symbolic link until it is removed, and warns of an absent f
   expect(await ofTree()).toMatchObject([
     { ok: true, measured: expect.stringContaining('(empty)') },
   ]);
+});
+
+test('fewer files in the same snapshot are a regression, and in a newer one are not [CUT-12]', () => {
+  const log = { firstIndex: 1n, lastIndex: 9n, lastTerm: 1n, term: 1n, vote: null };
+  const before = { ...log, snapshotIndex: 3n, listedFiles: 4n };
+  expect(regression({ ...before, listedFiles: 3n }, before)).toContain('1 of the files');
+  expect(regression({ ...before, snapshotIndex: 5n, listedFiles: 3n }, before)).toBeNull();
+  expect(regression({ ...log, snapshotIndex: 3n }, before)).toBeNull();
 });

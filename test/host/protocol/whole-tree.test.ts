@@ -166,12 +166,29 @@ describe('a whole tree', () => {
     expect(await node.source.files()).toContainEqual(expect.stringMatching(/retired.*unlisted$/));
   });
 
-  test('whose primary has lost a file while its host was down keeps its mirror [CUT-11]', async () => {
+  test('whose primary has lost a file while its host was down is not served, and continues from its mirror [CUT-11]', async () => {
     const node = await ServedNode.start(['local', 'sqlite']);
     await node.operator.mirror(node.target.uri);
     await node.restartHost(() => node.source.loseFile('snapshot'));
-    await expect(node.operator.drop()).rejects.toMatchObject({ code: 'replica.storage-lost' });
+    await expect(read(node)).rejects.toThrow('of its snapshot is missing');
+    await expect(node.operator.drop()).rejects.toThrow('of its snapshot is missing');
+    await node.promote();
+    expect(await read(node)).toEqual([expect.stringMatching(/^listed data /)]);
   });
+
+  test.each(['tables/1.sst', 'checkpoint/inner/part'])(
+    'whose primary has lost %s keeps its mirror until the next snapshot [CUT-11]',
+    async (name) => {
+      const node = await ServedNode.start(['local', 'sqlite']);
+      await write(node, tree);
+      await node.operator.mirror(node.target.uri);
+      const path = (await node.source.files()).find((file) => file.endsWith(name)) ?? name;
+      await node.restartHost(() => rm(join(node.source.mount, path)));
+      await expect(node.operator.drop()).rejects.toMatchObject({ code: 'mirror.only-copy' });
+      await write(node, tree);
+      await node.operator.drop();
+    },
+  );
 });
 
 describe('a snapshot file that is a hard link to live data', () => {
