@@ -20,7 +20,12 @@ import { requireUnambiguous, spacedTwin } from '../../storage/uris/spaced-paths.
 import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.ts';
 import type { PreflightAnswer } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
-import { modeOf, requireHostedSnapshots, requireServed } from '../steps/live/storage-host-calls.ts';
+import {
+  modeOf,
+  requireHostedSnapshots,
+  requireServed,
+  servedSource,
+} from '../steps/live/storage-host-calls.ts';
 import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
@@ -60,10 +65,11 @@ export async function preflight(
   for (const uris of [input.source, input.target]) await checkSpelling(context, uris, check);
   const sources = ownPaths(families, input.source);
   const targets = ownPaths(families, input.target);
+  const stored = mode === 'live' ? ownPaths(families, await servedSource(context, input)) : sources;
   await check('places separate', 'none inside another, no links, no mount points', async () => {
     for (const path of [...sources, ...targets]) await requireNoLink(files, path);
     await requireSeparate(files, [...sources, ...targets]);
-    for (const path of sources) await requireFenceable(files, path);
+    for (const path of stored) await requireFenceable(files, path);
     await requireNoMountPoints([...sources, ...targets]);
     return `${sources.length + targets.length} places`;
   });
@@ -101,7 +107,7 @@ export async function preflight(
         requireHostedSnapshots(context, input),
       );
     }
-    const bytes = serves ? await fileBytes(files, sources) : 0;
+    const bytes = serves ? await fileBytes(files, stored) : 0;
     await checkSpace(context, { input, bytes, check });
     return { findings, mode, entries: String(entries), bytes };
   }

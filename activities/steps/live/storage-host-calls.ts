@@ -5,7 +5,10 @@ import type { MigrationMode } from '../../../core/phases.ts';
 import type { Progress, ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
 import { AdminClient, type Asked } from '../../../host/protocol/admin-client.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
+import { urisNow } from '../../../storage/binding/fences/parking.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
+import { heldTag } from '../../../storage/binding/record/holder-file.ts';
+import type { InstanceUris } from '../../../storage/contracts.ts';
 import { missingEntries } from '../../../storage/state-judge.ts';
 import { recordStore, type AgentContext } from '../../agent-context.ts';
 import { underControl } from '../../step-runner/bulk-work.ts';
@@ -68,7 +71,7 @@ export async function requireHostedSnapshots(
     const missing = input.source.snapshot === '' ? null : missingEntries(cut);
     const newer = await families
       .familyOf(input.source)
-      .newerSnapshot?.(input.source, snapshotIndex, { files });
+      .newerSnapshot?.(await servedSource(context, input), snapshotIndex, { files });
     const found = newer ? [`another process has written ${newer}`] : missing;
     if (found === null) return snapshotIndex === 0n ? 'none' : `to ${snapshotIndex}`;
     if (look < looksAtSnapshots) continue;
@@ -137,4 +140,16 @@ export async function unlessLost(step: Step, work: () => Promise<StepEnding>): P
 
 function lostEnding(): StepEnding {
   return { outcome: 'lost', info: { reason: 'the mirror failed and was detached' } };
+}
+
+/**
+ * Where the source's files are. After a handover they stay behind the storage host's fences until
+ * the process restarts, also if that migration was rolled back.
+ */
+export async function servedSource(
+  context: AgentContext,
+  input: MigrationInput,
+): Promise<InstanceUris> {
+  const primary = (await recordStore(context, input).read())?.primary;
+  return primary?.parkedTag === heldTag ? urisNow(context.families, primary) : input.source;
 }
