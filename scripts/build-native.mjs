@@ -1,4 +1,4 @@
-// npm run build:native: the native part, from native/ to dist/native/, where
+// npm run build:native: the native addon, from native/ to dist/native/, where
 // storage/bulk/native-addon.ts finds it. With `--if-possible` the package is made without it where
 // it cannot be built.
 import { copyFileSync, mkdirSync } from 'node:fs';
@@ -20,12 +20,12 @@ function goWithout(reason) {
 
 await launch(async () => {
   if (!isPossible()) {
-    return goWithout('The native part needs Linux with glibc, and cargo (rustup.rs) to build it.');
+    return goWithout('The native addon needs Linux with glibc, and cargo (rustup.rs) to build it.');
   }
   const manifest = join(root, 'native', 'Cargo.toml');
   const build = ['build', '--release', '--locked', '--manifest-path', manifest];
-  const code = await part('build (native part)', () => run('cargo', build));
-  if (code !== 0) return goWithout('The native part could not be built: see above.');
+  const code = await part('build (native addon)', () => run('cargo', build));
+  if (code !== 0) return goWithout('The native addon could not be built: see above.');
   const target = join(root, 'dist', 'native');
   mkdirSync(target, { recursive: true });
   const built = join(root, 'native', 'target', 'release');

@@ -1,4 +1,4 @@
-// npm run test:nodes [-- 22 24 …]: the native parts, and the quickstart, on the newest release of
+// npm run test:nodes [-- 22 24 …]: the native modules, and the quickstart, on the newest release of
 // each supported Node besides the one that runs this. Their programs come from the npm registry.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Every native part of the product, on the Node that runs this: `scripts/node-versions.mjs` runs it
- * on each version that is supported.
+ * Every native module of the product, on the Node that runs this: `scripts/node-versions.mjs` runs
+ * it on each version that is supported.
  */
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,5 +1,5 @@
 /**
- * Two logs are compared ahead by the native part, and the rest by TypeScript: together they say
+ * Two logs are compared ahead by the native addon, and the rest by TypeScript: together they say
  * what TypeScript alone says, whatever the logs are.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

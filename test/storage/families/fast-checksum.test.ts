@@ -29,7 +29,7 @@ async function usesOurs(args: readonly string[], native: string): Promise<boolea
   return Buffer.concat(said).includes(`-rocksdb-checksum.so [0]: normal symbol \`${symbol}`);
 }
 
-describe.skipIf(nativePart === null)("RocksDB's checksums by the native part", () => {
+describe.skipIf(nativePart === null)("RocksDB's checksums by the native addon", () => {
   test('continue a CRC-32C at any byte', () => {
     const library = koffi.load(nativeFile('-rocksdb-checksum.so'));
     const extend = library.func(symbol, 'uint32_t', ['uint32_t', 'void *', 'size_t']);

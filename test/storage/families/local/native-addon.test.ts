@@ -1,5 +1,5 @@
 /**
- * The native part gives what the TypeScript beside each call gives, errors and all, whatever the
+ * The native addon gives what the TypeScript beside each call gives, errors and all, whatever the
  * bytes are.
  */
 import { randomBytes } from 'node:crypto';
@@ -101,7 +101,7 @@ function damaged(bytes: Buffer, [at, value, width]: Damage): Buffer {
   return copy;
 }
 
-describe.skipIf(nativePart === null)(`the native part (missing: ${nativePartMissing})`, () => {
+describe.skipIf(nativePart === null)(`the native addon (missing: ${nativePartMissing})`, () => {
   const part = nativePart;
 
   test('reads records as TypeScript does', async () => {
