@@ -1,9 +1,10 @@
 /** `quorumshift copy`: offline, on this machine, without Temporal. */
 import { instanceText } from '../../core/text/instance-text.ts';
 import { copyOffline } from '../../storage/binding/offline/offline-copy.ts';
+import { loadFamilies } from '../../storage/families/registry.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
-import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
+import type { FamilyOptions } from '../options/family-options.ts';
 import {
   areWhole,
   instanceUris,
@@ -26,7 +27,7 @@ export async function copyCommand(
   options: CopyOptions,
 ): Promise<void> {
   setUpForBulk();
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const urisOf = (side: 'source' | 'target', short: string | undefined) =>
     instanceUris(families, short, { ...sideOptions(options, side), side });
   // A source that is fully named by its separate URIs takes no argument.

@@ -1,8 +1,9 @@
 /** `quorumshift discard`: removes fences that no record on this machine needs any more. */
 
 import { discardFences } from '../../storage/binding/fences/discard-fence.ts';
+import { loadFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
-import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
+import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
@@ -12,7 +13,7 @@ interface DiscardOptions extends InstanceOptions, FamilyOptions {
 }
 
 export async function discard(short: string | undefined, options: DiscardOptions): Promise<void> {
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const { stateDir } = options;
   const removed = await discardFences({ families, files: nodeFileLayer, stateDir, uris });

@@ -9,12 +9,12 @@ import { fail, messageOf } from '../../core/errors.ts';
 import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
 import type { Family, InstanceUris } from '../../storage/contracts.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import { defaultFamilies, loadFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { isInMemory } from '../../storage/os/memory-file-systems.ts';
 import { familyCheck, type CheckGroup } from '../../storage/testing/family-check.ts';
-import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
+import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris } from '../options/instance-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
@@ -35,7 +35,7 @@ const mostFailures = 3;
 
 export async function list(options: Options): Promise<void> {
   const builtIn = defaultFamilies().families;
-  const families = (await familiesOf(options)).families.map((family) => {
+  const families = (await loadFamilies(options.familyModule)).families.map((family) => {
     const { name, schemes, formatVersion } = family;
     return { name, schemes, formatVersion, builtIn: builtIn.includes(family) };
   });
@@ -53,7 +53,7 @@ export async function list(options: Options): Promise<void> {
 }
 
 export async function check(uri: string, options: Options): Promise<void> {
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, uri);
   const family = families.familyOf(uris);
   const directory = await scratchParent(family, uris);

@@ -12,10 +12,11 @@ import {
   type EntryBatch,
 } from '../../storage/entry-batch.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
+import { loadFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
-import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
+import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { toJson, type OutputFormat } from '../text/output.ts';
 
@@ -32,7 +33,7 @@ const typeNames = new Map<number, string>(
 );
 
 export async function inspect(short: string | undefined, options: InspectOptions): Promise<void> {
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files: nodeFileLayer });
   try {

@@ -6,6 +6,7 @@ import { instanceAccess, isPublic } from '../../storage/binding/locations/instan
 import { importOffline } from '../../storage/binding/offline/offline-import.ts';
 import type { Instance, InstanceUris, StagingInstance } from '../../storage/contracts.ts';
 import type { JudgedOptions } from '../../storage/equivalence/compare.ts';
+import { loadFamilies } from '../../storage/families/registry.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts';
@@ -14,7 +15,7 @@ import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { setUpForBulk } from '../bulk-settings.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
-import { familiesOf, type FamilyOptions } from '../options/family-options.ts';
+import type { FamilyOptions } from '../options/family-options.ts';
 import { imageBytes, imageSink, isStandardOutput } from '../options/image-option.ts';
 import {
   areWhole,
@@ -40,7 +41,7 @@ export async function exportCommand(
   options: ImageOptions,
 ): Promise<void> {
   setUpForBulk();
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files, readsAll: true });
   try {
@@ -83,7 +84,7 @@ export async function importCommand(
   options: Omit<ImageOptions, 'image'> & { readonly image?: string; readonly discard?: boolean },
 ): Promise<void> {
   setUpForBulk();
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const target = await offlineTarget(uris, options, families);
   if (options.discard === true) return discardUnfinished(target, { ...options, what: 'import' });
@@ -153,7 +154,7 @@ export async function verifyCommand(
   options: VerifyOptions,
 ): Promise<void> {
   setUpForBulk();
-  const families = await familiesOf(options);
+  const families = await loadFamilies(options.familyModule);
   if (options.proof !== undefined) {
     const isAlone = first === undefined && options.image === undefined && !areWhole(options);
     const { verifyProof } = await import('./verify-proof.ts');

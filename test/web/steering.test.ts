@@ -130,7 +130,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     test('is rolled back, with the reason in the audit log; who may not sees why', async () => {
       await fleet.startCluster('orders');
       const viewer = await open('/clusters/orders', 'view');
-      await viewer.getByText('Your role is view.').waitFor();
+      await viewer.getByText('Your role is view, which does not allow').waitFor();
       const button = viewer.getByRole('button', { name: 'Roll back', exact: true });
       await button.waitFor();
       expect(await button.isDisabled()).toBe(true);

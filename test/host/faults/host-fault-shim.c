@@ -91,7 +91,7 @@ static int open_any(int directory, const char *path, int flags, mode_t mode) {
   return (int)syscall(SYS_openat, directory, path, flags, mode);
 }
 
-#include "../engine-faults/open-calls.h"
+#include "../../storage/engines/open-calls.h"
 
 int mkdir(const char *path, mode_t mode) {
   if (fails("write", path)) return -1;
