@@ -112,7 +112,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     const refused = await as('operate', 'fleet', 'plan', 'f', ...policy, ...differing);
     expect(refused.code).toBe(2);
     expect(refused.stderr).toContain('error [rollout.invalid]');
-    expect(refused.stderr).toMatch(/they differ in b;/);
+    expect(refused.stderr).toMatch(/current inventory in b;/);
     // Of what does not differ it is no matter.
     const plan = await json('operate', 'fleet', 'plan', 'f', ...policy, '--clusters', 'a');
     expect(plan).toMatchObject({ clusters: [{ cluster: 'a', members: 3, refusals: [] }] });

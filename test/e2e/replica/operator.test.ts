@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     });
     expect((await plan(other, 'json')).code).toBe(3);
     const refused = (await plan(other, 'text')).stdout.toString();
-    expect(refused).toMatch(/refused target empty: .*\n +what to do: choose an empty place/);
+    expect(refused).toMatch(/refused target empty: .*\n +what to do: choose an empty path/);
     expect(refused).not.toContain('fix this first');
     const separate = await cli([
       ...['plan', replicaText(environment.replica), '--host', environment.host],
