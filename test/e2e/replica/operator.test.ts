@@ -264,7 +264,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     await waiting('approval');
     await environment.temporal.workflow.getHandle(replicaWorkflowId(replica)).terminate();
     const terminated = (await cli(status, env)).stdout.toString();
-    expect(terminated).toMatch(/terminated.*not over its machine still holds/s);
+    expect(terminated).toMatch(/terminated.*not finished its machine still has/s);
     // Nothing of it can be approved, or rolled back, before it is resumed.
     expect(terminated).not.toMatch(/waiting|you may|rollback would/);
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
