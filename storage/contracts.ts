@@ -405,4 +405,14 @@ export interface Family {
    * this is unknown.
    */
   hasWrittenShared?(uris: InstanceUris, context: OpenContext): Promise<boolean>;
+  /**
+   * The file that a Raft program keeps locked with `flock` while it runs on this instance. Absent
+   * if programs take no such lock.
+   */
+  programLock?(uris: InstanceUris): string;
+  /**
+   * Estimates the bytes that the instance would take if it were written anew. Takes no lock, and
+   * may fail if the files change meanwhile. Absent if its files hold little unused space.
+   */
+  compactedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
 }
