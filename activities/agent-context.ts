@@ -1,6 +1,6 @@
 /** The context that an agent's activities share. */
 import { fail } from '../core/errors.ts';
-import { contractVersion } from '../core/ids.ts';
+import { contractVersion, inPlaceContractVersion } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 import type { BindingRecord } from '../schemas/binding-record.ts';
@@ -12,6 +12,7 @@ import type { FamilyRegistry } from '../storage/family-registry.ts';
 import type { FileLayer } from '../storage/files/file-layer.ts';
 import type { StepRequest, Addressee, BindingView, StepProgress } from './contract.ts';
 import type { MemberAdapters } from './members/adapters/member-adapter.ts';
+import { isInPlace, isOnTarget } from '../storage/binding/migration/path-occupant.ts';
 
 export interface AgentContext {
   readonly config: AgentConfig;
@@ -58,7 +59,7 @@ export function checkAddressee(context: AgentContext, request: Addressee): void 
   if (request.computer !== undefined && actual !== undefined && request.computer !== actual) {
     throw fail('agent.other-computer', { wanted: request.computer, actual });
   }
-  if (request.contractVersion !== contractVersion) {
+  if (![contractVersion, inPlaceContractVersion].includes(request.contractVersion)) {
     throw fail('agent.contract-version', {
       supported: contractVersion,
       actual: request.contractVersion,
@@ -90,6 +91,8 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
     primary: { log: record.primary.uris.log, parkedTag: record.primary.parkedTag },
     rollingBack: migration ? migration.rollback !== null : lastEnded?.result === 'rolled-back',
     lastEnded: lastEnded?.id ?? null,
+    ...(migration &&
+      isInPlace(migration) && { inPlace: { isOnTarget: isOnTarget(record, migration) } }),
   };
 }
 

@@ -84,6 +84,8 @@ export interface BindingView {
   /** Log URI of the primary, and the tag that it is parked under. */
   readonly primary: { readonly log: string; readonly parkedTag: string | null };
   readonly rollingBack: boolean;
+  /** Present while a migration in place owns the replica. Its URIs may not tell the sides apart. */
+  readonly inPlace?: { readonly isOnTarget: boolean };
   /** The migration that ended last; absent in older histories. */
   readonly lastEnded?: string | null;
   /**

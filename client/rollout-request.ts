@@ -46,10 +46,15 @@ export interface ClusterRolloutRequest {
 export function clusterRollout(request: ClusterRolloutRequest, identity: string): ClusterRollout {
   const { cluster } = request;
   const policy = rolloutPolicy(request.policy);
-  const targetOf = ({ member, host, target }: RolloutMemberRequest) => {
+  const targetOf = ({ member, host, source, target }: RolloutMemberRequest) => {
     if (target === null) return null;
     if (target !== undefined) return requestedUris(families, target);
-    return memberTarget(families, policy, { cluster, member, host });
+    return memberTarget(families, policy, {
+      cluster,
+      member,
+      host,
+      source: requestedUris(families, source),
+    });
   };
   const parsed = clusterRolloutSchema.safeParse(
     asSent({

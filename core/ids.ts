@@ -111,3 +111,9 @@ export function polledBy(identity: string): string | null {
 
 /** Version of the activities' inputs and outputs that this release speaks. */
 export const contractVersion = 1;
+
+/**
+ * The version in the record and the steps of a migration in place. Agents of earlier releases would
+ * confuse its source and target, and refuse this version. Their storage hosts still read the record.
+ */
+export const inPlaceContractVersion = 2;

@@ -40,6 +40,8 @@ export const migrationPolicySchema = z.strictObject({
   appendP99Ms: z.number().positive().nullable().default(defaults.appendP99Ms),
   /** Delete the source at finalize, instead of moving it aside. */
   deleteSource: z.boolean().default(defaults.deleteSource),
+  /** Rewrite the storage in place and in its own family. The target must be the source. */
+  compact: z.literal(true).exactOptional(),
   /** The throttle for copies and comparisons; none if null. */
   bytesPerSecond: z.number().int().min(1).nullable().default(defaults.bytesPerSecond),
 });
@@ -80,7 +82,16 @@ export const migrationInputSchema = z
   .refine(({ mode, source, target }) => mode !== 'binary' || isSameInstance(source, target), {
     path: ['target'],
     message: 'must be the source: mode "binary" moves no storage',
-  });
+  })
+  .refine(
+    ({ policy, mode, source, target }) =>
+      policy.compact === undefined || (mode !== 'binary' && isSameInstance(source, target)),
+    {
+      path: ['policy', 'compact'],
+      message:
+        'needs a target that is the source: any other migration of storage compacts it anyway',
+    },
+  );
 
 type InstanceUrisInput = z.infer<typeof instanceUrisSchema>;
 

@@ -46,11 +46,13 @@ export const rolloutPolicySchema = z
   .strictObject({
     /** `binary`: hooks replace the program, the storage stays. `staged`: storage, then binary. */
     shape: z.enum(['storage', 'binary', 'staged']).default('storage'),
-    /** Where a member's state goes; {cluster}, {member} and {host} are replaced in each URI. */
+    /** Where a member's state goes; {cluster}, {member}, {host} and {path} are replaced. */
     target: z
       .union([z.string().min(1), instanceUrisSchema])
       .nullable()
       .default(null),
+    /** Rewrite a member that is at its target already. Without a target, that is every member. */
+    compact: z.boolean().exactOptional(),
     /**
      * Members that go first, in this order. Learners always precede voters, and the leader is
      * always last.
@@ -106,7 +108,11 @@ export const rolloutPolicySchema = z
       })
       .prefault({}),
   })
-  .refine(({ shape, target }) => shape === 'binary' || target !== null, {
+  .refine(({ shape, compact }) => shape !== 'binary' || compact !== true, {
+    path: ['compact'],
+    message: 'has no meaning for shape "binary", which moves no storage: remove it',
+  })
+  .refine(({ shape, target, compact }) => shape === 'binary' || target !== null || compact, {
     path: ['target'],
     message:
       'is missing: give the URI of the new storage, such as "rocksdb:///data/{cluster}/{member}"',

@@ -7,6 +7,8 @@ import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
+import { hasCode } from '../../core/errors.ts';
+import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 
 /** How much of a hook's last output a result includes; far below the history's limits. */
 const shownOutputCharacters = 500;
@@ -37,10 +39,29 @@ interface MigrationHook {
 }
 
 /**
- * Returns null if the hook is not configured.
- * @throws `hook.still-running`, `hook.failed`
+ * Returns null if the hook is not configured. A probe also confirms the backend in use (CUT-16).
+ * @throws `hook.still-running`, `hook.failed`, `probe.wrong-backend`, `probe.backend-unused`
  */
 export async function runHookOf(
+  context: AgentContext,
+  asked: MigrationHook,
+): Promise<HookResult | null> {
+  const { hook, side, store, migration, signal } = asked;
+  if (hook !== 'probe' || migration.mode === 'live') return runConfigured(context, asked);
+  const expected = { replica: store.replica, uris: migration[side].uris };
+  const ran = await runConfigured(context, asked).catch(async (error: unknown) => {
+    if (hasCode(error, 'hook.failed')) await refuseOtherBackend(context, expected);
+    throw error;
+  });
+  const hasNode = ran !== null || hooksOf(context, store.replica).start !== 'none';
+  // A storage host keeps the files of a replica that was handed over behind fences.
+  const isHosted = migration.mode === 'binary' && (await store.read())?.primary.parkedTag !== null;
+  if (hasNode && !isHosted) await requireBackend(context, expected, signal);
+  else await refuseOtherBackend(context, expected);
+  return ran;
+}
+
+async function runConfigured(
   context: AgentContext,
   asked: MigrationHook,
 ): Promise<HookResult | null> {
@@ -58,7 +79,7 @@ export async function runHookOf(
     replica: replicaText(store.replica),
     command,
     args,
-    env: hookEnvironment(asked),
+    env: hookEnvironment(context, asked),
     timeoutMs,
     ledgerPath,
     files,
@@ -75,7 +96,10 @@ export function hooksOf(
   return config.replicas[replicaText(replica)]?.hooks ?? config.hooks;
 }
 
-function hookEnvironment({ migration, side, phase, store }: MigrationHook): Record<string, string> {
+function hookEnvironment(
+  { families }: AgentContext,
+  { migration, side, phase, store }: MigrationHook,
+): Record<string, string> {
   const { uris } = migration[side];
   return {
     QUORUMSHIFT_CLUSTER: store.replica.cluster,
@@ -83,6 +107,7 @@ function hookEnvironment({ migration, side, phase, store }: MigrationHook): Reco
     QUORUMSHIFT_MIGRATION: migration.id,
     QUORUMSHIFT_PHASE: phase,
     QUORUMSHIFT_DIRECTION: migration.rollback === null ? 'forward' : 'back',
+    QUORUMSHIFT_FAMILY: families.familyOf(uris).name,
     QUORUMSHIFT_LOG_URI: uris.log,
     QUORUMSHIFT_META_URI: uris.meta,
     QUORUMSHIFT_SNAPSHOT_URI: uris.snapshot,

@@ -2,7 +2,7 @@
  * Checks, during the soak, whether a migrated replica serves. It is not a step, and changes
  * nothing.
  */
-import { fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
@@ -33,8 +33,9 @@ export async function checkSoak(
     await runHookOf(context, { ...probe, store, migration, signal, effect });
     return { failure: await slowness(context, migration) };
   } catch (error) {
-    if (!hasCode(error, 'hook.failed')) throw error;
-    return { failure: error.message };
+    const failures = ['hook.failed', 'probe.wrong-backend', 'probe.backend-unused'] as const;
+    if (!failures.some((code) => hasCode(error, code))) throw error;
+    return { failure: messageOf(error) };
   }
 }
 

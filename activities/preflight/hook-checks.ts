@@ -17,9 +17,15 @@ export const hooksOfMode = {
 
 export async function checkHooks(
   context: AgentContext,
-  { replica, mode }: { readonly replica: ReplicaName; readonly mode: MigrationMode },
+  given: {
+    readonly replica: ReplicaName;
+    readonly mode: MigrationMode;
+    /** The node's configuration stays as it is. */
+    readonly isCompaction?: boolean;
+  },
   check: Check,
 ): Promise<void> {
+  const { replica, mode, isCompaction = false } = given;
   const hooks = hooksOf(context, replica);
   await check('hooks runnable', 'commands that the agent can run', async () => {
     const configured = hooksOfMode[mode].filter((name) => hooks[name] !== 'none');
@@ -27,7 +33,7 @@ export async function checkHooks(
     return configured.length === 0 ? 'none configured' : configured.join(', ');
   });
   const restarts = hooks.stop !== 'none' || hooks.start !== 'none';
-  if (mode !== 'stopped' || !restarts || hooks.repoint !== 'none') return;
+  if (mode !== 'stopped' || isCompaction || !restarts || hooks.repoint !== 'none') return;
   // Only a warning, because a start hook may pass the URIs to the node itself.
   await check('repoint hook', 'a hook that gives the node the URIs of the target', async () => ({
     warning:

@@ -35,6 +35,8 @@ import { checkReplacement } from './replacement-checks.ts';
 import { checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
+import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
+import { checkInPlace, compactedBytes, reportCompaction } from './in-place-checks.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -46,7 +48,8 @@ export async function preflight(
   const mode = await modeOf(context, input);
   const nothing = { entries: '0', bytes: 0, mode };
   const { findings, check } = gatherFindings();
-  await checkHooks(context, { replica: input.replica, mode }, check);
+  const isCompaction = input.policy.compact === true;
+  await checkHooks(context, { replica: input.replica, mode, isCompaction }, check);
   if (!(await checkFamilies(context, { input, mode }, check))) return { findings, ...nothing };
   if (mode === 'binary') {
     const size = await checkReplacement(context, request, check);
@@ -63,14 +66,19 @@ export async function preflight(
   if (!durable) return { findings, ...nothing };
   if (!(await checkPrimary(context, request, check))) return { findings, ...nothing };
   for (const uris of [input.source, input.target]) await checkSpelling(context, uris, check);
-  const sources = ownPaths(families, input.source);
-  const targets = ownPaths(families, input.target);
+  const shared = sharedPaths(families, input);
+  if (shared !== null && !(await checkInPlace(context, { input, mode, shared }, check))) {
+    return { findings, ...nothing };
+  }
+  const sources = shared?.paths ?? ownPaths(families, input.source);
+  const targets = shared === null ? ownPaths(families, input.target) : [];
   const stored = mode === 'live' ? ownPaths(families, await servedSource(context, input)) : sources;
   await check('places separate', 'none inside another, no links, no mount points', async () => {
-    for (const path of [...sources, ...targets]) await requireNoLink(files, path);
+    const named = [input.source, input.target].flatMap((uris) => ownPaths(families, uris));
+    for (const path of named) await requireNoLink(files, path);
     await requireSeparate(files, [...sources, ...targets]);
     for (const path of stored) await requireFenceable(files, path);
-    await requireNoMountPoints([...sources, ...targets]);
+    await requireNoMountPoints(named);
     return `${sources.length + targets.length} places`;
   });
   await check('atomic exchange', 'renameat2 RENAME_EXCHANGE works', async () => {
@@ -82,8 +90,9 @@ export async function preflight(
   });
   await check('target empty', 'an empty or missing directory', async () => {
     const family = families.familyOf(input.target);
-    const found =
-      family.targetProblem?.(input.target) ?? (await family.occupied(input.target, { files }));
+    const problem = family.targetProblem?.(input.target) ?? null;
+    if (problem === null && shared !== null) return 'it is staged in a new directory';
+    const found = problem ?? (await family.occupied(input.target, { files }));
     if (found !== null) throw new Error(found);
     await requireOwnFences(context, input, targets);
     return 'empty';
@@ -126,7 +135,9 @@ export async function preflight(
       return `${holders.length} files are open now (the stop hook must close them)`;
     },
   );
-  return { findings, mode, ...(await checkSource(context, input, check)) };
+  const size = await checkSource(context, input, check);
+  if (isCompaction) await reportCompaction(context, { input, bytes: size.bytes }, check);
+  return { findings, mode, ...size };
 }
 
 /**
@@ -190,7 +201,7 @@ async function checkSource(
     );
     // A state that a node would refuse may not be readable.
     const bytes = isSound
-      ? await stateBytes(instance)
+      ? ((await compactedBytes(context, input)) ?? (await stateBytes(instance)))
       : await fileBytes(files, ownPaths(families, input.source));
     await checkSpace(context, { input, bytes, check });
     return { entries, bytes };
@@ -206,7 +217,9 @@ async function checkRunning(
   check: Check,
 ): Promise<{ entries: string; bytes: number }> {
   const { files, families } = context;
-  const bytes = await fileBytes(files, ownPaths(families, input.source));
+  const bytes =
+    (await compactedBytes(context, input)) ??
+    (await fileBytes(files, ownPaths(families, input.source)));
   await checkSpace(context, { input, bytes, check });
   return { entries: String(await runningEntries(context, input.source)), bytes };
 }

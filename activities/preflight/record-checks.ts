@@ -36,6 +36,7 @@ export async function checkPrimary(
   if (record !== null && record.migration !== null) return true;
   const uris = record?.primary.uris ?? source;
   const isThere =
+    input.policy.compact !== true &&
     (await isSameInstance(context, uris, target)) &&
     (await families
       .familyOf(target)

@@ -4,6 +4,7 @@
  */
 import { assert, hasCode } from '../../core/errors.ts';
 import { mayBegin, nextPhase, phases, type StepPhase } from '../../core/phases.ts';
+import type { MigrationState } from '../../schemas/binding-record.ts';
 import { parkedUris } from '../../storage/binding/fences/parking.ts';
 import { removeMarkers } from '../../storage/binding/locations/location-marker.ts';
 import {
@@ -30,6 +31,8 @@ import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
+import { familiesBetween } from '../../storage/binding/fences/in-place.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export type { Step, StepBody } from './step.ts';
 
@@ -38,14 +41,15 @@ export type { Step, StepBody } from './step.ts';
  *   body throws: the attempt may then be repeated
  */
 export async function runStep(
-  context: AgentContext,
+  agent: AgentContext,
   call: { phase: StepPhase; request: StepRequest; attempt: Attempt; body: StepBody },
 ): Promise<StepAnswer> {
   const { phase, request, attempt, body } = call;
-  checkAddressee(context, request);
-  const store = recordStore(context, request);
+  checkAddressee(agent, request);
+  const store = recordStore(agent, request);
   const record = await store.read();
-  requireFamilies(context.families, record);
+  requireFamilies(agent.families, record);
+  const context = contextOf(agent, record?.migration ?? null);
   const standing = phase === 'finalize' ? record?.migration : null;
   if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
     await requireFinalizable(context, standing);
@@ -69,6 +73,13 @@ export async function runStep(
     throw error;
   });
   return answer(store, request, await guard.finish(ending));
+}
+
+/** In place, the directory that is fenced may enclose those of one side (CUT-15). */
+function contextOf(agent: AgentContext, migration: MigrationState | null): AgentContext {
+  if (migration === null || !isInPlace(migration)) return agent;
+  const sides = { source: migration.source.uris, target: migration.target.uris };
+  return { ...agent, families: familiesBetween(agent.families, sides) };
 }
 
 /** Runs `body` if the disks that it needs are there (CUT-13), and the record fits them. */

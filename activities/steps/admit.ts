@@ -1,13 +1,13 @@
 /** Admits the published target to its paths. From then on, a process may open it (CUT-7). */
-import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
-import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
 import { unfenceInstance } from './fence.ts';
+import { innerPaths } from '../../storage/binding/fences/in-place.ts';
+import { isAtPath } from '../../storage/binding/migration/path-occupant.ts';
 
 export const admit: StepBody = async (step) => {
   const { target, targetTag } = step.guard.migration;
@@ -41,11 +41,13 @@ async function giveTarget({ context, guard }: Step): Promise<void> {
 async function stampTarget(step: Step): Promise<void> {
   const { files, families } = step.context;
   const { record, migration } = step.guard;
-  const [path] = ownPaths(families, migration.target.uris);
+  const { target, targetTag } = migration;
+  const [path] = ownPaths(families, target.uris);
   if (path === undefined) return;
   await step.guard.effect(async () => {
-    const isAdmitted = (await lookAt(files, path)).kind === 'directory';
-    const directory = isAdmitted ? path : parkedName(path, migration.targetTag);
+    const isAdmitted = await isAtPath({ files, families, migration }, path, targetTag);
+    const now = isAdmitted ? target.uris : parkedUris(families, target.uris, targetTag);
+    const [directory = path] = innerPaths(families, now);
     const { replica, generation } = record;
     await writeStamp(files, directory, { replica, generation });
   });

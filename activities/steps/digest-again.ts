@@ -10,10 +10,11 @@ import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
 import { readAll } from './checks/read-copy.ts';
+import { recordedCopy } from './checks/copy-findings.ts';
 
 export const digestAgain: StepBody = async (step) => {
   const { migration } = step.guard;
-  const read = await readAll(step, { uris: migration.source.uris, tag: migration.sourceTag });
+  const read = await readAll(step, recordedCopy(migration, 'source'));
   const digest = 'digest' in read ? read.digest.root : null;
   if ('digest' in read && migration.proof && isProven(read.digest, migration)) {
     return { outcome: 'done', info: { digest: migration.proof.digest } };

@@ -31,12 +31,13 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { inspect, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { rollbackFence } from './rollback-fence.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 /** Fences the source and reserves the target's paths. */
 export const fence: StepBody = async (step) => {
   const { source, sourceTag, target, targetTag } = step.guard.migration;
   await fenceInstance(step, source.uris, sourceTag);
-  await reserveInstance(step, target.uris, targetTag);
+  if (!isInPlace(step.guard.migration)) await reserveInstance(step, target.uris, targetTag);
   return {
     outcome: 'done',
     info: { parkedUnder: sourceTag },
@@ -84,12 +85,23 @@ function isOfEnded(present: Fence, owner: FenceOwner): boolean {
   return present.replica === owner.replica && present.migration !== owner.migration;
 }
 
-/** Points the fences at an instance's paths to its parked directories of this tag. Idempotent. */
+/**
+ * Points the fences at an instance's paths to its parked directories of this tag. Idempotent. In
+ * place they only have to be there, and continue to name the copy that they have replaced.
+ */
 export async function pointFences(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   for (const path of ownPaths(step.context.families, uris)) {
     const place = { path, parked: parkedName(path, tag) };
-    await step.guard.effect(() => pointFence(step, place));
+    await step.guard.effect(() =>
+      isInPlace(step.guard.migration) ? requireFence(step, path) : pointFence(step, place),
+    );
   }
+}
+
+/** @throws `fence.unexpected` */
+async function requireFence({ context }: Step, path: string): Promise<void> {
+  const found = await lookAt(context.files, path);
+  if (found.kind !== 'fence') throw fail('fence.unexpected', { path, actual: describe(found) });
 }
 
 /** @throws `fence.unexpected` if no fence is there, because an instance must never be replaced */
@@ -100,8 +112,7 @@ async function pointFence(
 ): Promise<void> {
   const { files } = step.context;
   const { path, parked } = place;
-  const found = await lookAt(files, path);
-  if (found.kind !== 'fence') throw fail('fence.unexpected', { path, actual: describe(found) });
+  await requireFence(step, path);
   await writeFence(files, path, { ...ownerOf(step.guard.migration), parked, holds });
 }
 
@@ -124,8 +135,19 @@ export async function unfenceInstance(step: Step, uris: InstanceUris, tag: strin
   const { files } = step.context;
   for (const path of await fencedLast(step, uris)) {
     const place = { path, parked: parkedName(path, tag) };
-    await step.guard.effect(() => unfenceOne(files, place));
+    await step.guard.effect(async () => {
+      await takeOverFence(step, place, 'directory');
+      await unfenceOne(files, place);
+    });
   }
+}
+
+/** In place, the fence may still name the other copy. */
+async function takeOverFence(step: Step, place: FencedPath, holds: Fence['holds']): Promise<void> {
+  const { migration } = step.guard;
+  const present = isInPlace(migration) ? await readFence(step.context.files, place.path) : null;
+  if (present?.migration !== migration.id || present.parked === place.parked) return;
+  await pointFence(step, place, holds);
 }
 
 /** If somebody has deleted a fence, the others keep the node out until that path is filled. */
@@ -155,6 +177,8 @@ export async function restoreInstance(
     const place = { path, parked: parkedName(path, instance.tag) };
     await step.guard.effect(async () => {
       await removeDraft(files, place.parked);
+      const isParked = (await lookAt(files, place.parked)).kind === 'directory';
+      await takeOverFence(step, place, isParked ? 'directory' : 'nothing');
       const untouched = !instance.wasFenced && (await isUntouched(files, place));
       if (!untouched) await unfenceOne(files, place);
       else if ((await files.stat(place.parked)) !== null) await removeFence(files, place.parked);

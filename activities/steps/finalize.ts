@@ -4,7 +4,7 @@
  * at its paths stay, so that nothing starts empty there.
  */
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
-import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
+import { movedUris, ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import {
   moveToTrash,
   parkedName,
@@ -31,7 +31,7 @@ export const finalize: StepBody = async (step) => {
   const { families } = step.context;
   const kept = await whySourceIsKept(step, [
     parkedUris(families, source.uris, tag),
-    families.familyOf(source.uris).relocate(source.uris, (path) => retiredName(path, id)),
+    movedUris(families, source.uris, (path) => retiredName(path, id)),
   ]);
   const deleteSource = input.policy.deleteSource && kept === null;
   const retired: string[] = [];

@@ -22,6 +22,7 @@ import { copyOf, locationDoubt } from './checks/copy-findings.ts';
 import { readAll } from './checks/read-copy.ts';
 import { discardPlace, discardStaging, withdraw } from './discard.ts';
 import { pointBack } from './fence.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 /** In such a rollback the record's source is the migration's target, on which the replica ran. */
 export const forwardDigest: StepBody = async (step) => {
@@ -67,7 +68,7 @@ export const forwardRestore: StepBody = async (step) => {
 async function discardCopy(step: Step): Promise<void> {
   const { migration } = step.guard;
   const kept = sourceAside(migration);
-  await pointBack(step, kept.uris, kept.tag);
+  if (!isInPlace(migration)) await pointBack(step, kept.uris, kept.tag);
   // The copy has removed the source's data at shared locations. Before the copy, that data is the
   // source's.
   const copied = sinceFenced(migration).some(({ did }) => did === 'copy');

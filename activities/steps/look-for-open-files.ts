@@ -4,11 +4,13 @@
  */
 import type { Side } from '../../core/migration/losses.ts';
 import { describeHolders } from '../../storage/binding/fences/open-files.ts';
-import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf } from './checks/copy-findings.ts';
+import { lockingProcess } from '../../storage/binding/fences/program-lock.ts';
+import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 
 /** In characters. A result is one line for people to read, and stays in the workflow's history. */
 const longestText = 2000;
@@ -25,6 +27,21 @@ async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
   });
   const { mayNotLook } = step.context.config;
   const holders = await step.context.findHolders(paths, { mayNotLook });
-  const outcome = holders.length === 0 ? 'done' : 'held';
-  return { outcome, info: { holders: describeHolders(holders).slice(0, longestText), mayNotLook } };
+  const found = holders.length > 0 ? describeHolders(holders) : await describeLocks(step, at);
+  const outcome = found === '' ? 'done' : 'held';
+  return { outcome, info: { holders: found.slice(0, longestText), mayNotLook } };
+}
+
+/** A program's lock shows even if the agent passes over processes that it cannot inspect. */
+async function describeLocks({ context, guard }: Step, at: readonly Side[]): Promise<string> {
+  const { files, families } = context;
+  const found: string[] = [];
+  for (const side of at) {
+    const { uris, tag } = copyOf(guard.migration, side);
+    const file = families.familyOf(uris).programLock?.(parkedUris(families, uris, tag));
+    const holder =
+      file === undefined ? null : await unlessFailing(() => lockingProcess(files, file));
+    if (holder !== null) found.push(`${holder}: lock on ${file}`);
+  }
+  return found.join('; ');
 }

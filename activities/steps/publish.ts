@@ -1,8 +1,9 @@
 /** Makes the staged target an instance, under its parked name, in one atomic step (BOOT-4). */
 import { hasCode } from '../../core/errors.ts';
-import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
+import { parkedUris } from '../../storage/binding/fences/parking.ts';
 import { requireWhole } from '../../storage/image/copy-state.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
+import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 
 export const publish: StepBody = async (step) => {
   const { files, families } = step.context;
@@ -28,7 +29,7 @@ async function isPublished(step: Step, uris: Parameters<typeof parkedUris>[1]): 
     await (await families.open(uris, 'read-only', { files })).close();
     // The attempt that published it may have been killed before the removal of the marker was
     // durable.
-    for (const path of ownPaths(families, uris)) await files.syncDirectory(path);
+    for (const path of innerPaths(families, uris)) await files.syncDirectory(path);
     return true;
   } catch (error) {
     if (hasCode(error, 'instance.staging')) return false;

@@ -17,8 +17,9 @@ import { hookStep } from '../hooks/hook-step.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
-import { expectedOutline } from './checks/copy-findings.ts';
+import { expectedOutline, recordedCopy } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
+import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occupant.ts';
 
 /** @param to as the record names the sides */
 export function repoint(to: Side): StepBody {
@@ -37,14 +38,17 @@ export function repoint(to: Side): StepBody {
 async function isOpen({ context, guard: { migration } }: Step, side: Side): Promise<boolean> {
   if (resultsOf(migration, 'fence').length === 0) return false;
   for (const path of ownPaths(context.families, migration[side].uris)) {
-    if ((await unlessFailing(() => lookAt(context.files, path)))?.kind === 'directory') return true;
+    if ((await unlessFailing(() => lookAt(context.files, path)))?.kind !== 'directory') continue;
+    if (!isInPlace(migration)) return true;
+    const occupant = await occupantOf({ ...context, migration }, path);
+    if (occupant === side || occupant === 'stranger') return true;
   }
   return false;
 }
 
 async function writtenSince(step: Step, side: Side): Promise<string | null> {
   const { migration } = step.guard;
-  const copy = { uris: migration[side].uris, tag: migration[`${side}Tag`] };
+  const copy = recordedCopy(migration, side);
   const reading = await readOutline(step.context, copy);
   const expected = await expectedOutline(
     inspect(step),

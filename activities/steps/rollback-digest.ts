@@ -5,7 +5,7 @@
  */
 import { lossNames, type Side } from '../../core/migration/losses.ts';
 import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
-import { isSame, urisNow } from '../../storage/binding/fences/parking.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../storage/binding/migration/state-outline.ts';
@@ -16,6 +16,7 @@ import { mayHaveRun } from './checks/copy-back-checks.ts';
 import { examineBoth, type Examined } from './checks/examine-copies.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
+import { isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
 
 const notFenced: StepEnding = {
   outcome: 'stale',
@@ -48,7 +49,7 @@ export const rollbackDigest: StepBody = async (step) => {
 };
 
 async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
-  if (isSame(record.primary, migration.target)) {
+  if (isOnTarget(record, migration)) {
     // The stamp reveals an admission that a restored record does not contain.
     const uris = urisNow(context.families, migration.target);
     const stamp = await stampOf({ ...context, uris }).catch(() => null);

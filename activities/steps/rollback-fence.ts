@@ -9,7 +9,7 @@ import { replicaText } from '../../core/ids.ts';
 import { sides, type Side } from '../../core/migration/losses.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
-import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import {
   fencePath,
   parkedName,
@@ -28,6 +28,11 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { inspect, markSide, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf, locationDoubt } from './checks/copy-findings.ts';
+import {
+  isInPlace,
+  isOnTarget,
+  occupantOf,
+} from '../../storage/binding/migration/path-occupant.ts';
 
 export const rollbackFence: StepBody = async (step) => {
   const aside: LeftAside[] = [];
@@ -50,7 +55,7 @@ export const rollbackFence: StepBody = async (step) => {
       const target = { ...migration.target, parkedTag: targetTag };
       return {
         ...record,
-        primary: isSame(record.primary, target) ? target : source,
+        primary: isOnTarget(record, migration) ? target : source,
         migration: { ...migration, source, target, leftAside: [...migration.leftAside, ...aside] },
       };
     },
@@ -67,7 +72,8 @@ export async function areBothFenced(step: Step): Promise<boolean> {
     const { uris, tag } = copyOf(migration, side);
     for (const path of ownPaths(families, uris)) {
       const fence = await unlessFailing(() => readFence(files, path));
-      if (fence?.parked !== parkedName(path, tag)) return false;
+      const isShared = isInPlace(migration) && fence?.migration === migration.id;
+      if (!isShared && fence?.parked !== parkedName(path, tag)) return false;
     }
   }
   return true;
@@ -80,8 +86,11 @@ export function hasFailedOnTarget(migration: MigrationState): boolean {
 
 /** An unrecognised location may be written to only if the operator confirms (CUT-13). */
 async function mayWriteAt(step: Step, side: Side): Promise<boolean> {
+  const { migration } = step.guard;
   const isThere = (await locationDoubt(inspect(step), side)) === null;
-  return isThere || hasDecidedOn(step.guard.migration, side);
+  return (
+    isThere || (isInPlace(migration) ? sides : [side]).some((it) => hasDecidedOn(migration, it))
+  );
 }
 
 /**
@@ -105,12 +114,24 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
     const found = parkedName(path, foundTag);
     await step.guard.effect(async () => {
       await makeFor(files, dirname(path), access);
+      if (isInPlace(migration) && !(await isToFence(step, side, path))) return;
       await standFence(files, { place, owner, aside: isAdmitted ? place.parked : found });
       isAside ||= (await lookAt(files, found)).kind === 'directory';
     });
   }
   const why = `directories that were found at the paths of the parked ${side}`;
   return isAside ? [{ kind: 'instance', uris, tag: foundTag, why }] : [];
+}
+
+/**
+ * In place, each path is fenced once: for the side whose directory is there, or else for the
+ * primary. A rollback fences in the forward direction, so the record's names for the sides apply.
+ */
+async function isToFence(step: Step, side: Side, path: string): Promise<boolean> {
+  const { record, migration } = step.guard;
+  const primary = isOnTarget(record, migration) ? 'target' : 'source';
+  const occupant = await occupantOf(inspect(step), path);
+  return side === (occupant === null || occupant === 'stranger' ? primary : occupant);
 }
 
 async function standFence(

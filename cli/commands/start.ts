@@ -28,6 +28,7 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
   readonly finalize: 'manual' | 'auto';
   readonly mode?: 'live' | 'stopped';
   readonly binary?: boolean;
+  readonly compact?: boolean;
   readonly stateDir: string;
   readonly probeEvery: number;
   readonly probeFailures: number;
@@ -77,6 +78,7 @@ export async function migrationInput(
       proofMaxAgeSeconds: options.proofMaxAge ?? null,
       validateEverySeconds: options.validateEvery === 0 ? null : options.validateEvery,
       deleteSource: options.deleteSource ?? migrationDefaults.deleteSource,
+      ...(options.compact === true && { compact: true }),
       bytesPerSecond: options.throttle ?? null,
     },
     mode: options.binary === true ? 'binary' : (options.mode ?? null),
@@ -91,10 +93,17 @@ interface Sides {
 }
 
 async function sidesOf(replica: ReplicaName, options: StartOptions): Promise<Sides> {
+  const hasTarget =
+    options.target !== undefined || Object.keys(sideOptions(options, 'target')).length > 0;
   if (options.binary !== true) {
-    return { source: sideOf(options, 'source'), target: sideOf(options, 'target') };
+    const source = sideOf(options, 'source');
+    const isOwnTarget = options.compact === true && !hasTarget;
+    return { source, target: isOwnTarget ? source : sideOf(options, 'target') };
   }
-  if (options.target !== undefined || Object.keys(sideOptions(options, 'target')).length > 0) {
+  if (options.compact === true) {
+    throw fail('usage.invalid', { reason: '--binary moves no storage: it takes no --compact' });
+  }
+  if (hasTarget) {
     throw fail('usage.invalid', { reason: '--binary moves no storage: it takes no target' });
   }
   if (options.mode !== undefined) {

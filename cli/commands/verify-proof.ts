@@ -11,6 +11,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { withProgress } from '../text/progress.ts';
+import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 
 /** The text for a side that cannot be read. */
 type SideVerdict = ProofVerdict | 'deleted';
@@ -34,6 +35,11 @@ export async function verifyProof(
 ): Promise<void> {
   const proof = await readProof(files, file);
   if (proof === null) throw fail('usage.invalid', { reason: `there is no file ${file}` });
+  if (sharedPaths(families, { source: proof.source.uris, target: proof.target.uris }) !== null) {
+    throw fail('usage.invalid', {
+      reason: `${file} is the proof of a migration in place, so its URIs do not tell the two copies apart; compare the digest that "quorumshift inspect <uri>" prints with ${proof.source.digest}`,
+    });
+  }
   const source = await verdictOn(families, proof, proof.source.uris);
   const target = await verdictOn(families, proof, proof.target.uris);
   const { digest } = proof.source;

@@ -50,6 +50,7 @@ export function addStartOptions(command: Command): Command {
       ).choices(['live', 'stopped']),
     )
     .option('--binary', 'upgrade the program with the "replace" hook, and move no storage')
+    .option('--compact', 'rewrite the source in place, to free its unused space; needs no target')
     .addOption(stateDirOption())
     .option(
       '--probe-every <seconds>',

@@ -123,6 +123,9 @@ function memberPlanLines(
   const passed = `${findings.length - failed.length} of ${findings.length} checks passed`;
   return [
     `${pc.bold(member)} on ${host}: ${problem === null ? `${passed}; ${how}` : pc.red(problem)}`,
+    ...findings
+      .filter(({ check }) => check === 'compaction')
+      .map(({ measured }) => `  ${measured}`),
     ...failed.flatMap(({ check, measured, limit, remedy }) => [
       `  ${pc.red('refused')} ${check}: ${measured} (needs: ${limit})`,
       `          what to do: ${remedy}`,

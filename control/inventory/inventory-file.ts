@@ -149,9 +149,9 @@ function targetFault(families: FamilyRegistry, { shape, target }: RolloutPolicy)
     return 'has no meaning for shape "binary", which moves no storage: remove it';
   const unknown = unknownPlaceholder(target);
   if (unknown !== null) {
-    return `has the unknown placeholder "${unknown}": use {cluster}, {member} or {host}`;
+    return `has the unknown placeholder "${unknown}": use {cluster}, {member}, {host} or {path}`;
   }
-  const names = { cluster: 'c', member: 'm', host: 'h' };
+  const names = { cluster: 'c', member: 'm', host: 'h', path: '/p' };
   return faultOf(() => expandTemplate(families, target, names));
 }
 

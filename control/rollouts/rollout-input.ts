@@ -15,6 +15,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { DeclaredCluster, DeclaredInventory } from '../inventory/inventory-file.ts';
 import { MachinePlaces } from '../inventory/overlapping-paths.ts';
 import { expandTemplate, unknownPlaceholder, type TemplateNames } from './target-template.ts';
+import { directoryOf, sharedPaths } from '../../storage/binding/fences/in-place.ts';
 
 /** Selects clusters of an inventory; by default all of them. */
 export interface Selection {
@@ -105,7 +106,10 @@ export function clusterRollouts(
       // rollout.
       if (uris === null || isDeepStrictEqual(uris, source)) continue;
       const owner = `the target of ${cluster.cluster}/${member}`;
-      const taken = places.take({ host, uris, owner });
+      // In place, the target may overlap the member's own source.
+      const isInPlace = sharedPaths(families, { source, target: uris }) !== null;
+      const as = isInPlace ? `the source of ${cluster.cluster}/${member}` : owner;
+      const taken = places.take({ host, uris, owner: as });
       if (taken !== null) {
         throw invalid(cluster, `on machine "${host}", ${owner} is ${taken.owner}: ${taken.place}`);
       }
@@ -140,7 +144,7 @@ function membersOf(
   policy: RolloutPolicy,
 ): RolloutMember[] {
   return members.map(({ member, host, agentId, raftId, source }) => {
-    const target = memberTarget(families, policy, { cluster, member, host });
+    const target = memberTarget(families, policy, { cluster, member, host, source });
     return { member, host, agentId, raftId, source, target };
   });
 }
@@ -151,21 +155,30 @@ function membersOf(
  */
 export function memberTarget(
   families: FamilyRegistry,
-  { shape, target }: RolloutPolicy,
-  names: TemplateNames,
+  { shape, target, compact }: RolloutPolicy,
+  { source, ...names }: TemplateNames & { readonly source?: InstanceUris },
 ): InstanceUris | null {
-  if (shape === 'binary' || target === null) return null;
+  if (shape === 'binary') return null;
+  if (target === null) return compact === true ? (source ?? null) : null;
   const unknown = unknownPlaceholder(target);
   const subject = `${names.cluster}/${names.member}`;
   if (unknown !== null) {
     throw fail('rollout.invalid', { subject, reason: `its target has "${unknown}"` });
   }
   try {
-    return expandTemplate(families, target, names);
+    const path = source && directoryOf(families, source);
+    const uris = expandTemplate(families, target, { ...names, ...(path && { path }) });
+    // A workflow recognises a compaction by equal URIs.
+    return compact === true && source && isSameStorage(families, source, uris) ? source : uris;
   } catch (error) {
     if (!(error instanceof QuorumshiftError)) throw error;
     throw fail('rollout.invalid', { subject, reason: error.message }, { cause: error });
   }
+}
+
+function isSameStorage(families: FamilyRegistry, source: InstanceUris, target: InstanceUris) {
+  const isSameFamily = families.familyOf(source).name === families.familyOf(target).name;
+  return isSameFamily && sharedPaths(families, { source, target })?.enclosed === null;
 }
 
 /** A name that no cluster has is a typo. A name that only some clusters have is valid. */

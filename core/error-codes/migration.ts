@@ -60,6 +60,25 @@ export const migrationErrors = {
     message: 'The {hook} hook of {replica} failed: {actual}',
     remedy: 'Run the hook by hand to find the cause, fix it, then resume.',
   },
+  'probe.wrong-backend': {
+    ...needsOperator,
+    message:
+      'The node of {replica} runs on {actual} instead of {family}, and not on its own state: {holder} has locked {file}',
+    remedy:
+      'Stop the node at once. Make the "repoint" hook set its backend to QUORUMSHIFT_FAMILY, and correct the setting by hand. Move the locked file, which the node has created, out of its directory. Then start the node and resume.',
+  },
+  'probe.backend-unused': {
+    ...needsOperator,
+    message: 'The node of {replica} does not run on {family}: no process has locked {file}',
+    remedy:
+      'Check that the node is running, and that its data directory and backend setting match this file. Make the "probe" hook wait until the node has started. Then resume.',
+  },
+  'migration.not-in-place': {
+    ...refused,
+    message: 'Cannot migrate {replica} in place: {reason}',
+    remedy:
+      'Choose a target in another directory. If the directory only holds other files, you can move those elsewhere instead.',
+  },
   'hook.still-running': {
     ...busy,
     message:

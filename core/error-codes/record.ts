@@ -37,7 +37,7 @@ export const recordErrors = {
     ...refused,
     message: 'Cannot migrate {replica} to {target}: it is already there',
     remedy:
-      'There is nothing to do. "quorumshift inventory update" writes the new location into an inventory.',
+      'There is nothing to do. "quorumshift inventory update" writes the new location into an inventory. To rewrite the storage in place, use --compact.',
   },
   'record.superseded': {
     ...refused,

@@ -3,6 +3,7 @@ import { migrationInputText } from '../../core/migration/migration-input-text.ts
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
 
 export interface MemberMigration {
   readonly rollout: ClusterRollout;
@@ -15,6 +16,7 @@ export function memberInput(migration: MemberMigration): MigrationInput {
   const { rollout, spec, step, migrationId } = migration;
   const { policy, cluster, contractVersion, requestedBy } = rollout;
   const target = spec.target ?? spec.source;
+  const isAtTarget = step === 'storage' && canonicalJson(target) === canonicalJson(spec.source);
   return {
     contractVersion,
     migrationId,
@@ -26,6 +28,7 @@ export function memberInput(migration: MemberMigration): MigrationInput {
     target,
     policy: {
       ...policy.replica,
+      ...(policy.compact === true && isAtTarget && { compact: true }),
       soakSeconds: policy.soakSeconds,
       // The rollout approves and finalizes.
       approval: 'manual',

@@ -226,7 +226,8 @@ export function canRollBack({ view }: ReplicaState): boolean {
 /** Whether a rollback can be cancelled. */
 export function canGoForward({ view, input }: ReplicaState): boolean {
   if (view === null) return false;
-  return forwardStart(positionOf(view), view.primary.log === input.target.log) !== null;
+  const isOnTarget = view.inPlace?.isOnTarget ?? view.primary.log === input.target.log;
+  return forwardStart(positionOf(view), isOnTarget) !== null;
 }
 
 /** The losses that an operator may accept now. */

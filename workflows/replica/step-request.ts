@@ -1,6 +1,6 @@
 /** Builds the requests to the replica's machine, with addressee, lease and approval. */
 import type { Addressee, StepRequest } from '../../activities/contract.ts';
-import { contractVersion } from '../../core/ids.ts';
+import { contractVersion, inPlaceContractVersion } from '../../core/ids.ts';
 import { never, type ReplicaState } from './state.ts';
 
 export function addresseeOf({ machine, input }: ReplicaState): Addressee {
@@ -15,6 +15,7 @@ export function nextStepRequest(state: ReplicaState): StepRequest {
   machine.step += 1;
   return {
     ...addresseeOf(state),
+    ...(view?.inPlace && { contractVersion: inPlaceContractVersion }),
     migrationId: input.migrationId,
     lease: view?.lease ?? 0,
     step: machine.step,

@@ -25,6 +25,7 @@ import { readProof } from '../../../storage/equivalence/proof.ts';
 import { readFence } from '../../../storage/files/fence-text.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
+import { isAtPath, isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 
 /** A migration, and the agent that inspects it. */
 export interface Inspection extends MigrationSite {
@@ -39,9 +40,12 @@ export function inspectionOf(context: AgentContext, migration: MigrationState): 
 /** The copy at the paths that the migration's input names for this side, in either direction. */
 export function copyOf(migration: MigrationState, side: Side): TaggedCopy {
   const isRecordSource = (side === 'source') === (migration.direction === 'forward');
-  return isRecordSource
-    ? { uris: migration.source.uris, tag: migration.sourceTag }
-    : { uris: migration.target.uris, tag: migration.targetTag };
+  return recordedCopy(migration, isRecordSource ? 'source' : 'target');
+}
+
+/** The copy that the record calls so. A copy back exchanges the names. */
+export function recordedCopy(migration: MigrationState, side: Side): TaggedCopy {
+  return { uris: migration[side].uris, tag: migration[`${side}Tag`], migration };
 }
 
 /** Names the locations of this side that are not recognised; null if all are. */
@@ -115,10 +119,14 @@ export async function stateDoubt(
   return lost === null ? null : `The ${side} has gone backwards: ${lost}`;
 }
 
-/** Whether a fence keeps a node from starting on this side. */
+/** Whether a fence, or in place another directory, keeps a node from starting on this side. */
 export async function isFenced(site: MigrationSite, side: Side): Promise<boolean> {
-  for (const path of ownPaths(site.families, copyOf(site.migration, side).uris)) {
-    if ((await readFence(site.files, path)) !== null) return true;
+  const { files, families, migration } = site;
+  const { uris, tag } = copyOf(migration, side);
+  for (const path of ownPaths(families, uris)) {
+    if ((await readFence(files, path)) !== null) return true;
+    const isTaken = isInPlace(migration) && (await files.stat(path))?.kind === 'directory';
+    if (isTaken && !(await isAtPath(site, path, tag))) return true;
   }
   return false;
 }

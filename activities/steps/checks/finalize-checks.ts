@@ -13,10 +13,12 @@ import { requireLocation, requireOrAsk } from '../../step-runner/step-locations.
 import {
   bothStates,
   inspectionOf,
+  isFenced,
   locationDoubt,
   stampDoubt,
   type Inspection,
 } from './copy-findings.ts';
+import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 
 /** @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice` */
 export async function requireFinalizable(
@@ -40,6 +42,15 @@ async function requireTarget(inspection: Inspection): Promise<void> {
     if (found.kind === 'directory') continue;
     await requireLocation(inspection, 'target');
     throw fail('fence.unexpected', { path, actual: describe(found) });
+  }
+  // Once the source has been moved aside, its parked name no longer tells the two apart.
+  if (
+    isInPlace(migration) &&
+    migration.phase !== 'finalize' &&
+    (await isFenced(inspection, 'target'))
+  ) {
+    const [path = uris.log] = ownPaths(families, uris);
+    throw fail('fence.unexpected', { path, actual: 'the directory there is not the target' });
   }
   if ((await families.familyOf(uris).occupied(uris, { files })) === null) {
     await requireLocation(inspection, 'target');

@@ -1,6 +1,7 @@
 /** Reads a copy of the replica that may be damaged or gone. Damage is a result, not an error. */
 import { hasCode, InvariantError, messageOf } from '../../../core/errors.ts';
-import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import type { MigrationState } from '../../../schemas/binding-record.ts';
+import { movedUris, ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
 import { outlineOf, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
 import type { Instance, InstanceUris } from '../../../storage/contracts.ts';
@@ -12,6 +13,7 @@ import type { AgentContext } from '../../agent-context.ts';
 import { stateBytes } from '../../preflight/state-size.ts';
 import { underControl } from '../../step-runner/bulk-work.ts';
 import type { Step } from '../../step-runner/step.ts';
+import { isAtPath } from '../../../storage/binding/migration/path-occupant.ts';
 
 export type Reading<Found> = Found | Damaged;
 
@@ -33,6 +35,8 @@ export interface Digested extends Outlined {
 export interface TaggedCopy {
   readonly uris: InstanceUris;
   readonly tag: string;
+  /** Tells it from the other copy, if the two have the same paths. */
+  readonly migration: MigrationState;
 }
 
 /** Opens the copy and its snapshot, and reads its last entry. */
@@ -77,17 +81,17 @@ export function asDamage(thrown: unknown): Damaged {
 /** A step that was interrupted may have left some directories parked, and others at their paths. */
 async function withCopy<T>(
   { files, families }: AgentContext,
-  { uris, tag }: TaggedCopy,
+  { uris, tag, migration }: TaggedCopy,
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
   const found = new Map<string, string>();
   for (const path of ownPaths(families, uris)) {
     const parked = parkedName(path, tag);
     const isParked = (await files.stat(parked))?.kind === 'directory';
-    const isAtPath = !isParked && (await files.stat(path))?.kind === 'directory';
-    found.set(path, isAtPath ? path : parked);
+    const isThere = !isParked && (await isAtPath({ files, families, migration }, path, tag));
+    found.set(path, isThere ? path : parked);
   }
-  const now = families.familyOf(uris).relocate(uris, (path) => found.get(path) ?? path);
+  const now = movedUris(families, uris, (path) => found.get(path) ?? path);
   const instance = await families.open(now, 'read-only', { files, readsAll: true });
   try {
     return await use(instance);

@@ -1,11 +1,20 @@
 /**
  * An earlier release copied only the listed files of a snapshot. If it began this migration, the
- * source may hold the only copy of the others, and finalize must not delete it (CUT-8).
+ * source may hold the only copy of the others, and finalize must not delete it (CUT-8). The same
+ * holds for other files in a directory that a migration in place has moved as a whole.
  */
+import { basename } from 'node:path';
+
 import { versionsOfCopies } from '../../../storage/binding/migration/migration-history.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { namesText, pathsThatAre } from '../../../storage/snapshots/snapshot-listing.ts';
 import type { Step } from '../../step-runner/step.ts';
+import {
+  directoryOf,
+  enclosingDirectory,
+  innerPaths,
+} from '../../../storage/binding/fences/in-place.ts';
+import { generationStampName } from '../../../storage/binding/record/generation-stamp.ts';
 
 /**
  * Why the source is kept although the policy deletes it; null if it need not be.
@@ -15,12 +24,30 @@ export async function whySourceIsKept(
   { context, guard: { migration } }: Step,
   locations: readonly InstanceUris[],
 ): Promise<string | null> {
-  if (!migration.input.policy.deleteSource || !versionsOfCopies(migration).includes(1)) return null;
+  if (!migration.input.policy.deleteSource) return null;
   for (const uris of locations) {
+    const isEnclosed = enclosingDirectory(context.families, uris) !== null;
+    const others = isEnclosed ? await namesBeside(context, uris) : [];
+    if (others.length > 0) {
+      return `the source was kept, because its directory also holds ${namesText(others).slice(0, 500)}`;
+    }
+    if (!versionsOfCopies(migration).includes(1)) continue;
     const tree = await context.families.familyOf(uris).surveySnapshot?.(uris, context);
     const names = tree ? [...pathsThatAre('unlisted', tree.files), ...tree.unsupported] : [];
     if (names.length === 0) continue;
     return `the source was kept, because an earlier release did not copy these files of its snapshot: ${namesText(names).slice(0, 500)}`;
   }
   return null;
+}
+
+/** What else the directory holds that encloses the instance's own, apart from its stamp. */
+export async function namesBeside(
+  { files, families }: Step['context'],
+  uris: InstanceUris,
+): Promise<string[]> {
+  const directory = directoryOf(families, uris);
+  if (directory === null || (await files.stat(directory))?.kind !== 'directory') return [];
+  const own = innerPaths(families, uris).map((path) => basename(path));
+  const isOther = (name: string) => !own.includes(name) && !name.endsWith(generationStampName);
+  return (await files.list(directory)).filter(isOther).toSorted();
 }

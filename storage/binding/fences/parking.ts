@@ -3,6 +3,7 @@
  * parked, names derived from them and a tag. Every instance that a record names is opened through
  * this module.
  */
+import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 
 import type { InstanceRef } from '../../../schemas/binding-record.ts';
@@ -11,6 +12,7 @@ import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { resolveExisting } from './fence-obstacles.ts';
 import { parkedName } from './path-fence.ts';
+import { enclosingDirectory, innerPaths } from './in-place.ts';
 
 /** The URIs under which `ref` can be opened now. */
 export function urisNow(families: FamilyRegistry, ref: InstanceRef): InstanceUris {
@@ -22,7 +24,18 @@ export function parkedUris(
   uris: InstanceUris,
   tag: string,
 ): InstanceUris {
-  return families.familyOf(uris).relocate(uris, (path) => parkedName(path, tag));
+  return movedUris(families, uris, (path) => parkedName(path, tag));
+}
+
+/** The same instance with each of its {@link ownPaths} moved by `move`. */
+export function movedUris(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  move: (path: string) => string,
+): InstanceUris {
+  const outer = enclosingDirectory(families, uris);
+  const family = families.familyOf(uris);
+  return family.relocate(uris, outer === null ? move : (path) => join(move(outer), basename(path)));
 }
 
 /** Whether both name one instance, wherever it is stored. */
@@ -48,23 +61,23 @@ async function realUris(
   uris: InstanceUris,
 ): Promise<InstanceUris> {
   const real = new Map<string, string>();
-  for (const path of ownPaths(families, uris)) real.set(path, await resolveExisting(files, path));
+  for (const path of innerPaths(families, uris)) real.set(path, await resolveExisting(files, path));
   return families.familyOf(uris).relocate(uris, (path) => real.get(path) ?? path);
 }
 
 /** The paths that the instance does not share, which are fenced, parked and moved. */
 export function ownPaths(families: FamilyRegistry, uris: InstanceUris): string[] {
-  const places = families.familyOf(uris).places(uris);
-  return places.filter((place) => !place.shared).map((place) => place.path);
+  const outer = enclosingDirectory(families, uris);
+  return outer === null ? innerPaths(families, uris) : [outer];
 }
 
-/** Those of {@link ownPaths} at which a directory is; for a link, the one that it leads to. */
+/** The instance's unshared directories that exist; for a link, the one that it leads to. */
 export async function ownDirectories(
   { files, families }: { readonly files: FileLayer; readonly families: FamilyRegistry },
   uris: InstanceUris,
 ): Promise<string[]> {
   const directories: string[] = [];
-  for (const named of ownPaths(families, uris)) {
+  for (const named of innerPaths(families, uris)) {
     const path = await resolveExisting(files, named);
     if ((await files.stat(path))?.kind === 'directory') directories.push(path);
   }

@@ -16,7 +16,7 @@ import { z } from 'zod';
 import { hasCode } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
-import type { InstanceUris } from '../../contracts.ts';
+import type { InstancePlace, InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { readWhole, removeDurably, writeDurably, writeSynced } from '../../files/durable-files.ts';
 import { readFence } from '../../files/fence-text.ts';
@@ -26,6 +26,7 @@ import { parkedName } from '../fences/path-fence.ts';
 import { stampOf } from '../record/generation-stamp.ts';
 import { replicaDirectory } from '../record/replica-directory.ts';
 import { makeFor } from './instance-access.ts';
+import { enclosingDirectory } from '../fences/in-place.ts';
 
 /** A migration on its machine. */
 export interface MigrationSite {
@@ -135,7 +136,11 @@ interface Location {
 }
 
 function locationsOf({ families, migration }: MigrationSite, uris: InstanceUris): Location[] {
-  const places = families.familyOf(uris).places(uris);
+  const outer = enclosingDirectory(families, uris);
+  const places: readonly InstancePlace[] =
+    outer === null
+      ? families.familyOf(uris).places(uris)
+      : [{ role: 'all', path: outer, shared: false }];
   const { cluster, member } = migration.input.replica;
   return [...new Set(places.map(({ path }) => dirname(path)))].map((directory) => {
     const here = places.filter(({ path }) => dirname(path) === directory);

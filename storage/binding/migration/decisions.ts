@@ -16,6 +16,7 @@ import type {
 import { isSame } from '../fences/parking.ts';
 import type { RecordStore } from '../record/record-store.ts';
 import { checkNewer, recordedResult, type AnyClaim } from './step-guard.ts';
+import { isOnTarget } from './path-occupant.ts';
 
 export interface DecisionRequest {
   readonly by: string;
@@ -84,8 +85,8 @@ export async function decideForward(
   return decide(store, claim, {
     request,
     name: 'forward-again',
-    next: (migration, { primary }) =>
-      forwardStart(migration, isSame(primary, migration.target)) ??
+    next: (migration, record) =>
+      forwardStart(migration, isOnTarget(record, migration)) ??
       refuse(store, migration, {
         action: 'cancel the rollback of',
         required: 'a stopped replica must be rolling back, with the target still its primary',

@@ -5,7 +5,7 @@
  * the owner may do.
  */
 import { assert, fail, type QuorumshiftError } from '../../../core/errors.ts';
-import { replicaText } from '../../../core/ids.ts';
+import { contractVersion, inPlaceContractVersion, replicaText } from '../../../core/ids.ts';
 import { firstPhase, type MigrationMode } from '../../../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
@@ -15,6 +15,7 @@ import { firstRecord } from '../record/first-record.ts';
 import { readJournal } from '../record/journal.ts';
 import type { RecordStore } from '../record/record-store.ts';
 import { recoveredBy } from './operator-recovery.ts';
+import { sharedPaths } from '../fences/in-place.ts';
 
 export interface OwnRequest {
   readonly families: FamilyRegistry;
@@ -166,8 +167,19 @@ function superseded(request: OwnRequest, actual: string): QuorumshiftError {
   return fail('record.superseded', { step: 'own', migration: request.input.migrationId, actual });
 }
 
+/** Earlier releases parse the input strictly, and only the preflight needs `compact`. */
+function recordedInput({ families, input, mode }: OwnRequest): MigrationInput {
+  const { compact: _compact, ...policy } = input.policy;
+  const isInPlace = mode === 'stopped' && sharedPaths(families, input) !== null;
+  return {
+    ...input,
+    policy,
+    contractVersion: isInPlace ? inPlaceContractVersion : contractVersion,
+  };
+}
+
 function newMigration(request: OwnRequest): MigrationState {
-  const { input } = request;
+  const input = recordedInput(request);
   return {
     id: input.migrationId,
     input,

@@ -20,7 +20,8 @@ import type { FamilyRegistry } from '../../family-registry.ts';
 import { readWhole, writeSynced } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { refuseNewerFormat } from '../../files/format-name.ts';
-import { ownPaths, urisNow } from '../fences/parking.ts';
+import { urisNow } from '../fences/parking.ts';
+import { innerPaths } from '../fences/in-place.ts';
 
 export const generationStampName = 'quorumshift-generation.json';
 
@@ -88,7 +89,7 @@ export async function stampOf(place: {
   readonly uris: InstanceUris;
 }): Promise<{ readonly replica: string; readonly generation: number } | null> {
   const { files, families, uris } = place;
-  const [directory] = ownPaths(families, uris);
+  const [directory] = innerPaths(families, uris);
   if (directory === undefined) return null;
   const inside = await readStamp(files, directory, 'inside');
   return inside ?? readStamp(files, directory, 'beside');
@@ -134,7 +135,7 @@ export async function prepareStamps(options: StampOptions): Promise<() => Promis
   const named = mirror?.stage === 'dual' ? [primary, mirror.ref] : [primary];
   const puts = await Promise.all(
     named.map(async (ref) => {
-      const [directory] = ownPaths(families, urisNow(families, ref));
+      const [directory] = innerPaths(families, urisNow(families, ref));
       if (directory === undefined) return async () => {};
       const isOurs = ref === made || (await readStamp(files, directory, 'inside')) !== null;
       const place = isOurs ? 'inside' : 'beside';
@@ -184,7 +185,7 @@ export async function requireNotNewer(options: {
   const generation = record?.generation ?? 0;
   const primary = record === null ? [] : [urisNow(families, record.primary)];
   for (const uris of [...named, ...primary]) {
-    const [directory] = ownPaths(families, uris);
+    const [directory] = innerPaths(families, uris);
     for (const place of ['inside', 'beside'] as const) {
       const stamp = directory === undefined ? null : await readStamp(files, directory, place);
       if (stamp === null || stamp.replica !== replicaText(replica)) continue;

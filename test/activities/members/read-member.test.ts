@@ -142,7 +142,7 @@ describe('what is meant for another agent, or speaks another contract,', () => {
     ]) {
       const wrongAgent = request({ agentId: other });
       await expect(call(wrongAgent)).rejects.toMatchObject({ code: 'agent.wrong-machine' });
-      const wrongVersion = request({ contractVersion: contractVersion + 1 });
+      const wrongVersion = request({ contractVersion: contractVersion + 100 });
       await expect(call(wrongVersion)).rejects.toMatchObject({ code: 'agent.contract-version' });
     }
   });

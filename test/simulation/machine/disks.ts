@@ -12,12 +12,12 @@ import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import type { World } from '../world.ts';
 import { memoryContent, removeMemory, simulatedMemory } from './memory-instance.ts';
+import { nestedFamily } from './nested-family.ts';
 
 /** A few entries in each segment, so that a small log has several. */
-export const families = new FamilyRegistry([
-  createLocalFamily({ maxSegmentBytes: 120 }),
-  simulatedMemory,
-]);
+const local = createLocalFamily({ maxSegmentBytes: 120 });
+
+export const families = new FamilyRegistry([local, nestedFamily(local), simulatedMemory]);
 
 export const diskNames = ['old', 'new', 'state'] as const;
 

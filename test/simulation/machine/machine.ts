@@ -192,7 +192,8 @@ export class Machine {
   async #carryOut({ hook: name, env }: HookRun): Promise<string | null> {
     const { node } = this;
     const directory = (env['QUORUMSHIFT_LOG_URI'] ?? '').replace(/^\w+:\/\/|\/log$/g, '');
-    if (name === 'repoint') node.directory = directory;
+    const isNested = env['QUORUMSHIFT_FAMILY'] === 'nested';
+    if (name === 'repoint') node.directory = isNested ? `${directory}/nested` : directory;
     if (name === 'stop') node.stop();
     if (name === 'stop' || name === 'start') this.#isWanted = name === 'start';
     if (name === 'start' && node.runsOn === null) {
@@ -205,7 +206,8 @@ export class Machine {
   /** A running node holds its directories, also under their parked names. */
   #holders(paths: readonly string[]): FileHolder[] {
     const { runsOn } = this.node;
-    const held = paths.filter((path) => runsOn !== null && path.startsWith(`${runsOn}/`));
+    const outer = runsOn?.replace(/\/nested$/, '');
+    const held = paths.filter((path) => outer !== undefined && path.startsWith(outer));
     return held.map((path) => ({ pid: 1, command: 'node', what: 'descriptor', path }));
   }
 }

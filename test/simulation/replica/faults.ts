@@ -166,7 +166,9 @@ export class Faults {
       const tree = await machine.disks.content(restoredDisk(fault));
       const isKnown = [...tree.keys()].some((path) => /-location$|generation\.json$/.test(path));
       const side = sideOf(`/${fault.disk}`);
-      const hasLog = tree.get(`${directories[side]}/log`) === null;
+      const hasLog = ['log', 'nested/log'].some(
+        (it) => tree.get(`${directories[side]}/${it}`) === null,
+      );
       const isOfOpenCopy = isKnown && hasLog && (await model.isOpen(side));
       this.#backups.set(fault, [...(this.#backups.get(fault) ?? []), { tree, isOfOpenCopy }]);
     }
@@ -197,7 +199,11 @@ export class Faults {
     await files.removeFile(path);
     await files.syncDirectory(dirname(path));
     const side = sideOf(path);
-    await model.lostFile(side, content ?? null, machine.node.runsOn === directories[side]);
+    await model.lostFile(
+      side,
+      content ?? null,
+      machine.node.runsOn?.startsWith(directories[side]) === true,
+    );
   }
 }
 

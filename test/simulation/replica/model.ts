@@ -2,15 +2,30 @@
  * What the node has acknowledged, and what the product may therefore do. It knows the disks, the
  * node's writes and the operator's words. It reads no record and uses no rule of the product.
  */
+import { dirname } from 'node:path';
+
 import type { Loss, Side } from '../../../core/migration/losses.ts';
 import { readWhole } from '../../../storage/files/durable-files.ts';
 import type { DiskName, Disks, Tree } from '../machine/disks.ts';
 import type { Change } from '../machine/process-files.ts';
 import { pathsOf, tokensAt, tokensIn, type Acknowledged } from '../machine/raft-node.ts';
 import type { World } from '../world.ts';
+import type { InPlace } from './plan.ts';
 
 export const directories = { source: '/old/a', target: '/new/b' } as const;
 
+/** Where the node's files are on each side. */
+const directoriesInPlace: Readonly<Record<InPlace, Record<Side, string>>> = {
+  compaction: { source: '/old/a', target: '/old/a' },
+  'to one directory': { source: '/old/a', target: '/old/a/nested' },
+  'from one directory': { source: '/old/a/nested', target: '/old/a' },
+};
+
+export function directoriesOf(inPlace?: InPlace): Readonly<Record<Side, string>> {
+  return inPlace === undefined ? directories : directoriesInPlace[inPlace];
+}
+
+/** In place, everything is on the source's disk and counts as the source. */
 export class Model {
   readonly #world: World;
   readonly #disks: Disks;
@@ -128,7 +143,7 @@ export class Model {
 
   /** Whether no fence keeps a node from starting there. */
   async isOpen(side: Side): Promise<boolean> {
-    for (const path of pathsOf(directories[side])) {
+    for (const path of [directories[side], ...pathsOf(directories[side])]) {
       if ((await this.#disks.at(path).files.stat(path))?.kind === 'file') return false;
     }
     return true;
@@ -151,7 +166,10 @@ export class Model {
   }
 
   async #checkOpening(side: Side): Promise<void> {
-    const missing = this.#missingIn(await tokensAt(this.#disks, directories[side]));
+    const found = [directories[side], `${directories[side]}/nested`].map((directory) =>
+      tokensAt(this.#disks, directory),
+    );
+    const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])));
     if (missing.length === 0) return;
     if (this.#proven === null || this.#mayLose(side)) {
       for (const token of missing) this.#needed.delete(token);
@@ -175,8 +193,11 @@ export class Model {
   /** A directory that has only lost files still has those of the migration in it or beside it. */
   async #hasOtherFiles(directory: string): Promise<boolean> {
     const { files } = this.#disks.at(directory);
-    const names = await files.list(directory).catch(() => []);
-    return names.some((name) => name.includes('quorumshift'));
+    for (const at of [directory, dirname(directory)]) {
+      const names = await files.list(at).catch(() => []);
+      if (names.some((name) => name.includes('quorumshift'))) return true;
+    }
+    return false;
   }
 }
 

@@ -45,6 +45,10 @@ export interface Fault {
   readonly choice: number;
 }
 
+const inPlaceKinds = ['compaction', 'to one directory', 'from one directory'] as const;
+
+export type InPlace = (typeof inPlaceKinds)[number];
+
 export interface Plan {
   /** Of everything that the plan leaves open. */
   readonly seed: number;
@@ -52,6 +56,8 @@ export interface Plan {
   readonly faults: readonly Fault[];
   /** This side is of the `memory` family; absent: both are `local`. */
   readonly inMemory?: Side;
+  /** Source and target name the same directory, on the disk `old`. */
+  readonly inPlace?: InPlace;
 }
 
 const forward = [...stepsFrom('stop', 'stopped'), 'soak', 'soak'] as const;
@@ -89,7 +95,11 @@ export function planOf(seed: number): Plan {
     deleteSource: world.oneIn(2),
   };
   const plan = { seed, policy, faults: withinLimits(faults) };
-  if (!world.oneIn(5)) return plan;
+  if (!world.oneIn(5)) {
+    if (!world.oneIn(3)) return plan;
+    const onOneDisk = plan.faults.map((one) => ({ ...one, disk: 'old' as const }));
+    return { ...plan, inPlace: world.pick(inPlaceKinds), faults: onOneDisk };
+  }
   const inMemory = world.pick(['source', 'target'] as const);
   const disk = inMemory === 'source' ? 'new' : 'old';
   // An instance in memory has no stamp by which an older record is noticed.

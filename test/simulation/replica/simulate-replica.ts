@@ -1,9 +1,12 @@
 /** One stopped migration from its start to its end, under the faults of a plan. */
+import { dirname } from 'node:path';
+
 import { ApplicationFailure } from '@temporalio/common';
 
 import type { StepAnswer } from '../../../activities/contract.ts';
 import { InvariantError, messageOf } from '../../../core/errors.ts';
 import { contractVersion } from '../../../core/ids.ts';
+import type { Side } from '../../../core/migration/losses.ts';
 import { isPhase } from '../../../core/phases.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
 import { host, Machine, type MachineObserver } from '../machine/machine.ts';
@@ -11,10 +14,11 @@ import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { Faults } from './faults.ts';
-import { directories, Model } from './model.ts';
+import { directoriesOf, Model } from './model.ts';
 import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { checkOutcome, checkResult } from './true-status.ts';
+import { families } from '../machine/disks.ts';
 
 /** Far longer than all faults of a plan and their remedies take. */
 const limitMs = 6 * 60 * 60_000;
@@ -33,23 +37,31 @@ class ReplicaSimulation implements MachineObserver {
   readonly #model: Model;
   readonly #operator: Operator;
   readonly #faults: Faults;
+  readonly #directories: Readonly<Record<Side, string>>;
   #failedRuns = 0;
   #isOver = false;
 
-  constructor(world: World, { policy, faults, inMemory }: Plan) {
+  constructor(world: World, { policy, faults, inMemory, inPlace }: Plan) {
+    const directories = directoriesOf(inPlace);
+    this.#directories = directories;
     const server = new Server(world);
     const machine = new Machine(server, directories.source, () => this);
     machine.disks.inMemory = inMemory === undefined ? null : directories[inMemory];
     world.reached.add(`in memory: ${inMemory ?? 'neither'}`);
+    world.reached.add(`in place: ${inPlace ?? 'no'}`);
+    const urisOf = (directory: string) =>
+      directory.endsWith('/nested')
+        ? families.expand(`nested://${dirname(directory)}`)
+        : machine.disks.urisOf(directory);
     const model = new Model(world, machine.disks);
     const input = migrationInputSchema.parse({
       contractVersion,
       migrationId: 'm1',
       replica: { cluster: 'kv', member: 'n1' },
       host,
-      source: machine.disks.urisOf(directories.source),
-      target: machine.disks.urisOf(directories.target),
-      policy,
+      source: urisOf(directories.source),
+      target: urisOf(directories.target),
+      policy: { ...policy, ...(inPlace === 'compaction' && { compact: true }) },
       requestedBy: 'operator',
     });
     const operator = new Operator(server, { input, model });
@@ -130,7 +142,8 @@ class ReplicaSimulation implements MachineObserver {
       closing.as === 'failed' ? `: ${messageOf(closing.error.cause ?? closing.error)}` : '';
     this.#noteOnce(`the run has ended as ${outcome}${reason}`, 'status');
     world.reached.add(`outcome ${outcome}`);
-    if (status !== undefined) checkOutcome(world, this.#machine, status);
+    const sides = { node: this.#machine.node, directories: this.#directories };
+    if (status !== undefined) checkOutcome(world, sides, status);
     this.#isOver = outcome === 'finalized' || outcome === 'rolled-back' || operator.hasGivenUp;
     if (this.#isOver || !this.#faults.isCalm) return;
     this.#failedRuns += closing.as === 'failed' ? 1 : 0;

@@ -1,0 +1,74 @@
+/** Preflight of a migration whose source and target name the same directory (CUT-15). */
+import { basename } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { MigrationMode } from '../../core/phases.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import { innerPaths, type SharedPaths } from '../../storage/binding/fences/in-place.ts';
+import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
+import type { AgentContext } from '../agent-context.ts';
+import { namesBeside } from '../steps/checks/uncopied-files.ts';
+import type { Check } from './findings.ts';
+import { fileBytes } from './state-size.ts';
+
+interface InPlace {
+  readonly input: MigrationInput;
+  readonly mode: MigrationMode;
+  readonly shared: SharedPaths;
+}
+
+export function checkInPlace(
+  context: AgentContext,
+  given: InPlace,
+  check: Check,
+): Promise<boolean> {
+  const limit = 'a stopped replica that has its directory to itself';
+  return check('in place', limit, async () => {
+    const reason = await obstacle(context, given);
+    if (reason === null) return `the target is staged beside ${given.shared.paths.join(', ')}`;
+    throw fail('migration.not-in-place', { replica: replicaText(given.input.replica), reason });
+  });
+}
+
+async function obstacle(
+  context: AgentContext,
+  { input, mode, shared }: InPlace,
+): Promise<string | null> {
+  const { families } = context;
+  if (mode === 'live') return 'a storage host serves it, and dual write needs two directories';
+  const places = [input.source, input.target].flatMap((it) => families.familyOf(it).places(it));
+  const store = places.find((place) => place.shared);
+  if (store !== undefined) return `it shares the store ${store.path} with other groups`;
+  if (shared.enclosed !== input.source) return null;
+  // What an earlier migration has left there moves aside with the source.
+  const own = innerPaths(families, input.source).map((path) => `${basename(path)}.quorumshift-`);
+  const names = await namesBeside(context, input.source);
+  const others = names.filter((name) => !own.some((start) => name.startsWith(start)));
+  if (others.length === 0) return null;
+  return `the whole of ${shared.paths.join(', ')} is replaced, and it also holds ${namesText(others)}`;
+}
+
+/** The family's estimate for a compaction; null for any other migration, or if there is none. */
+export async function compactedBytes(
+  { files, families }: AgentContext,
+  { source, policy }: MigrationInput,
+): Promise<number | null> {
+  if (policy.compact !== true) return null;
+  // The program may be rewriting the files.
+  const estimate = families.familyOf(source).compactedBytes?.(source, { files });
+  return (await estimate?.catch(() => null)) ?? null;
+}
+
+/** @param bytes the estimated size of the state */
+export async function reportCompaction(
+  { files, families }: AgentContext,
+  { input, bytes }: { readonly input: MigrationInput; readonly bytes: number },
+  check: Check,
+): Promise<void> {
+  await check('compaction', 'nothing', async () => {
+    const before = await fileBytes(files, innerPaths(families, input.source));
+    return `${bytesText(before)} now, about ${bytesText(Math.min(before, bytes))} afterwards`;
+  });
+}
