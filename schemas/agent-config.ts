@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 
+import { programNames } from '../core/raft/programs.ts';
 import { familyModulesSchema } from './family-modules.ts';
 import { nameSchema } from './names.ts';
 
@@ -65,6 +66,37 @@ const adapterTimeout = z
 
 const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
 
+const fileSchema = z.string().startsWith('/').exactOptional();
+
+/** How to reach the API of a Consul, Nomad or Vault server. */
+export const serverAccessSchema = z
+  .strictObject({
+    kind: z.enum(programNames),
+    url: z
+      .url({ protocol: /^https?$/ })
+      .regex(/^[^@?#]*$/, 'must have no user, password or query')
+      .describe("The address of this machine's server, without /v1. Not a load balancer."),
+    tokenFile: fileSchema.describe('A file with the token. It is read for each request.'),
+    caFile: fileSchema.describe("The CA certificates that the server's certificate must match."),
+    certFile: fileSchema.describe('A client certificate, if the server requires one.'),
+    keyFile: fileSchema.describe('The key of the client certificate.'),
+    serverName: z
+      .string()
+      .regex(/^[\w.-]+$/, 'must be a host name')
+      .exactOptional()
+      .describe("The name in the server's certificate, if it is not the URL's host."),
+    timeoutSeconds: adapterTimeout,
+  })
+  .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
+    path: ['keyFile'],
+    message: 'must be given together with the client certificate',
+  })
+  .refine(
+    ({ url, caFile, certFile, serverName }) =>
+      /^https:/i.test(url) || (caFile ?? certFile ?? serverName) === undefined,
+    { path: ['url'], message: 'must begin with https:// if a TLS setting is given' },
+  );
+
 /** How to query a member for its Raft state (docs/integrate/cluster-adapters.md). */
 export const adapterSchema = z.discriminatedUnion('kind', [
   z.strictObject({
@@ -87,6 +119,7 @@ export const adapterSchema = z.discriminatedUnion('kind', [
       .describe("braft's group id. Default: the cluster's name."),
     timeoutSeconds: adapterTimeout,
   }),
+  serverAccessSchema,
   z.strictObject({
     kind: z.literal('exec'),
     status: adapterCommandSchema.describe(
@@ -178,5 +211,6 @@ export const agentConfigSchema = z.strictObject({
 
 export type AgentConfig = z.infer<typeof agentConfigSchema>;
 export type AdapterConfig = z.infer<typeof adapterSchema>;
+export type ServerAccess = z.infer<typeof serverAccessSchema>;
 export type AdapterCommand = z.infer<typeof adapterCommandSchema>;
 export type HookName = keyof z.infer<typeof hooksSchema>;

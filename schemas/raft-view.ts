@@ -1,6 +1,7 @@
 /** The state of a member as adapters report it: a `RaftView`, checked on arrival. */
 import { z } from 'zod';
 
+import { programNames } from '../core/raft/programs.ts';
 import { raftIdKey } from '../core/raft/raft-id.ts';
 import type { RaftView } from '../core/raft/raft-view.ts';
 
@@ -20,6 +21,7 @@ const memberSchema = z.object({
   raftId: raftIdSchema,
   voter: z.boolean(),
   witness: z.boolean().exactOptional(),
+  healthy: z.boolean().exactOptional(),
 });
 
 /** More than any group has; a workflow's messages stay below 10 kB. */
@@ -27,6 +29,7 @@ const mostMembers = 30;
 
 /** Additional fields from an adapter are dropped. */
 export const raftViewSchema: z.ZodType<RaftView> = z.object({
+  program: z.enum(programNames).exactOptional(),
   raftId: raftIdSchema.exactOptional(),
   witness: z.boolean().exactOptional(),
   role: z.enum(['leader', 'follower', 'learner', 'candidate', 'unknown']),

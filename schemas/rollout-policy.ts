@@ -91,6 +91,11 @@ export const rolloutPolicySchema = z
     onFailure: z.enum(['hold', 'rollback-replica', 'rollback-cluster']).default('hold'),
     /** A member that is more than this many committed entries behind is lagging. */
     maxLagEntries: z.number().int().min(0).default(1000),
+    /**
+     * A leader that cannot transfer its leadership is stopped, and the others elect a new one. It
+     * has no default, which would change the digests of running rollouts.
+     */
+    stopLeader: z.boolean().exactOptional(),
     /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
     /**

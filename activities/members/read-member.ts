@@ -5,6 +5,7 @@ import { isWitnessId } from '../../core/raft/raft-id.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { checkAddressee, presentView, recordStore, type AgentContext } from '../agent-context.ts';
 import type { MemberAnswer, MemberRequest, TransferRequest } from '../contract.ts';
+import { CannotTransfer } from './adapters/member-adapter.ts';
 
 /** Enough to see why; far below what a workflow's history may hold. */
 const shownCharacters = 500;
@@ -31,8 +32,8 @@ export async function readMember(
 }
 
 /**
- * @throws `member.no-adapter`, `member.transfer-failed`, `agent.wrong-machine`,
- *   `agent.contract-version`
+ * @throws `member.no-adapter`, `member.cannot-transfer`, `member.transfer-failed`,
+ *   `agent.wrong-machine`, `agent.contract-version`
  */
 export async function transferLeadership(
   context: AgentContext,
@@ -62,6 +63,7 @@ export async function transferLeadership(
     await adapter.transferLeadership(to);
   } catch (cause) {
     const reason = reasonOf(cause);
+    if (cause instanceof CannotTransfer) throw fail('member.cannot-transfer', { replica, reason });
     throw fail('member.transfer-failed', { replica, to, reason }, { cause });
   }
 }

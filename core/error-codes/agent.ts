@@ -51,6 +51,12 @@ export const agentErrors = {
     remedy:
       'Configure a status adapter for the cluster in agent.json. See docs/integrate/cluster-adapters.md.',
   },
+  'member.cannot-transfer': {
+    ...refused,
+    message: 'Cannot transfer the leadership of {replica}: {reason}',
+    remedy:
+      'Restart the leader yourself, so that another member is elected. With "stopLeader: true" in its policy, a rollout stops such a leader itself.',
+  },
   'member.transfer-failed': {
     retryable: true,
     httpStatus: 502,

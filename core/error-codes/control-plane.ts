@@ -184,6 +184,17 @@ export const controlPlaneErrors = {
     message: 'Cannot use configuration {file}: {reason}',
     remedy: 'Correct the fields that the message lists.',
   },
+  'init.no-answer': {
+    ...away,
+    message: 'Cannot read the cluster from {url}: {reason}',
+    remedy:
+      'Give --url the address of a running server, with the token and TLS options that it requires. docs/integrate/cluster-adapters.md lists the permissions of the token.',
+  },
+  'init.exists': {
+    ...refused,
+    message: 'Cannot write the files to {directory}, because it exists',
+    remedy: 'Name a new directory with --dir. "init" overwrites nothing.',
+  },
   'inventory.invalid': {
     ...invalid,
     message: 'Cannot use inventory {file}: {problems}',

@@ -4,6 +4,7 @@
  * time.
  */
 import { withDeclaredViews } from './declared-views.ts';
+import { hasTrait } from './programs.ts';
 import type { RaftView } from './raft-view.ts';
 
 /** A member of the group, as declared and as it answers. */
@@ -115,7 +116,9 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
     });
     return refusals;
   }
-  refusals.push(...ofConfiguration(leader, group.members));
+  // A stopped member that autopilot has removed is added again only after its cutover.
+  const mayBeOut = isUnderWay && !staysUp && hasTrait(leader.raft, 'removesStopped');
+  refusals.push(...ofConfiguration(leader, group.members, mayBeOut ? candidate.member : null));
   const short =
     quorumWithout({ group, leader, candidate }) ?? dataWithout({ group, leader, candidate });
   if (short !== null) refusals.push({ kind: 'no-quorum', member: null, reason: short });
@@ -145,11 +148,21 @@ function ofMember(
   }
   if (leader?.raft === null || leader === null) return found;
   if (raft.leader !== leader.raftId || raft.term !== leader.raft.term) {
-    const follows = `it follows ${raft.leader ?? 'nobody'} in term ${raft.term}`;
-    const reason = `${follows}, not ${leader.raftId} in term ${leader.raft.term}`;
+    const follows = `it follows ${raft.leader ?? 'nobody'}${inTerm(raft)}`;
+    const reason = `${follows}, not ${leader.raftId}${inTerm(leader.raft)}`;
     found.push({ kind: 'no-leader', member, reason });
   } else if (raft.role === 'leader' && raftId !== leader.raftId) {
     found.push({ kind: 'no-leader', member, reason: 'it also claims to be the leader' });
+  }
+  if (
+    hasTrait(raft, 'hidesChanges') &&
+    configurationText(raft) !== configurationText(leader.raft)
+  ) {
+    const reason = 'its Raft configuration differs from the leader’s';
+    found.push({ kind: 'change-pending', member, reason });
+  }
+  if (leader.raft.members.some((peer) => peer.raftId === raftId && peer.healthy === false)) {
+    found.push({ kind: 'unhealthy', member, reason: 'the leader does not rate it as healthy' });
   }
   const lag = lagOf(raft, leader.raft);
   if (lag > BigInt(maxLagEntries)) {
@@ -159,8 +172,23 @@ function ofMember(
   return found;
 }
 
-/** Checks that the group's Raft configuration names exactly the declared members. */
-function ofConfiguration(leader: SeenMember, members: readonly SeenMember[]): Refusal[] {
+function inTerm({ program, term }: RaftView): string {
+  return program === 'vault' ? '' : ` in term ${term}`;
+}
+
+function configurationText({ members }: RaftView): string {
+  return JSON.stringify(members.map(({ raftId, voter }) => `${raftId} ${voter}`).toSorted());
+}
+
+/**
+ * Checks that the group's Raft configuration names exactly the declared members.
+ * @param excused a member that may be missing from it
+ */
+function ofConfiguration(
+  leader: SeenMember,
+  members: readonly SeenMember[],
+  excused: string | null,
+): Refusal[] {
   const configured = new Set(leader.raft?.members.map(({ raftId }) => raftId));
   const declared = new Set(members.map(({ raftId }) => raftId));
   return [
@@ -168,7 +196,7 @@ function ofConfiguration(leader: SeenMember, members: readonly SeenMember[]): Re
       .filter((raftId) => !declared.has(raftId))
       .map((raftId) => `the group has a member ${raftId} that is not in the inventory`),
     ...members
-      .filter(({ raftId }) => !configured.has(raftId))
+      .filter(({ member, raftId }) => !configured.has(raftId) && member !== excused)
       .map(({ member, raftId }) => `${member} (${raftId}) is not a member of the group`),
   ].map((reason) => ({ kind: 'not-as-declared', member: null, reason }));
 }

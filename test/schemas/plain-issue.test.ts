@@ -31,7 +31,9 @@ describe('a configuration as people write it', () => {
   test('a kind that is none is answered with those that are', () => {
     const clusters = { kv: { adapter: { kind: 'HTTP', url: 'http://h' } } };
     expect(problems(JSON.stringify({ host: 'm1', roots: ['/d'], clusters }))).toEqual([
-      expect.stringMatching(/clusters\.kv\.adapter\.kind: must be one of "http", "braft", "exec"$/),
+      expect.stringMatching(
+        /clusters\.kv\.adapter\.kind: must be one of "http", "braft", "consul", "nomad", "vault", "exec"$/,
+      ),
     ]);
   });
 

@@ -7,7 +7,7 @@ import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { untilStored } from '../shared/audit-log.ts';
-import { failureOf } from '../shared/failures.ts';
+import { failureOf, hasFailedWith } from '../shared/failures.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
@@ -140,8 +140,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async transfer({ state, log }, { from, to, isRollback }) {
     const { spec } = theMember(state, from);
     const leader = state.group?.members.find(({ member }) => member === from)?.raft;
-    const { term = '', members: peers = [] } = leader ?? {};
-    const reason = `${from} to ${to}, in term ${term}`;
+    const { program, term = '', commitIndex = '', members: peers = [] } = leader ?? {};
+    const reason =
+      program === 'vault'
+        ? `${from} steps down, at index ${commitIndex}`
+        : `${from} to ${to}, in term ${term}`;
     const line = clusterLine(state, { action: 'transfer-leadership', reason });
     if (isRollback) log.add(line);
     else if (!(await log.permits(line))) return;
@@ -151,12 +154,16 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
     let problem: string | null = null;
+    let isImpossible = false;
     try {
       await agentCalls(spec.host).ask.transferLeadership(request);
     } catch (error) {
       problem = failureOf(error).reason;
+      isImpossible =
+        hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']) &&
+        patched('impossible-transfer');
     }
-    state.transfer = { atMs: Date.now(), problem, from };
+    state.transfer = { atMs: Date.now(), problem, from, isImpossible };
   },
 
   async begin({ state, log, migrations }, { member: name }) {

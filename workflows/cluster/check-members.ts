@@ -1,4 +1,5 @@
 /** Checks a rollout's group, and stores the result for each member in the rollout's state. */
+import { hasTrait } from '../../core/raft/programs.ts';
 import { healthOf, orderOf, refusalsOf } from '../../core/raft/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
@@ -11,10 +12,12 @@ import {
   rolloutOf,
   type ClusterState,
 } from './state.ts';
+import { refusalsOfSoaking, soakingText } from './unsealing.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   const check = withRules(await checkGroup(rolloutOf(state)));
   const atMs = Date.now();
+  if (check.members.some(({ raft }) => hasTrait(raft, 'startsSealed'))) state.unsealed ??= '';
   for (const seen of check.members) {
     const member = memberNamed(state, seen.member);
     if (member === undefined) continue;
@@ -28,8 +31,12 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
 /** The status shows the next member, and the reasons against migrating it now. */
 export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   const progress = progressOf(state);
+  const soaking = soakingText(state);
   const check = await checkMembers(state);
   state.group = { ...check, atMs: Date.now(), progress };
+  if (state.unsealed !== undefined && refusalsOfSoaking(state, check).length === 0) {
+    state.unsealed = soaking;
+  }
   const pending = membersAt(state, 'pending').map(({ spec }) => spec.member);
   const first = rolloutOf(state).policy.order;
   if (pending.length > 0) state.order = orderOf(check, { pending, first });

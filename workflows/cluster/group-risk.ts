@@ -2,11 +2,11 @@
  * Decides whether the group can lose a member now (ROLL-3, I14). This runs right before each step
  * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
-import { refusalsOf, successorOf } from '../../core/raft/quorum.ts';
+import { refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
-import { progressOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
+import { progressOf, rolloutOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
 
 /** A check of the group expires after this time. */
 export const freshMs = 2_000;
@@ -21,7 +21,10 @@ const longestCheckMs = 60_000;
 const transferMs = 15_000;
 const transferCheckMs = 500;
 
-/** Null when the group can lose the member now, and another member is the leader. */
+/**
+ * Null when the group can lose the member now, and another member is the leader. The policy may
+ * allow a leader that cannot transfer its leadership.
+ */
 export function atRisk(
   state: ClusterState,
   member: Member,
@@ -29,7 +32,7 @@ export function atRisk(
 ): ClusterAction | null {
   const group = freshCheck(state, nowMs);
   const { member: name } = member.spec;
-  const { atMs, problem, from } = state.transfer;
+  const { atMs, problem, from, isImpossible = false } = state.transfer;
   const isAsked = from === name || state.hasOldRules;
   // If another member has transferred the leadership since the check, this one may lead by now.
   if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
@@ -38,28 +41,38 @@ export function atRisk(
   const itself = { ...candidate, staysUp: false, isUnderWay: true };
   if (isRollback && refusalsOf(group, itself).length === 0) return null;
   const refusals = refusalsOf(group, candidate);
-  if (refusals.length > 0) {
-    const reason = refusals
-      .map(({ member: of, reason: why }) => (of ? `${of}: ${why}` : why))
-      .join('; ');
-    const remedy = 'wait for the next check; if this persists, repair the group';
-    const waiting = { kind: 'health', reason, remedy } as const;
-    return waitFor(waiting, checkAgainMs(state, waiting, nowMs));
-  }
+  if (refusals.length > 0) return untilHealthy(state, refusals, nowMs);
   const moved = state.members.filter(isMoved).map(({ spec }) => spec.member);
   const successor = successorOf(group, { member: name, moved });
   if (successor === null) return null;
+  if (isAsked && isImpossible && rolloutOf(state).policy.stopLeader === true) return null;
   if (!isAsked || nowMs >= atMs + transferMs) {
     return { do: 'transfer', from: name, to: successor.member, isRollback };
   }
   const why = problem === null ? '' : `: ${problem}`;
   const reason = `${name} is the leader, and must transfer its leadership to ${successor.member}${why}`;
-  const waiting = { kind: 'health', reason, remedy: 'wait; the transfer is retried' } as const;
+  const remedy = isImpossible
+    ? 'restart it yourself, so that another member is elected; "stopLeader: true" in the policy lets a rollout stop it'
+    : 'wait; the transfer is retried';
+  const waiting = { kind: 'health', reason, remedy } as const;
   // Most transfers take under a second. A leader that cannot transfer is not asked constantly.
   const waitedMs = nowMs - waitingSince(state.waiting, waiting, nowMs);
   const afterMs = Math.max(transferCheckMs, waitedMs / 10);
   const untilMs = group.atMs + Math.min(longestCheckMs, afterMs);
   return nowMs >= untilMs ? { do: 'check-group' } : waitFor(waiting, untilMs);
+}
+
+export function untilHealthy(
+  state: ClusterState,
+  refusals: readonly Refusal[],
+  nowMs: number,
+): ClusterAction {
+  const reason = refusals
+    .map(({ member, reason: why }) => (member ? `${member}: ${why}` : why))
+    .join('; ');
+  const remedy = 'wait for the next check; if this persists, repair the group';
+  const waiting = { kind: 'health', reason, remedy } as const;
+  return waitFor(waiting, checkAgainMs(state, waiting, nowMs));
 }
 
 /**

@@ -25,6 +25,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
+import { untilUnsealed } from './unsealing.ts';
 
 /**
  * When silent members are asked whether their workflows still run: at first, later, and when idle.
@@ -59,6 +60,7 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
     toCheck(state, nowMs) ??
     toStop(state, nowMs) ??
     toMove(state, nowMs) ??
+    untilUnsealed(state, nowMs) ??
     toSoak(state)
   );
 }

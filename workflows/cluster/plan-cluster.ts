@@ -53,8 +53,9 @@ export function warningsOf(
   seen: readonly SeenMember[],
   plans: readonly Pick<MemberPlan, 'member' | 'findings'>[],
 ): NonNullable<ClusterPlan['warnings']> {
+  // A Vault standby cannot report its id, so the leader rates each member instead.
   const ofAdapters = seen
-    .filter(({ raft }) => raft !== null && raft.raftId === undefined)
+    .filter(({ raft }) => raft !== null && raft.raftId === undefined && !raft.program)
     .map(({ member }) => ({ member, reason: unnamed }));
   const ofPreflights = plans.flatMap(({ member, findings }) =>
     findings.filter(isWarning).map(({ measured }) => ({ member, reason: measured })),

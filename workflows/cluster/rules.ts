@@ -1,6 +1,6 @@
 import { patched } from '@temporalio/workflow';
 
-import type { GroupHealth } from '../../core/raft/quorum.ts';
+import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
 import type { ClusterState } from './state.ts';
 
 /**
@@ -21,5 +21,15 @@ export function chooseThirdRules(state: ClusterState): void {
  * Marks a check of the group that an earlier release has decided on, while its history is replayed.
  */
 export function withRules<Check extends GroupHealth>(check: Check): Check {
-  return { ...check, isLiteral: !patched('witnesses') };
+  const marked = { ...check, isLiteral: !patched('witnesses') };
+  const hasProgram = check.members.some(({ raft }) => raft?.program !== undefined);
+  if (!hasProgram || patched('program-rules')) return marked;
+  return { ...marked, members: check.members.map(withoutProgram) };
+}
+
+/** Without the fields that an upgraded agent sent to a workflow that ignored them. */
+function withoutProgram(seen: SeenMember): SeenMember {
+  if (seen.raft === null) return seen;
+  const { program: _program, members, ...raft } = seen.raft;
+  return { ...seen, raft: { ...raft, members: members.map(({ healthy: _, ...peer }) => peer) } };
 }

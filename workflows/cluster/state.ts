@@ -97,6 +97,11 @@ export class ClusterState {
   refusals: readonly Refusal[] = [];
   order: readonly string[] = [];
   transfer: LastTransfer = { atMs: 0, problem: null };
+  /**
+   * Only if the members start sealed: the soaking migrations whose members were last found in the
+   * group (unsealing.ts).
+   */
+  unsealed?: string;
   window: WindowState | null = null;
 
   operationIds: readonly string[] = [];
@@ -148,6 +153,8 @@ export interface LastTransfer {
   readonly from?: string;
   /** Why the request failed. */
   readonly problem: string | null;
+  /** That leader has no way to transfer its leadership. */
+  readonly isImpossible?: boolean;
 }
 
 /** The fleet that the rollout reports to. */

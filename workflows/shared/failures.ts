@@ -48,6 +48,12 @@ export function failureOf(error: unknown): Failure {
   return { kind: kindOf(error, cause, code), reason: messageOf(cause), remedy, ...choices };
 }
 
+/** Whether an activity has failed with one of these errors. */
+export function hasFailedWith(error: unknown, codes: readonly ErrorCode[]): boolean {
+  const cause = error instanceof ActivityFailure ? error.cause : error;
+  return cause instanceof ApplicationFailure && codes.some((code) => code === cause.type);
+}
+
 function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure['kind'] {
   if (isCancellation(error)) return 'cancelled';
   if (cause instanceof TimeoutFailure) return 'agent-away';

@@ -1,32 +1,46 @@
 /** One HTTP request to a member. A redirect is a failure, because another member would answer. */
 import { request as requestHttp, type IncomingMessage } from 'node:http';
-import { request as requestHttps } from 'node:https';
+import { request as requestHttps, type RequestOptions } from 'node:https';
 
 import { mostAnswerBytes } from './parse-view.ts';
 
 /** How much of an error response is shown. */
 const shownCharacters = 300;
 
-interface Call {
-  readonly method: 'GET' | 'POST';
+export interface Call {
+  readonly method: 'GET' | 'POST' | 'PUT';
   readonly url: URL;
   /** The request's body. */
   readonly json?: object;
   readonly timeoutMs: number;
+  /** For a time limit that began before this request. */
+  readonly signal?: AbortSignal;
+  readonly tls?: Pick<RequestOptions, 'ca' | 'cert' | 'key' | 'servername'>;
+  /** Sent in this header, and removed from an error response that repeats it. */
+  readonly secret?: { readonly header: string; readonly value: string };
 }
 
-/** @returns the body of a response with status 200 */
+/** The member has responded, but not with success. */
+export class StatusError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @returns the body of a response with status 200, or 204 to a PUT */
 export async function callMember(call: Call): Promise<string> {
-  const { timeoutMs } = call;
-  const signal = AbortSignal.timeout(timeoutMs);
+  const { method, timeoutMs, secret, signal = AbortSignal.timeout(timeoutMs) } = call;
   try {
     const response = await answerOf(call, signal);
     const text = await textOf(response);
-    const { statusCode } = response;
-    if (statusCode === 200) return text;
-    throw new Error(
-      `it responded with status ${statusCode}: ${text.trim().slice(0, shownCharacters)}`,
-    );
+    const { statusCode: status = 0 } = response;
+    if (status === 200 || (status === 204 && method === 'PUT')) return text;
+    const safe = secret === undefined ? text : text.replaceAll(secret.value, '<token>');
+    const shown = safe.trim().slice(0, shownCharacters);
+    throw new StatusError(status, `it responded with status ${status}: ${shown}`);
   } catch (cause) {
     if (!signal.aborted) throw cause;
     throw new Error(`it did not answer within ${timeoutMs / 1000} s`, { cause });
@@ -34,11 +48,15 @@ export async function callMember(call: Call): Promise<string> {
 }
 
 /** Uses a new connection, because a kept one may belong to a process that has exited. */
-function answerOf({ method, url, json }: Call, signal: AbortSignal): Promise<IncomingMessage> {
+function answerOf(call: Call, signal: AbortSignal): Promise<IncomingMessage> {
+  const { method, url, json, tls, secret } = call;
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
-    const headers = json && { 'content-type': 'application/json' };
-    request(url, { method, headers, agent: false, signal }, resolve)
+    const headers = {
+      ...(json && { 'content-type': 'application/json' }),
+      ...(secret && { [secret.header]: secret.value }),
+    };
+    request(url, { ...tls, method, headers, agent: false, signal }, resolve)
       .on('error', reject)
       .end(json && JSON.stringify(json));
   });

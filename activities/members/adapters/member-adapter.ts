@@ -13,9 +13,12 @@ export interface MemberAdapter {
 /**
  * Requests that this member, the leader, transfer its leadership to the member with the raft id
  * `to`. Resolves when the request is made, not when the transfer is done.
- * @throws Error whose message gives the reason
+ * @throws Error whose message gives the reason; CannotTransfer if a retry is useless
  */
 export type TransferLeadership = (to: string) => Promise<void>;
+
+/** The member's program has no way to transfer its leadership. */
+export class CannotTransfer extends Error {}
 
 /** Returns null if no adapter is configured for the member. */
 export type MemberAdapters = (replica: ReplicaName) => MemberAdapter | null;

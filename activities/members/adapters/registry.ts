@@ -5,9 +5,11 @@
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { AdapterConfig, AgentConfig } from '../../../schemas/agent-config.ts';
 import { braftAdapter } from './braft-adapter.ts';
+import { consulNomadAdapter } from './consul-nomad-adapter.ts';
 import { execAdapter } from './exec-adapter.ts';
 import { httpAdapter } from './http-adapter.ts';
 import type { MemberAdapter, MemberAdapters } from './member-adapter.ts';
+import { vaultAdapter } from './vault-adapter.ts';
 
 /** The replica's own adapter, else its cluster's. */
 export function configuredAdapters({ clusters, replicas }: AgentConfig): MemberAdapters {
@@ -20,5 +22,7 @@ export function configuredAdapters({ clusters, replicas }: AgentConfig): MemberA
 
 function adapterOf(config: AdapterConfig, replica: ReplicaName): MemberAdapter {
   if (config.kind === 'braft') return braftAdapter(config, replica.cluster);
-  return config.kind === 'http' ? httpAdapter(config) : execAdapter(config, replica);
+  if (config.kind === 'http') return httpAdapter(config);
+  if (config.kind === 'exec') return execAdapter(config, replica);
+  return config.kind === 'vault' ? vaultAdapter(config) : consulNomadAdapter(config.kind, config);
 }

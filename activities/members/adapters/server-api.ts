@@ -1,0 +1,102 @@
+/**
+ * The HTTP API of a Consul, Nomad or Vault server, with TLS and a token.
+ *
+ * The token and the certificates are read for each request, so they can be rotated. The token is
+ * sent only in a header. Error messages end up in logs and in Temporal, so they never quote a
+ * successful response, and the token is removed from any other.
+ */
+import { readFile } from 'node:fs/promises';
+
+import type { z } from 'zod';
+
+import { messageOf } from '../../../core/errors.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
+import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { callMember, StatusError, type Call } from './http-call.ts';
+
+const tokenHeaders: Readonly<Record<ProgramName, string>> = {
+  consul: 'x-consul-token',
+  nomad: 'x-nomad-token',
+  vault: 'x-vault-token',
+};
+
+/** Make one for each query: all of its requests together have the adapter's time limit. */
+export class ServerApi {
+  readonly #access: ServerAccess;
+  readonly #signal: AbortSignal;
+
+  constructor(access: ServerAccess) {
+    this.#access = access;
+    this.#signal = AbortSignal.timeout(Math.ceil(access.timeoutSeconds * 1000));
+  }
+
+  /** @param path below `/v1/` @throws Error that says why there is no such response */
+  async get<Shape>(path: string, schema: z.ZodType<Shape>): Promise<Shape> {
+    const parsed = schema.safeParse(jsonOrNull(await this.send('GET', path)));
+    if (parsed.success) return parsed.data;
+    const field = parsed.error.issues[0]?.path.join('.') ?? '';
+    const what = field === '' ? 'is not a JSON object' : `has no valid "${field}"`;
+    throw new Error(
+      `it is not a Raft server of ${this.#access.kind}: its response to ${shown(path)} ${what}`,
+    );
+  }
+
+  /** @returns the response's body @throws StatusError for a refusal, else Error */
+  async send(method: Call['method'], path: string): Promise<string> {
+    const { kind, url, timeoutSeconds } = this.#access;
+    const [token, tls] = await Promise.all([this.#token(), this.#tls()]);
+    try {
+      return await callMember({
+        method,
+        url: new URL(`${url.replace(/\/+$/, '')}/v1/${path}`),
+        timeoutMs: timeoutSeconds * 1000,
+        signal: this.#signal,
+        tls,
+        ...(token !== null && { secret: { header: tokenHeaders[kind], value: token } }),
+      });
+    } catch (error) {
+      if (!(error instanceof StatusError) || ![401, 403].includes(error.status)) throw error;
+      const { tokenFile } = this.#access;
+      const who = tokenFile === undefined ? 'without a token' : `to the token in ${tokenFile}`;
+      throw new StatusError(error.status, `it denies ${shown(path)} ${who}`);
+    }
+  }
+
+  async #token(): Promise<string | null> {
+    const { tokenFile } = this.#access;
+    if (tokenFile === undefined) return null;
+    const token = (await this.#read('token', tokenFile)).trim();
+    if (/^[!-~]+$/.test(token)) return token;
+    throw new Error(`the token file ${tokenFile} must contain one token and nothing else`);
+  }
+
+  async #tls(): Promise<NonNullable<Call['tls']>> {
+    const { caFile, certFile, keyFile, serverName } = this.#access;
+    return {
+      ...(caFile !== undefined && { ca: await this.#read('CA', caFile) }),
+      ...(certFile !== undefined && { cert: await this.#read('certificate', certFile) }),
+      ...(keyFile !== undefined && { key: await this.#read('key', keyFile) }),
+      ...(serverName !== undefined && { servername: serverName }),
+    };
+  }
+
+  async #read(what: string, file: string): Promise<string> {
+    try {
+      return await readFile(file, { encoding: 'utf8', signal: this.#signal });
+    } catch (cause) {
+      throw new Error(`the ${what} file ${file} cannot be read: ${messageOf(cause)}`, { cause });
+    }
+  }
+}
+
+function shown(path: string): string {
+  return `/v1/${path.replace(/\?.*/, '')}`;
+}
+
+function jsonOrNull(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}
