@@ -45,6 +45,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
   [
     'Migrate clusters and fleets:',
     [
+      ['init', 'write the files for a Consul, Nomad or Vault cluster', () => import('./init.ts')],
       ['inventory', 'declare and check clusters and machines', () => import('./inventory.ts')],
       ['cluster', 'migrate a Raft group, member by member', () => import('./cluster.ts')],
       ['fleet', 'migrate many clusters, in waves', () => import('./fleet.ts')],

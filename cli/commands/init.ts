@@ -1,0 +1,106 @@
+/** `quorumshift init`: writes the files of a rollout for a Consul, Nomad or Vault cluster. */
+import { randomUUID } from 'node:crypto';
+import { lstat, mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import { isName } from '../../core/ids.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
+import { quoted } from '../../core/text/shell-word.ts';
+import { serverAccessSchema, type ServerAccess } from '../../schemas/agent-config.ts';
+import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
+import { askCluster } from '../init/ask-cluster.ts';
+import { clusterFiles, type NewFile } from '../init/cluster-files.ts';
+import { clusterSetup, type ClusterSetup, type SetupOptions } from '../init/cluster-setup.ts';
+import { programDefaults } from '../init/program-defaults.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+
+interface InitOptions extends SetupOptions {
+  readonly url?: string;
+  readonly tokenFile?: string;
+  readonly caFile?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
+  readonly serverName?: string;
+  readonly dir?: string;
+  readonly output: OutputFormat;
+}
+
+export async function init(program: ProgramName, options: InitOptions): Promise<void> {
+  const { cluster = program, dir = `${cluster}-rollout` } = options;
+  if (!isName(cluster)) {
+    const reason = '--cluster must be 1 to 64 letters, digits, ".", "_" or "-"';
+    throw fail('usage.invalid', { reason });
+  }
+  const access = accessOf(program, options);
+  const directory = resolve(dir);
+  await requireAbsent(directory);
+  const setup = clusterSetup(access, await askCluster(access), options);
+  const files = clusterFiles(setup);
+  await writeDirectory(directory, files);
+  const { from, to, machines } = setup;
+  const members = machines.map(({ member, raftId, raftDir, access: { url } }) => {
+    return { member, raftId, url, raftDir };
+  });
+  const paths = files.map(({ path }) => path);
+  const answer = { t: 'init', cluster, from, to, members, directory, files: paths };
+  print(options.output, answer, () => summary(setup, dir));
+}
+
+function accessOf(kind: ProgramName, options: InitOptions): ServerAccess {
+  const { url = programDefaults[kind].url, serverName } = options;
+  const files = (['tokenFile', 'caFile', 'certFile', 'keyFile'] as const).flatMap((name) => {
+    const file = options[name];
+    return file === undefined ? [] : [[name, resolve(file)] as const];
+  });
+  const named = serverName !== undefined && { serverName };
+  const given = { kind, url, ...Object.fromEntries(files), ...named };
+  const parsed = serverAccessSchema.safeParse(given, inPlainWords);
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  const flag = String(issue?.path[0]).replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`);
+  throw fail('usage.invalid', { reason: `--${flag} ${issue?.message ?? 'is invalid'}` });
+}
+
+async function requireAbsent(directory: string): Promise<void> {
+  try {
+    await lstat(directory);
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return;
+    throw error;
+  }
+  throw fail('init.exists', { directory });
+}
+
+/** The directory appears complete or not at all. The rename fails if files have appeared there. */
+async function writeDirectory(directory: string, files: readonly NewFile[]): Promise<void> {
+  const staging = `${directory}.${randomUUID().slice(0, 8)}.new`;
+  await mkdir(staging);
+  try {
+    for (const { path, text, mode } of files) {
+      await mkdir(dirname(join(staging, path)), { recursive: true });
+      await writeFile(join(staging, path), text, { mode });
+    }
+    await rename(staging, directory);
+  } finally {
+    await rm(staging, { recursive: true, force: true });
+  }
+}
+
+function summary({ release, cluster, from, to, machines }: ClusterSetup, dir: string): string {
+  const goal = from === to ? `compacts ${to}` : `migrates from ${from} to ${to}`;
+  const file = (name: string) => quoted(join(dir, name));
+  return [
+    `Wrote ${dir} for ${machines.length} servers of ${release}. The policy ${goal}.`,
+    '',
+    'Check these settings, and copy each directory’s files to its machine:',
+    ...machines.flatMap(({ member, agentDir, access, raftDir, unit }) => [
+      `  ${join(dir, 'machines', member)}/* to ${agentDir}`,
+      `    unit ${unit}, API ${access.url}, storage ${raftDir}`,
+    ]),
+    '',
+    'Start "quorumshift agent" on each machine. Then run the checks, which change nothing:',
+    `  quorumshift cluster plan ${cluster} --inventory ${file('inventory.yaml')} --policy ${file('policy.yaml')}`,
+  ].join('\n');
+}

@@ -1,0 +1,112 @@
+/** The files that `init` writes. Each is checked by the code that reads it later. */
+import { posix } from 'node:path';
+
+import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
+import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
+import { fail } from '../../core/errors.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
+import { controlPlaneFamilies } from '../../storage/families/registry.ts';
+import type { ClusterSetup, Machine } from './cluster-setup.ts';
+import { hookScript, probeSeconds } from './hook-script.ts';
+import type { LogStore } from './program-defaults.ts';
+
+export interface NewFile {
+  /** Relative to the new directory. */
+  readonly path: string;
+  readonly text: string;
+  readonly mode: number;
+}
+
+/** @throws `inventory.invalid`, `policy.invalid`, `rollout.invalid`, `config.invalid` */
+export function clusterFiles(setup: ClusterSetup): NewFile[] {
+  const inventory = { path: 'inventory.yaml', text: inventoryText(setup), mode: 0o644 };
+  const policy = { path: 'policy.yaml', text: policyText(setup), mode: 0o644 };
+  clusterRollouts(controlPlaneFamilies, {
+    inventory: parseInventory(controlPlaneFamilies, inventory.text, inventory.path),
+    policy: parsePolicy(controlPlaneFamilies, policy.text, policy.path),
+    name: { rolloutId: 'init', requestedBy: 'init' },
+  });
+  return [inventory, policy, ...setup.machines.flatMap((one) => machineFiles(setup, one))];
+}
+
+function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
+  const directory = `machines/${machine.member}`;
+  const script = `${setup.cluster}-hooks`;
+  const path = `${directory}/agent.json`;
+  const config = agentConfig(setup, machine, posix.join(machine.agentDir, script));
+  const text = `${JSON.stringify(config, null, 2)}\n`;
+  const checked = checkYaml(text, agentConfigSchema);
+  if (!checked.ok) {
+    const reason = checked.problems.map(problemText).join('; ');
+    throw fail('config.invalid', { file: path, reason });
+  }
+  return [
+    { path, text, mode: 0o644 },
+    { path: `${directory}/${script}`, text: hookScript(setup, machine), mode: 0o755 },
+  ];
+}
+
+/** The replica has its own entry, so that the files of two programs on a machine can be merged. */
+function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script: string): object {
+  const { member, stateDir, raftDir, access } = machine;
+  const { timeoutSeconds: _default, ...adapter } = access;
+  const hooks = {
+    stop: { exec: [script, 'stop'] },
+    repoint: { exec: [script, 'repoint'] },
+    start: { exec: [script, 'start'] },
+    probe: { exec: [script, 'probe'], timeoutSeconds: probeSeconds + 30 },
+  };
+  const schemes = hasWal ? ['boltdb', 'wal'] : ['boltdb'];
+  return {
+    host: member,
+    // An agent with its own state does not share the machine's storage host either.
+    ...(stateDir !== null && { stateDir, hostAdminSocket: `${stateDir}/host-admin.sock` }),
+    // A migration in place stages its copy beside the directory.
+    roots: [posix.dirname(raftDir)],
+    replicas: { [`${cluster}/${member}`]: { schemes, adapter, hooks } },
+  };
+}
+
+function inventoryText(setup: ClusterSetup): string {
+  const members = setup.machines.map(
+    ({ member, raftId, raftDir }) => `      ${scalar(member)}:
+        host: ${scalar(member)}
+        raftId: ${scalar(raftId)}
+        source: ${scalar(uriOf(setup, setup.from, raftDir))}
+`,
+  );
+  return `version: 1
+clusters:
+  ${scalar(setup.cluster)}:
+    members:
+${members.join('')}`;
+}
+
+function policyText(setup: ClusterSetup): string {
+  const { from, to, canTransfer, release } = setup;
+  const parts = [
+    '# docs/reference/inventory-and-policy.md describes every setting.',
+    from === to
+      ? '# Rewrites each store without its free space.\ncompact: true'
+      : `# {path} is the server's own Raft directory.\ntarget: ${scalar(uriOf(setup, to, '{path}'))}`,
+    !canTransfer &&
+      `# ${release} cannot transfer its leadership. The leader is stopped last, and writes fail
+# for a few seconds while the other servers elect a new one.
+stopLeader: true`,
+    `# The previous files are kept for a rollback until you run "quorumshift cluster finalize".
+soakSeconds: 3600
+finalize: manual`,
+  ];
+  return `${parts.filter((part) => part !== false).join('\n\n')}\n`;
+}
+
+/** Vault's snapshot is vault.db, beside the Raft directory. */
+function uriOf({ program }: ClusterSetup, family: LogStore, raftDir: string): string {
+  return `${family}://${raftDir}${program === 'vault' ? '?snapshots=external' : ''}`;
+}
+
+/** YAML reads a JSON string as that string, even "true" or "1". */
+function scalar(text: string): string {
+  return JSON.stringify(text);
+}

@@ -1,0 +1,152 @@
+/** Combines what a cluster reports with the options of `init` into the settings of each machine. */
+import { posix } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import { isName } from '../../core/ids.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
+import type { ServerAccess } from '../../schemas/agent-config.ts';
+import type { FoundCluster, FoundServer } from './ask-cluster.ts';
+import { isAtLeast, programDefaults, type LogStore } from './program-defaults.ts';
+
+export interface SetupOptions {
+  readonly cluster?: string;
+  readonly from: LogStore;
+  readonly to?: LogStore;
+  readonly raftDir?: string;
+  readonly serverConfig?: string;
+  readonly unit?: string;
+  readonly agentDir: string;
+  readonly agentStateDir?: string;
+  readonly memberUrl?: readonly string[];
+}
+
+/** The machine has the name of its member. */
+export interface Machine {
+  readonly member: string;
+  readonly raftId: string;
+  readonly access: ServerAccess;
+  readonly raftDir: string;
+  readonly serverConfig: string;
+  readonly unit: string;
+  readonly agentDir: string;
+  /** Null for the agent's default. */
+  readonly stateDir: string | null;
+}
+
+export interface ClusterSetup {
+  readonly program: ProgramName;
+  /** Such as "Consul 1.7". */
+  readonly release: string;
+  readonly cluster: string;
+  readonly from: LogStore;
+  readonly to: LogStore;
+  readonly hasWal: boolean;
+  readonly canTransfer: boolean;
+  readonly machines: readonly Machine[];
+}
+
+/** @throws `usage.invalid` */
+export function clusterSetup(
+  access: ServerAccess,
+  found: FoundCluster,
+  options: SetupOptions,
+): ClusterSetup {
+  const { kind: program } = access;
+  const defaults = programDefaults[program];
+  const release = `${defaults.title} ${found.version.join('.')}`;
+  const hasWal = isAtLeast(found.version, defaults.walSince);
+  const { cluster = program, from, to = hasWal ? 'wal' : 'boltdb' } = options;
+  if (!hasWal && [from, to].includes('wal')) {
+    throw usage(`${release} has only boltdb; wal needs ${defaults.walSince.join('.')} or later`);
+  }
+  const raftDir = pathOf('--raft-dir', options.raftDir ?? found.raftDir ?? defaults.raftDir);
+  const serverConfig = pathOf('--server-config', options.serverConfig ?? defaults.serverConfig);
+  const agentDir = pathOf('--agent-dir', options.agentDir);
+  const { agentStateDir, unit = program } = options;
+  const stateDir = agentStateDir === undefined ? null : pathOf('--agent-state-dir', agentStateDir);
+  const servers = named(found.servers);
+  const urls = memberUrls(options.memberUrl ?? [], servers);
+  const machines = servers.map((server) => {
+    const fill = (text: string) => text.replaceAll('{member}', server.name);
+    const url = urls.get(server.name) ?? server.url ?? likeAsked(access.url, server);
+    return {
+      member: server.name,
+      raftId: server.raftId,
+      access: { ...access, url },
+      raftDir: fill(raftDir),
+      serverConfig: fill(serverConfig),
+      unit: fill(unit),
+      agentDir: fill(agentDir),
+      stateDir: stateDir && fill(stateDir),
+    };
+  });
+  requireApart(servers, machines);
+  const canTransfer = isAtLeast(found.version, defaults.transferSince);
+  return { program, release, cluster, from, to, hasWal, canTransfer, machines };
+}
+
+/** With names that Quorumshift accepts, in their order. */
+function named(servers: readonly FoundServer[]): FoundServer[] {
+  const renamed = servers
+    .map((server) => ({ ...server, name: server.name.replaceAll(/[^\w.-]/g, '-').slice(0, 64) }))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const bad = renamed.find(({ name }, i) => !isName(name) || name === renamed[i - 1]?.name);
+  if (bad === undefined) return renamed;
+  throw usage(`the server name "${bad.name}" is not valid or not unique`);
+}
+
+function memberUrls(
+  given: readonly string[],
+  servers: readonly FoundServer[],
+): Map<string, string> {
+  const names = servers.map(({ name }) => name);
+  return new Map(
+    given.map((text) => {
+      const [, name = '', url = ''] = /^([^=]*)=(.+)$/.exec(text) ?? [];
+      if (names.includes(name)) return [name, url];
+      throw usage(`--member-url takes <member>=<url>, and the members are ${names.join(', ')}`);
+    }),
+  );
+}
+
+/** A loopback address is right on every machine. Any other is replaced by the server's own. */
+function likeAsked(asked: string, { host }: FoundServer): string {
+  const url = new URL(asked);
+  if (!/^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname)) url.hostname = host;
+  return url.origin;
+}
+
+/** Servers on one machine need their own files, or one's hooks would stop the other. */
+function requireApart(servers: readonly FoundServer[], machines: readonly Machine[]): void {
+  const settings: readonly (readonly [string, (machine: Machine) => string | null])[] = [
+    ['--member-url', ({ access }) => access.url],
+    ['--raft-dir', ({ raftDir }) => raftDir],
+    ['--server-config', ({ serverConfig }) => serverConfig],
+    ['--unit', ({ unit }) => unit],
+    ['--agent-dir', ({ agentDir }) => agentDir],
+    ['--agent-state-dir', ({ stateDir }) => stateDir],
+  ];
+  const shared = settings.filter(([, valueOf]) => {
+    const values = machines.map((machine, i) => `${servers[i]?.host} ${valueOf(machine)}`);
+    return new Set(values).size < values.length;
+  });
+  if (shared.length === 0) return;
+  const flags = shared.map(([flag]) => flag).join(', ');
+  throw usage(
+    `several servers run on one machine, so these options must differ for each: ${flags}`,
+  );
+}
+
+function pathOf(flag: string, path: string): string {
+  if (/^\/[^?{}\p{Cc}]+$/u.test(path.replaceAll('{member}', 'n'))) {
+    return posix.normalize(path).replace(/(.)\/$/, '$1');
+  }
+  const actual = JSON.stringify(path);
+  throw usage(
+    `${flag} must be an absolute path, without "?" or braces but {member}: it is ${actual}`,
+  );
+}
+
+function usage(reason: string): Error {
+  return fail('usage.invalid', { reason });
+}
