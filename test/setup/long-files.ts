@@ -55,6 +55,7 @@ export const gateAndAll: readonly string[] = [
   'api/schemathesis.test.ts',
   'web/steering.test.ts',
   // The integrations.
+  'e2e/hashicorp/vault.test.ts',
   'integrations/cpp/mutations.test.ts',
   'integrations/cpp/own-storage.test.ts',
   'integrations/go/go-integration.test.ts',
@@ -86,6 +87,7 @@ export const onlyAll: readonly string[] = [
   'control/notifications.test.ts',
   'control/store-worker.test.ts',
   'control/windows.test.ts',
+  'docs/hashicorp-tutorials.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
   'e2e/dev.test.ts',
   'e2e/failures/interrupted-copy.test.ts',
@@ -105,6 +107,7 @@ export const onlyAll: readonly string[] = [
   'e2e/fleet/long-waits.test.ts',
   'e2e/fleet/schedules.test.ts',
   'e2e/fleet/request-timing.test.ts',
+  'e2e/hashicorp/compaction.test.ts',
   'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',
   'e2e/replica/continued-as-new.test.ts',

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
+import { findCondaProgram, installCondaProgram } from './conda-programs.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import { areRequired, isOnPath, mayBeMissing, toolchains, type Toolchain } from './toolchain.ts';
@@ -65,6 +66,10 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
   if (toolchain === 'time-skipping') {
     if (install) await installTimeSkipping(env);
     return there(findTimeSkipping(env));
+  }
+  if (toolchain === 'consul' || toolchain === 'nomad' || toolchain === 'vault') {
+    if (install) await installCondaProgram(toolchain, env);
+    return there(findCondaProgram(toolchain, env));
   }
   if (toolchain === 'braft') return findBraft();
   if (toolchain === 'cpp') return findCppTools();

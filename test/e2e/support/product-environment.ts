@@ -77,6 +77,10 @@ export abstract class ProductEnvironment {
     await this.#processes.killAll();
   }
 
+  protected hasPrinted(text: string): boolean {
+    return this.#processes.hasPrinted(text);
+  }
+
   /** The end of what all have printed. */
   get log(): string {
     return this.#processes.log;

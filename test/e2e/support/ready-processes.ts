@@ -49,6 +49,10 @@ export class ReadyProcesses {
     await Promise.all([...this.#processes.keys()].map((name) => this.kill(name)));
   }
 
+  hasPrinted(text: string): boolean {
+    return this.#output.join('').includes(text);
+  }
+
   /** The end of what all have printed. */
   get log(): string {
     return this.#output.join('').slice(-shownCharacters);

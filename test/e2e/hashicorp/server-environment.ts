@@ -1,0 +1,174 @@
+/** A cluster of real servers, and Quorumshift on the unchanged files that `init` writes for it. */
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { expect, onTestFailed, onTestFinished } from 'vitest';
+
+import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
+import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
+import { isInTransition } from '../../../core/phases.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
+import type { ClusterStatus } from '../../../workflows/messages.ts';
+import { runCli } from '../../cli/run-cli.ts';
+import { startTestServer } from '../../setup/test-server.ts';
+import { eventually } from '../support/eventually.ts';
+import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
+import { members, ServerCluster } from './server-cluster.ts';
+
+/** Enough for the log to be cut, and for BoltDB to have free pages then. */
+const keysAtFirst = { consul: 3000, nomad: 2000, vault: 800 };
+
+const installed = /installed remote snapshot/gi;
+
+export class ServerEnvironment extends ProductEnvironment {
+  readonly servers: ServerCluster;
+  readonly #client: ClusterClient;
+  /** The output of all commands. */
+  #printed = '';
+  #installsAtFirst: number[] = [];
+
+  /** Call it in a test. A client writes from then on. @param settings HCL for each server */
+  static async start(program: ProgramName, settings = ''): Promise<ServerEnvironment> {
+    const temporal = await startTestServer();
+    onTestFinished(() => temporal.kill());
+    const environment = new ServerEnvironment(await begin(program, temporal), program);
+    onTestFinished(() => environment.close());
+    onTestFailed(() => console.error(environment.#printed.slice(-4000)));
+    await environment.#prepare(settings);
+    return environment;
+  }
+
+  private constructor(beginnings: Beginnings, program: ProgramName) {
+    super(beginnings);
+    this.servers = new ServerCluster(program, this.path('servers'));
+    this.#client = new ClusterClient({ client: this.temporal, identity: 'test' });
+  }
+
+  async #prepare(settings: string): Promise<void> {
+    const { servers } = this;
+    await servers.start(settings);
+    await this.#succeed(servers.initArguments(this.path('rollout')));
+    const config = this.path('control.json');
+    await writeFile(config, JSON.stringify({ controlDir: this.path('control') }));
+    await Promise.all([
+      servers.fill(keysAtFirst[servers.program]),
+      this.launch('control', ['control', '--config', config]),
+      ...members.map((member) => this.#runAgent(member)),
+    ]);
+    this.#installsAtFirst = await this.#installs();
+    servers.startWriting();
+  }
+
+  override get env(): Readonly<Record<string, string>> {
+    return { ...super.env, PATH: this.servers.path };
+  }
+
+  /** `quorumshift cluster <command>`, which must succeed. */
+  async command(command: 'start' | 'rollback' | 'finalize'): Promise<void> {
+    const options = { start: this.#files, rollback: [], finalize: ['--yes'] }[command];
+    await this.#succeed(['cluster', command, this.servers.program, ...options]);
+  }
+
+  /** What `cluster plan` prints while the token file holds a token that the servers refuse. */
+  async planWithToken(token: string): Promise<string> {
+    const file = join(this.servers.dir, 'token');
+    const before = await readFile(file);
+    await writeFile(file, token);
+    const { text } = await this.#run(['cluster', 'plan', this.servers.program, ...this.#files]);
+    await writeFile(file, before);
+    return text;
+  }
+
+  until(what: string, holds: (status: ClusterStatus) => boolean): Promise<ClusterStatus> {
+    return this.statusOnce(() => this.#client.status(this.servers.program), what, holds);
+  }
+
+  /** kill -9 of the agent whose server is being migrated, and a new start. */
+  async killAgentOnTheWay(): Promise<void> {
+    const isOnItsWay = ({ report }: ClusterStatus['members'][number]) =>
+      isInTransition(report?.phase ?? null) && report?.waiting?.kind !== 'approval';
+    const status = await this.until('a member is on its way', (s) => s.members.some(isOnItsWay));
+    const member = status.members.find(isOnItsWay)?.member ?? '';
+    await this.kill(member);
+    await this.#runAgent(member);
+  }
+
+  async untilMoreWrites(): Promise<void> {
+    const before = await this.servers.acknowledged();
+    await eventually('more writes', async () => (await this.servers.acknowledged()) >= before + 5);
+  }
+
+  /** Every write is there, no server was sent a snapshot, and no token was passed on. */
+  async expectNothingLost(wrongToken: string): Promise<void> {
+    await this.servers.stopWriting();
+    await this.servers.checkWrites();
+    expect(await this.#installs()).toEqual(this.#installsAtFirst);
+    const token = (await readFile(join(this.servers.dir, 'token'), 'utf8')).trim();
+    const kept = await this.#everythingKept();
+    expect(kept).toContain(join(this.servers.dir, 'token'));
+    const leaked = [token, wrongToken].filter((one) => kept.includes(one) || this.hasPrinted(one));
+    expect(leaked).toEqual([]);
+  }
+
+  override async close(): Promise<void> {
+    await this.killAll();
+    await this.servers.stop();
+    await super.close();
+  }
+
+  get #files(): string[] {
+    const directory = this.path('rollout');
+    return ['--inventory', `${directory}/inventory.yaml`, '--policy', `${directory}/policy.yaml`];
+  }
+
+  async #runAgent(member: string): Promise<void> {
+    const config = this.path('rollout/machines', member, 'agent.json');
+    await this.launch(member, ['agent', '--config', config]);
+  }
+
+  async #run(args: readonly string[]): Promise<{ code: number | null; text: string }> {
+    const { code, stdout, stderr } = await runCli(args, { env: this.env });
+    const text = `${stdout.toString('utf8')}${stderr}`;
+    this.#printed += text;
+    return { code, text };
+  }
+
+  async #succeed(args: readonly string[]): Promise<void> {
+    const { code, text } = await this.#run(args);
+    expect(code, text).toBe(0);
+  }
+
+  async #installs(): Promise<number[]> {
+    return (await this.servers.logs()).map((log) => log.match(installed)?.length ?? 0);
+  }
+
+  /** The commands' output, Quorumshift's files, and the payloads in Temporal's histories. */
+  async #everythingKept(): Promise<string> {
+    const { program: cluster, dir } = this.servers;
+    const texts = [this.#printed];
+    const states = members.map((member) => join(dir, member, 'state'));
+    for (const directory of [this.path('rollout'), this.path('control'), ...states]) {
+      const entries = await readdir(directory, { recursive: true, withFileTypes: true });
+      for (const entry of entries.filter((one) => one.isFile())) {
+        texts.push(await readFile(join(entry.parentPath, entry.name), 'latin1').catch(() => ''));
+      }
+    }
+    const ids = new Set([
+      clusterWorkflowId(cluster),
+      ...members.map((member) => replicaWorkflowId({ cluster, member })),
+    ]);
+    for await (const { workflowId, runId } of this.temporal.workflow.list()) {
+      ids.delete(workflowId);
+      const history = await this.temporal.workflow.getHandle(workflowId, runId).fetchHistory();
+      texts.push(...textsIn(history));
+    }
+    expect([...ids]).toEqual([]);
+    return texts.join('\n');
+  }
+}
+
+function textsIn(value: unknown): string[] {
+  if (typeof value === 'string') return [value];
+  if (value instanceof Uint8Array) return [Buffer.from(value).toString('latin1')];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
+}

@@ -1,0 +1,63 @@
+/** Unmodified Vault servers change their log store, while a client writes. */
+import { describe, expect, test } from 'vitest';
+
+import { missing } from '../../setup/toolchain.ts';
+import { members } from './server-cluster.ts';
+import { ServerEnvironment } from './server-environment.ts';
+
+const wrongToken = 'hvs.not-a-token-of-this-cluster';
+const onAll = (store: string) => members.map(() => store);
+
+/** Unseals each of the next servers only after the rollout has said that it waits for that one. */
+async function unsealInTurn(
+  environment: ServerEnvironment,
+  { count, doneStage }: { readonly count: number; readonly doneStage: string },
+): Promise<void> {
+  const unsealed: string[] = [];
+  const sealedIn = (reason = '') => /^(n\d): it is sealed/.exec(reason)?.[1];
+  while (unsealed.length < count) {
+    const status = await environment.until(
+      'the rollout waits for a sealed server',
+      ({ waiting }) => {
+        const member = sealedIn(waiting?.reason);
+        return member !== undefined && !unsealed.includes(member);
+      },
+    );
+    unsealed.push(sealedIn(status.waiting?.reason) ?? '');
+    const done = status.members.filter(({ stage }) => stage === doneStage);
+    expect(done.map(({ member }) => member)).toEqual(unsealed.toSorted());
+    expect(status.members.filter(({ stage }) => stage === 'moving')).toEqual([]);
+    await environment.servers.unseal();
+  }
+}
+
+async function untilOnWal(environment: ServerEnvironment): Promise<void> {
+  await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
+  await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
+  expect(await environment.servers.openStores()).toEqual(onAll('wal/wal-meta.db'));
+  await environment.untilMoreWrites();
+}
+
+describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('Vault', () => {
+  test('goes to WAL, back and there again, and loses no write', { timeout: 290_000 }, async () => {
+    const environment = await ServerEnvironment.start('vault');
+    const { servers } = environment;
+    expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
+
+    await environment.command('start');
+    await untilOnWal(environment);
+
+    await environment.command('rollback');
+    await unsealInTurn(environment, { count: 2, doneStage: 'rolled-back' });
+    await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
+    await servers.unseal();
+    expect(await servers.openStores()).toEqual(onAll('raft.db'));
+
+    await environment.command('start');
+    await environment.killAgentOnTheWay();
+    await untilOnWal(environment);
+    await environment.command('finalize');
+    await environment.until('it is finalized', ({ outcome }) => outcome === 'finalized');
+    await environment.expectNothingLost(wrongToken);
+  });
+});
