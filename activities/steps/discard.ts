@@ -27,6 +27,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf, expectedOutline, locationDoubt } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
 import { ifSourceIsThere } from './checks/source-checks.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export const discard: StepBody = async (step) => {
   const { migration } = step.guard;
@@ -99,8 +100,11 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
 async function mayHoldTarget(step: Step): Promise<boolean> {
   const { files, families } = step.context;
   const { target, targetTag, results } = step.guard.migration;
-  // Its disk may come back, although the empty mount point has been marked and fenced.
-  if (results.some(({ info }) => info['accepted'] === 'target-lost')) return true;
+  // Its disk may come back, although the empty mount point has been marked and fenced. In place,
+  // any accepted loss concerns that disk.
+  const accepted = results.flatMap(({ info }) => info['accepted'] ?? []);
+  if (accepted.some((loss) => loss === 'target-lost' || isInPlace(step.guard.migration)))
+    return true;
   if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
   const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
   // An instance without paths is never parked.
