@@ -3,6 +3,7 @@
  * limits of the families.
  */
 import type { Family, Instance, SnapshotFile } from '../../storage/contracts.ts';
+import type { EntryBatch } from '../../storage/entry-batch.ts';
 import { checkLimits } from '../../storage/mutation-plan.ts';
 import { requireKept, requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
@@ -17,18 +18,42 @@ export async function checkState(
   instance: Instance,
   families: readonly Limited[],
 ): Promise<string> {
+  const check = await beginCheck(instance, families);
+  const { firstIndex, lastIndex } = instance.state();
+  for await (const batch of instance.read(firstIndex, lastIndex, { passing: true })) {
+    check.entries(batch);
+  }
+  return check.end();
+}
+
+/** {@link checkState} for a caller that reads the whole log anyway. Each part throws as it does. */
+export interface StateCheck {
+  entries(batch: EntryBatch): void;
+  end(): string;
+}
+
+/** Checks everything but the entries. */
+export async function beginCheck(
+  instance: Instance,
+  families: readonly Limited[],
+): Promise<StateCheck> {
   const judge = StateJudge.of(instance);
   refuse(judge);
-  const { firstIndex, lastIndex, snapshot } = instance.state();
-  for await (const batch of instance.read(firstIndex, lastIndex)) {
-    for (const { name, limits } of families) checkLimits({ family: name, limits }, batch);
-    judge.entries(batch);
-  }
-  judge.end(snapshot);
-  refuse(judge);
   await checkNames(instance, families);
-  const found = `last term ${judge.lastTerm}, snapshot ${snapshot?.lastIncludedIndex ?? 'none'}`;
-  return [found, ...instance.warnings].join('; ');
+  return {
+    entries: (batch) => {
+      for (const { name, limits } of families) checkLimits({ family: name, limits }, batch);
+      judge.entries(batch);
+      refuse(judge);
+    },
+    end: () => {
+      const { snapshot } = instance.state();
+      judge.end(snapshot);
+      refuse(judge);
+      const found = `last term ${judge.lastTerm}, snapshot ${snapshot?.lastIncludedIndex ?? 'none'}`;
+      return [found, ...instance.warnings].join('; ');
+    },
+  };
 }
 
 function refuse({ problems }: StateJudge): void {

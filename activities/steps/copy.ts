@@ -3,20 +3,19 @@
  * resumes the work of a killed attempt from the last checkpoint. One attempt at a time locks a
  * staging directory. If a stalled attempt holds the lock, this attempt starts a new one (BOOT-4).
  */
-import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
-import { replicaText } from '../../core/ids.ts';
+import { hasCode } from '../../core/errors.ts';
 import { parkedUris, urisNow } from '../../storage/binding/fences/parking.ts';
 import { instanceAccess, makePlaces } from '../../storage/binding/locations/instance-access.ts';
 import { outlineOf, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
-import type { Instance, StagingInstance } from '../../storage/contracts.ts';
+import type { StagingInstance } from '../../storage/contracts.ts';
 import { copyState } from '../../storage/image/copy-state.ts';
 import { digestVersion } from '../../storage/image/digest/digest-tree.ts';
-import { checkState } from '../preflight/state-checks.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { withdraw } from './discard.ts';
 import { pointFences } from './fence.ts';
+import { checkOf } from './checks/checked-copy.ts';
 
 export const copy: StepBody = async (step) => {
   const { files, families } = step.context;
@@ -25,17 +24,23 @@ export const copy: StepBody = async (step) => {
     readsAll: true,
   });
   try {
-    await checkSource(step, source);
-    // The replica's state there from before the migration is older than the state being copied
-    // back.
     const { direction, target } = step.guard.migration;
-    if (direction === 'back') await withdraw(step, target.uris);
+    const check = await checkOf(step, source);
+    if (direction === 'back') {
+      await check.now();
+      // The replica's state there from before the migration is older than the one to copy back.
+      await withdraw(step, target.uris);
+    }
     const { staging, tag } = await stageTarget(step);
     try {
       // An interrupted copy resumes, so this attempt moves only the remainder.
       const { progress } = staging;
       const bytesTotal = await stateBytes(source, progress ? progress.lastIndex + 1n : undefined);
-      await underControl(step, { bytesTotal }, (options) => copyState(source, staging, options));
+      if (progress !== null) await check.now();
+      await underControl(step, { bytesTotal }, (options) =>
+        copyState(source, staging, { ...options, onEntries: check.entries }),
+      );
+      check.end();
     } finally {
       await staging.close();
     }
@@ -50,22 +55,6 @@ export const copy: StepBody = async (step) => {
     await source.close();
   }
 };
-
-/**
- * Checks, before anything is copied, what preflight could not see because the replica was running.
- * @throws `preflight.failed`: an operator decides, and may roll back
- */
-async function checkSource(step: Step, source: Instance): Promise<void> {
-  const { input, target } = step.guard.migration;
-  const { families } = step.context;
-  try {
-    await checkState(source, [families.familyOf(source.uris), families.familyOf(target.uris)]);
-  } catch (cause) {
-    if (cause instanceof QuorumshiftError) throw cause;
-    const summary = messageOf(cause);
-    throw fail('preflight.failed', { replica: replicaText(input.replica), summary }, { cause });
-  }
-}
 
 /** The target's staging directory, or a new one if a late attempt still holds the lock. */
 async function stageTarget(step: Step): Promise<{ staging: StagingInstance; tag: string }> {

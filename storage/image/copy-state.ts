@@ -9,11 +9,12 @@ import { entryHash, importNote, importState } from './import-state.ts';
 import {
   readState,
   requireUnchanged,
+  type ReadStateOptions,
   type TransferOptions,
   type TransferProgress,
 } from './state-stream.ts';
 
-export interface CopyOptions extends TransferOptions {
+export interface CopyOptions extends TransferOptions, Pick<ReadStateOptions, 'onEntries'> {
   /** For tests: smaller steps. */
   readonly checkpointBytes?: number;
 }

@@ -88,6 +88,8 @@ export interface ReadStateOptions extends TransferOptions {
   readonly digestVersion?: DigestVersion;
   /** Receives the state as it is read. */
   readonly judge?: StateJudge;
+  /** Sees each batch before the consumer does, and may refuse it by throwing. */
+  readonly onEntries?: (batch: EntryBatch) => void;
   /** Leaves whose entries are not read. */
   readonly known?: LeafRun;
   /** Identifies the files whose bytes are not read. */
@@ -113,6 +115,7 @@ export async function* readState(
     const batches = instance.read(from, to, how);
     for await (const batch of prefetch(batches)) {
       options.judge?.entries(batch);
+      options.onEntries?.(batch);
       yield { kind: 'entries', batch };
       await meter.entries(batch);
     }

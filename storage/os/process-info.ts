@@ -1,6 +1,5 @@
 /** Reads a process's state and program from /proc (proc(5)). */
 import { readFileSync, readlinkSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 
 import { isErrno } from '../files/durable-files.ts';
 
@@ -21,7 +20,8 @@ const PF_KTHREAD = 0x0020_0000;
 /** Null when the process has gone. */
 export async function processStat(pid: number): Promise<ProcessStat | null> {
   try {
-    const text = await readFile(`/proc/${pid}/stat`, 'utf8');
+    // Answered from memory. Each hook reads it for every process, while its node is down.
+    const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // The command, in parentheses, may hold anything.
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
     return {

@@ -47,6 +47,9 @@ interface Sought {
 /** Processes that start during the search are searched too, but not forever on a busy machine. */
 const maxRounds = 5;
 
+/** Processes, and descriptors of each. The node is down, and each call waits for a thread. */
+const lookedAtOnce = 16;
+
 /** How many processes a message names; the first ones lead to the rest. */
 const namedProcesses = 5;
 
@@ -97,9 +100,8 @@ async function lookAtProcesses(
   for (let round = 0; round < maxRounds; round += 1) {
     const pids = (await processIds()).filter((pid) => !seen.has(pid));
     if (pids.length === 0) break;
-    for (const pid of pids) {
-      seen.add(pid);
-      const found = await holdingsOf(pid, sought);
+    for (const pid of pids) seen.add(pid);
+    for await (const [pid, found] of inGroups(pids, (one) => holdingsOf(one, sought))) {
       if (found !== null) holders.push(...found);
       else hidden.push(`pid ${pid} (${programOf(pid)})`);
     }
@@ -214,13 +216,27 @@ async function* holdings(
     const path = await linkedTo({ task, name: what }, sought);
     if (path !== null) yield { what, path };
   }
-  for (const descriptor of (await unlessGone(readdir(`${task}/fd`))) ?? []) {
-    const path = await linkedTo({ task, name: `fd/${descriptor}` }, sought);
+  const descriptors = (await unlessGone(readdir(`${task}/fd`))) ?? [];
+  const linked = (descriptor: string) => linkedTo({ task, name: `fd/${descriptor}` }, sought);
+  for await (const [, path] of inGroups(descriptors, linked)) {
     if (path !== null) yield { what: 'descriptor', path };
   }
-  for (const line of ((await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '').split('\n')) {
+  const maps = (await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '';
+  // Most mappings have no file, and so no path.
+  for (const line of maps.split('\n').filter((one) => one.includes(sep))) {
     const path = await mappedTo({ task, line }, sought);
     if (path !== null) yield { what: 'mapping', path };
+  }
+}
+
+/** Each item with its result, in order. */
+async function* inGroups<Item, Result>(
+  items: readonly Item[],
+  look: (item: Item) => Promise<Result>,
+): AsyncGenerator<readonly [Item, Result]> {
+  for (let at = 0; at < items.length; at += lookedAtOnce) {
+    const group = items.slice(at, at + lookedAtOnce);
+    yield* await Promise.all(group.map(async (item) => [item, await look(item)] as const));
   }
 }
 
