@@ -24,6 +24,9 @@ import { writeBraftDirectory } from './braft-directory.ts';
 import { parseByteSize } from './byte-size.ts';
 import { quorumshift } from './cases.ts';
 import { bash, machineText, measure, median } from './measure.ts';
+import { batchOf, EntryType } from '../storage/entry-batch.ts';
+import { defaultFamilies } from '../storage/families/registry.ts';
+import { PayloadSource } from './payload-source.ts';
 
 const { values } = parseArgs({
   options: {
@@ -46,8 +49,12 @@ const moves: readonly Move[] = [
   ['local', 'local'],
   ['rocksdb', 'local'],
   ['sqlite', 'local'],
+  ['boltdb', 'wal'],
+  ['wal', 'boltdb'],
+  ['boltdb', 'boltdb'],
 ];
 
+const entryBytes = 1024;
 const tinyBytes = 16 * 1024;
 const work = mkdtempSync(join(values.work, 'quorumshift-downtime-'));
 const [data, stateDir, times] = [join(work, 'data'), join(work, 'state'), join(work, 'times')];
@@ -60,11 +67,35 @@ interface Downtime {
 }
 
 async function writeSource(family: string, directory: string, bytes: number): Promise<void> {
+  if (family === 'boltdb' || family === 'wal')
+    return writeCommands(`${family}://${directory}`, bytes);
   const local = family === 'local' ? directory : `${directory}-local`;
-  writeBraftDirectory({ directory: local, bytes, entryBytes: 1024, kind: 'text', seed: 1 });
+  writeBraftDirectory({ directory: local, bytes, entryBytes, kind: 'text', seed: 1 });
   if (family === 'local') return;
   await bash(quorumshift(`copy "local://${local}" "${family}://${directory}"`));
   rmSync(local, { recursive: true });
+}
+
+/** Entries of hashicorp/raft: commands with Data, as docs/integrate/go-integration.md has them. */
+async function writeCommands(uri: string, bytes: number): Promise<void> {
+  const families = defaultFamilies();
+  const payloads = new PayloadSource('text', 1);
+  const staging = await families.stage(families.expand(uri), { files: nodeFileLayer });
+  const count = Math.ceil(bytes / entryBytes);
+  const entryAt = (index: number) => {
+    const payload = Buffer.alloc(20 + entryBytes);
+    payload.set([1, 0, 4]);
+    payloads.fill(payload, 20, entryBytes);
+    return { index: BigInt(index), term: 1n, type: EntryType.DATA, payload };
+  };
+  await staging.begin(1n);
+  for (let first = 1; first <= count; first += 1024) {
+    const length = Math.min(1024, count - first + 1);
+    await staging.append(batchOf(Array.from({ length }, (_, i) => entryAt(first + i))));
+  }
+  await staging.setMeta({ term: 1n, votedFor: null, auxiliary: new Map() });
+  await staging.checkpoint({ firstIndex: 1n, lastIndex: BigInt(count), note: {} });
+  await staging.publish();
 }
 
 async function migrate(client: MigrationClient, [from, to]: Move, seed: string): Promise<Downtime> {
@@ -72,7 +103,7 @@ async function migrate(client: MigrationClient, [from, to]: Move, seed: string):
   const replica = { cluster: `c${replicas}`, member: 'n1' };
   const directory = join(data, replica.cluster, 'raft');
   mkdirSync(join(data, replica.cluster));
-  await bash(`cp -r "${seed}" "${directory}" && : > "${times}" && sync`);
+  await bash(`cp -a "${seed}" "${directory}" && : > "${times}" && sync`);
   await client.start({
     replica,
     host: 'bench',
@@ -140,7 +171,10 @@ async function measureMove(client: MigrationClient, move: Move): Promise<void> {
 
 mkdirSync(data);
 const clock = { exec: ['sh', '-c', `date +%s.%N >> "${times}"`] };
-const hooks = { stop: clock, repoint: { exec: ['true'] }, start: clock };
+// As a program would, `start` locks the file of its backend until the probe has seen that.
+const lock = `cd "${data}/$QUORUMSHIFT_CLUSTER/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
+const start = { exec: ['sh', '-c', `${clock.exec.at(-1)}; ${lock}`] };
+const hooks = { stop: clock, repoint: { exec: ['true'] }, start };
 const config = agentConfigSchema.parse({ host: 'bench', stateDir, roots: [data], hooks });
 const dev = await startDev({ config, log: () => {}, agentOutput: () => {} });
 try {

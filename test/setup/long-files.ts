@@ -8,6 +8,7 @@
 export const gateAndAll: readonly string[] = [
   // Data safety: crashes, power losses, and disks that fail or change.
   'activities/steps/crash.test.ts',
+  'activities/steps/in-place-crash.test.ts',
   'activities/steps/lost-target.test.ts',
   'e2e/failures/lost-disk.test.ts',
   'host/faults/host-faults.test.ts',
