@@ -47,11 +47,13 @@ function asFailure(thrown: unknown, signal: AbortSignal): unknown {
   }
   const error = systemFailure(thrown) ?? thrown;
   if (!(error instanceof QuorumshiftError)) return error;
+  const { retryable } = error.definition;
   return ApplicationFailure.create({
     message: error.message,
     type: error.code,
-    nonRetryable: !error.definition.retryable,
+    nonRetryable: !retryable,
     details: [error.details],
-    cause: error,
+    // With the stacks of its causes it would pass the server's limit (failure-size.ts).
+    ...(!retryable && { cause: error }),
   });
 }

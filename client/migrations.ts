@@ -9,23 +9,17 @@ import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from './migration-request.ts';
 import type { AttemptReport } from './temporal/attempt-report.ts';
-import type { OperationOptions, RunState } from './temporal/workflow-calls.ts';
+import type { ListedRun } from './temporal/run-page.ts';
+import type { OperationOptions, RunReport } from './temporal/workflow-calls.ts';
 import type { WatchOptions } from './watch-runs.ts';
 
 /** A migration's externally visible state, available even if its workflow does not respond. */
-export interface MigrationReport {
+export interface MigrationReport extends RunReport<MigrationStatus> {
   readonly replica: ReplicaName;
   readonly migrationId: string | null;
-  readonly run: RunState;
-  readonly startedAt: string;
-  readonly closedAt: string | null;
-  /** Null when no worker answered within 2 s, or the history is gone. */
-  readonly status: MigrationStatus | null;
   /** Progress of the running step, from its last heartbeat. */
   readonly progress: StepProgress | null;
   readonly attempt: AttemptReport | null;
-  /** Why the run failed. */
-  readonly failure: string | null;
 }
 
 export interface StartedMigration {
@@ -36,12 +30,11 @@ export interface StartedMigration {
   readonly fresh: boolean;
 }
 
-export interface MigrationListing {
+export interface MigrationListing extends ListedRun {
   readonly replica: ReplicaName;
   readonly migrationId: string | null;
-  readonly run: RunState;
-  readonly startedAt: string;
-  readonly closedAt: string | null;
+  /** While it runs; null without search attributes. */
+  readonly phase?: string | null;
 }
 
 export interface AcceptedLoss {
@@ -65,7 +58,7 @@ export interface Migrations {
   status(replica: ReplicaName): Promise<MigrationReport>;
   /** Reports until the migration has ended, once every `intervalMs`. */
   watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport>;
-  /** Newest first; it lags by a moment. */
+  /** Running ones first, then those that ended last; it lags by a moment. */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
   pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
   /** Ends a pause, and retries a step that waits for an operator. */

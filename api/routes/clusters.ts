@@ -2,6 +2,7 @@
 import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { assert } from '../../core/errors.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import { clusterView } from '../../core/view/cluster-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
@@ -41,7 +42,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List cluster rollouts, newest first; the list can lag by a moment',
+        summary: 'List cluster rollouts, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listClusters',
         querystring: rolloutFilterSchema,
         response: { 200: clusterPageSchema },
@@ -77,8 +78,9 @@ function addReads(app: ApiApp, context: ApiContext): void {
   });
 }
 
-function shown(report: ClusterReportSeen): ClusterReportSeen {
-  return { ...report, migrations: report.migrations.map(shownMigration) };
+function shown(report: ClusterReportSeen) {
+  const migrations = report.migrations.map(shownMigration);
+  return { ...report, migrations, summary: clusterView(report) };
 }
 
 function addStart(app: ApiApp, context: ApiContext): void {

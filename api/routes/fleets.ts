@@ -2,6 +2,7 @@
 import { assert } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
+import { fleetView } from '../../core/view/fleet-view.ts';
 import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
@@ -17,6 +18,7 @@ import {
 import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
+import { fleetDetails } from '../requests/fleet-details.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
@@ -32,14 +34,19 @@ export function addFleets(app: ApiApp, context: ApiContext): void {
 }
 
 function addReads(app: ApiApp, context: ApiContext): void {
-  const { fleets } = context.clients(reader);
+  const { fleets, clusters } = context.clients(reader);
+  const read = async (fleet: string) => {
+    const report = await fleets.status(fleet);
+    const details = await fleetDetails({ store: context.store, clusters }, report.status);
+    return { ...report, summary: fleetView(report, details) };
+  };
   app.get(
     '/v1/fleets',
     {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List fleet rollouts, newest first; the list can lag by a moment',
+        summary: 'List fleet rollouts, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listFleets',
         querystring: rolloutFilterSchema,
         response: { 200: fleetPageSchema },
@@ -60,7 +67,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
         response: { 200: fleetSchema },
       },
     },
-    async (request) => answer(await fleets.status(request.params.fleet)),
+    async (request) => answer(await read(request.params.fleet)),
   );
   addEvents(app, context, {
     url: '/v1/fleets/:fleet/events',
@@ -69,7 +76,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
     params: fleetParamsSchema,
     subject: ({ fleet }) => fleetWorkflowId(fleet),
     read: async ({ fleet }) => {
-      const report = await fleets.status(fleet);
+      const report = await read(fleet);
       return seenOf(report, report);
     },
   });

@@ -1,6 +1,7 @@
 /** Migrations of single replicas. */
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
+import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import {
   approveMigrationSchema,
   migrationFilterSchema,
@@ -49,7 +50,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List migrations of replicas, newest first; the list can lag by a moment',
+        summary: 'List migrations of replicas, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listMigrations',
         querystring: migrationFilterSchema,
         response: { 200: migrationPageSchema },
@@ -113,11 +114,13 @@ function addReads(app: ApiApp, context: ApiContext): void {
   });
 }
 
-/** A workflow of an earlier release may have fewer input fields. */
-export function shownMigration(report: MigrationReport): MigrationReport {
-  const { status } = report;
-  if (status === null) return report;
-  return { ...report, status: { ...status, input: migrationInputSchema.parse(status.input) } };
+/** With its summary. A workflow of an earlier release may have fewer input fields. */
+export function shownMigration(
+  report: MigrationReport,
+): MigrationReport & { readonly summary: ReplicaView } {
+  const { status: given } = report;
+  const status = given && { ...given, input: migrationInputSchema.parse(given.input) };
+  return { ...report, status, summary: replicaView(report) };
 }
 
 function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {

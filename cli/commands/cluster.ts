@@ -86,7 +86,7 @@ export async function status(
   await withClusters(options, async (client) => {
     if (options.watch === true) return watchCluster(client, cluster, options);
     const report = await client.status(cluster);
-    print(options.output, report, () => forOutput(clusterText(report)));
+    print(options.output, report, () => forOutput(clusterText(report, options)));
   });
 }
 
@@ -96,7 +96,7 @@ function watchCluster(client: Clusters, cluster: string, options: WatchOptions):
       name: `cluster ${cluster}`,
       reports: (signal) => client.watch(cluster, { intervalMs: watchIntervalMs, signal }),
       look: watchedCluster,
-      toText: clusterText,
+      toText: (report) => clusterText(report, options),
     },
     options,
   );
@@ -106,6 +106,7 @@ export async function list(options: ClusterOptions & { readonly limit: number })
   const found = await withClusters(options, (client) => client.list({ limit: options.limit }));
   printRuns(options.output, found, {
     what: 'rollouts',
+    subject: 'cluster',
     names: ({ cluster, rolloutId }) => [cluster, rolloutId],
   });
 }

@@ -80,7 +80,7 @@ export async function status(
   await withControlPlane(options, async (plane) => {
     if (options.watch === true) return watchFleet(plane, fleet, options);
     const report = await treeOf(plane, fleet);
-    print(options.output, report, () => forOutput(fleetText(report)));
+    print(options.output, report, () => forOutput(fleetText(report, options)));
   });
 }
 
@@ -91,7 +91,7 @@ function watchFleet(plane: ControlPlane, fleet: string, options: WatchOptions): 
       reports: (signal) =>
         watchRuns(() => treeOf(plane, fleet), { intervalMs: watchIntervalMs, signal }),
       look: watchedFleet,
-      toText: fleetText,
+      toText: (report) => fleetText(report, options),
     },
     options,
   );
@@ -106,7 +106,9 @@ async function treeOf({ fleets, clusters }: ControlPlane, fleet: string): Promis
   const members = await Promise.all(
     shown.map(({ cluster }) => clusters.status(cluster).catch(() => null)),
   );
-  return { ...report, members: members.filter((one) => one !== null) };
+  // Another rollout may have the cluster.
+  const own = members.flatMap((one) => (one?.rolloutId === report.rolloutId ? one : []));
+  return { ...report, members: own };
 }
 
 export async function list(options: FleetOptions & { readonly limit: number }): Promise<void> {
@@ -115,6 +117,7 @@ export async function list(options: FleetOptions & { readonly limit: number }): 
   );
   printRuns(options.output, found, {
     what: 'rollouts',
+    subject: 'fleet',
     names: ({ fleet, rolloutId }) => [fleet, rolloutId],
   });
 }

@@ -55,6 +55,7 @@ export async function list(options: OperateOptions): Promise<void> {
   const found = await withMigrations(options, (client) => client.list({ limit: options.limit }));
   printRuns(options.output, found, {
     what: 'migrations',
+    subject: 'replica',
     names: ({ replica, migrationId }) => [replicaText(replica), migrationId],
   });
 }

@@ -3,6 +3,7 @@
 import type { ScheduleGiven, Schedules } from '../../client/control-plane.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { fail } from '../../core/errors.ts';
+import { zonedText } from '../../core/text/zoned-time.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
@@ -76,9 +77,10 @@ export async function list(options: ScheduleOptions & { readonly limit: number }
 
 function lineOf(report: ScheduleReport): string {
   const { schedule, fleet, when, timeZone, next, missed, paused } = report;
-  const due = paused ? 'paused' : (next[0] ?? 'never again');
+  const [first = 'never again'] = next.map((iso) => zonedText(iso, timeZone));
+  const due = paused ? 'paused' : first;
   const late = missed === 0 ? '' : `  missed ${missed}`;
-  const line = `${schedule.padEnd(24)} ${fleet.padEnd(24)} ${due.padEnd(26)} ${whenText(when, timeZone)}${late}`;
+  const line = `${schedule.padEnd(24)} ${fleet.padEnd(24)} ${due.padEnd(38)} ${whenText(when, timeZone)}${late}`;
   return [line, ...scheduleNotes(report).map((note) => `  ${note}`)].join('\n');
 }
 

@@ -11,10 +11,11 @@ import {
   localRecord,
   lookAtMachine,
   storeOf,
+  withoutDeletedCopies,
   type MachinePlaces,
 } from '../connection/machine-record.ts';
 import { print, type OutputFormat } from '../text/output.ts';
-import { recordText, reportText, withProcessText, type MergedReport } from '../text/status-text.ts';
+import { localText, reportText, withProcessText, type MergedReport } from '../text/status-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedReplica } from '../watch/watched-replica.ts';
@@ -38,11 +39,11 @@ export async function status(text: string, given: StatusOptions): Promise<void> 
     return withMigrations(options, (client) => watchReplica(client, replica, options));
   }
   const report = await merged(await migrationStatus(replica, options), options);
-  print(options.output, report, () => forOutput(reportText(report)));
+  print(options.output, report, () => forOutput(reportText(report, options)));
 }
 
 async function localStatus(replica: ReplicaName, options: StatusOptions): Promise<void> {
-  const { stateDir, output, config } = options;
+  const { stateDir, output } = options;
   const holder = await withoutRecord(replica, stateDir);
   if (holder !== null) {
     print(output, { replica, holder }, () => withProcessText(replica, holder));
@@ -50,7 +51,8 @@ async function localStatus(replica: ReplicaName, options: StatusOptions): Promis
   }
   const record = await localRecord(replica, stateDir);
   const { served } = await lookAtMachine(replica, options);
-  print(output, { ...record, served }, () => forOutput(recordText(record, served, config)));
+  const shown = await withoutDeletedCopies(record);
+  print(output, { ...record, served }, () => forOutput(localText(shown, { ...options, served })));
 }
 
 /** For a replica that only its process has ever owned. The storage host has no record of it yet. */
@@ -82,7 +84,7 @@ export function watchReplica(
         for await (const report of seen) yield merged(report, options);
       },
       look: watchedReplica,
-      toText: reportText,
+      toText: (report) => reportText(report, options),
     },
     options,
   );

@@ -3,7 +3,7 @@ import { fail, messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
-import type { BindingRecord } from '../../schemas/binding-record.ts';
+import type { BindingRecord, LeftAside } from '../../schemas/binding-record.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
@@ -21,6 +21,34 @@ export async function localRecord(replica: ReplicaName, stateDir: string): Promi
     replica: replicaText(replica),
     path: store.directory.record,
   });
+}
+
+/** The record names the copies that a migration left aside even after they have been deleted. */
+export async function withoutDeletedCopies(record: BindingRecord): Promise<BindingRecord> {
+  const { migration, lastEnded } = record;
+  const kept = async <Holder extends { leftAside: LeftAside[] }>(holder: Holder | null) => {
+    if (holder === null) return null;
+    const gone = await Promise.all(holder.leftAside.map(isDeleted));
+    return { ...holder, leftAside: holder.leftAside.filter((_copy, i) => !gone[i]) };
+  };
+  return { ...record, migration: await kept(migration), lastEnded: await kept(lastEnded) };
+}
+
+/** False if that cannot be known, as for a module's family or a directory that is unreadable. */
+async function isDeleted({ uris, tag }: LeftAside): Promise<boolean> {
+  // Few records name such copies, and the others need no families.
+  const [{ defaultFamilies }, { ownPaths }, { parkedName }] = await Promise.all([
+    import('../../storage/families/registry.ts'),
+    import('../../storage/binding/fences/parking.ts'),
+    import('../../storage/binding/fences/path-fence.ts'),
+  ]);
+  try {
+    const paths = ownPaths(defaultFamilies(), uris).map((path) => parkedName(path, tag));
+    const found = await Promise.all(paths.map((path) => nodeFileLayer.stat(path)));
+    return paths.length > 0 && found.every((stat) => stat === null);
+  } catch {
+    return false;
+  }
 }
 
 /** The record, if it is readable from here. It is an optional addition to the output. */

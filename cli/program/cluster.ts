@@ -39,11 +39,11 @@ export function addCommands(program: Command): void {
     'status',
     'show the state of each member, and why it waits',
     '--watch --timeout 12h',
-  );
+  ).option('-v, --verbose', 'also show each member’s storage, migration and Raft role');
   addWatchOptions(watching, { flags: '-w, --watch', states: clusterStates }).action(
     run(({ status }) => status),
   );
-  command('list', 'list cluster rollouts, newest first', '--limit 10')
+  command('list', 'list cluster rollouts: running ones first, then the last to end', '--limit 10')
     .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
   onCluster('pause', 'start no further member or cutover, and suspend copies').action(

@@ -33,7 +33,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
   [
     'Control a migration:',
     [
-      ['list', 'list migrations, newest first', operations],
+      ['list', 'list migrations with their phase or outcome', operations],
       ['pause', 'stop before the next step', operations],
       ['resume', 'continue after a pause, or retry a failed step', operations],
       ['throttle', 'limit the rate of copies and comparisons', operations],

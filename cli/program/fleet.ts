@@ -54,11 +54,11 @@ export function addCommands(program: Command): void {
     'status',
     'show waves, clusters and members, and why each waits',
     '--watch --timeout 7d',
-  );
+  ).option('-v, --verbose', 'also show each member’s storage, migration and Raft role');
   addWatchOptions(watching, { flags: '-w, --watch', states: fleetStates }).action(
     run(({ status }) => status),
   );
-  command('list', 'list fleet rollouts, newest first', '--limit 10')
+  command('list', 'list fleet rollouts: running ones first, then the last to end', '--limit 10')
     .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
   onFleet('pause', 'start no further cluster, and pause those in progress').action(

@@ -31,6 +31,7 @@ export function addCommands(program: Command): void {
     '--watch --timeout 30m',
   );
   addWatchOptions(status, { flags: '-w, --watch', states: replicaStates })
+    .option('-v, --verbose', 'also show the steps, the proof and the record’s counters')
     .option('--local', 'read the record on this machine, without Temporal')
     .option(
       '--config <file>',
@@ -39,7 +40,7 @@ export function addCommands(program: Command): void {
     .addOption(hostSocketOption())
     .addOption(stateDirOption())
     .action(onDemand(() => import('../commands/status.ts'))((module) => module.status));
-  command('list', 'list migrations, newest first', '--limit 10')
+  command('list', 'list migrations: running ones first, then the last to end', '--limit 10')
     .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
   onReplica('pause', 'stop before the next step, and suspend copies immediately').action(

@@ -1,91 +1,78 @@
 /** A rollout as a tree: the cluster, and each of its members with what it waits for. */
 import pc from 'picocolors';
 
-import type { MigrationReport } from '../../client/migrations.ts';
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { phases } from '../../core/phases.ts';
+import { countText } from '../../core/text/amount-text.ts';
+import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { MemberStatus, RolloutWaiting } from '../../workflows/messages.ts';
+import type { MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { planEstimateText } from './plan-text.ts';
-import { actionsLine } from './request-text.ts';
-import { attemptLines, progressLines } from './status-text.ts';
+import { attemptLines, isAgentAway } from './status-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
+import { aimLines, closingLines, headLine, headlineText, soakLines, treeLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
 
-export function clusterText(report: ClusterReportSeen): string {
-  const { cluster, rolloutId, run, status, failure, closedAt, startedAt } = report;
-  const since = closedAt === null ? `started ${startedAt}` : `ended ${closedAt}`;
-  const lines = [`${pc.bold(cluster)}  rollout ${rolloutId ?? '?'}  ${run}  ${since}`];
+export function clusterText(report: ClusterReportSeen, options: TextOptions = {}): string {
+  const { cluster, rolloutId, run, status, failure, unanswered } = report;
+  const view = clusterView(report);
+  const lines = [headLine(view, { ...report, name: cluster, id: `rollout ${rolloutId ?? '?'}` })];
   if (failure !== null) lines.push(`${pc.red('failed')}   ${failure}`);
   if (status === null) {
-    return [...lines, ...silentRollout(run, `${cluster}/<member>`)].join('\n');
+    const advice = silentRollout(run, `${cluster}/<member>`, unanswered);
+    return [...lines, ...unansweredLines(view), ...advice].join('\n');
   }
-  const { stage, waiting, members, order, actions, outcome } = status;
-  lines.push(`stage    ${stage}${status.paused ? ', paused' : ''}`);
-  if (run === 'running' && waiting !== null) lines.push(...waitingLines(waiting, ''));
-  for (const [i, member] of members.entries()) {
-    const isLast = i === members.length - 1;
-    const migration = report.migrations.find(({ replica }) => replica.member === member.member);
-    lines.push(...memberLines(member, { migration: migration ?? null, isLast }));
-  }
-  if (run === 'running' && order.length > 0 && members.some(isPending)) {
-    const left = order.filter((name) =>
-      members.some((one) => one.member === name && isPending(one)),
-    );
-    if (left.length > 0) lines.push(`next     ${left.join(', ')}`);
-  }
-  if (outcome !== null) lines.push(`outcome  ${outcome}`);
-  if (run === 'running' && actions.length > 0) lines.push(actionsLine(actions));
-  return lines.join('\n');
+  const moved = `${view.moved} of ${countText(view.members.length, 'member')} moved`;
+  return [
+    ...lines,
+    ...aimLines(view),
+    `stage    ${status.stage}, ${moved}`,
+    ...memberTree(report, options),
+    ...soakLines(view.soakEndsMs),
+    // The tree says more about a member that copies or compares.
+    ...(view.waiting?.kind === 'member' && view.members.some(({ progress }) => progress !== null)
+      ? []
+      : waitingLines(view.waiting)),
+    ...closingLines(view),
+  ].join('\n');
 }
 
-function isPending({ stage }: MemberStatus): boolean {
-  return stage === 'pending';
+/** The members in their order, each with its state and what it waits for. */
+export function memberTree(report: ClusterReportSeen, options: TextOptions): string[] {
+  const { members } = clusterView(report);
+  return treeLines(members.map((member) => memberLines(member, { report, ...options })));
 }
 
 function memberLines(
-  { member, host, stage, step, migrationId, report, size, reason, standing }: MemberStatus,
-  { migration, isLast }: { migration: MigrationReport | null; isLast: boolean },
+  view: MemberView,
+  { report, verbose = false }: TextOptions & { readonly report: ClusterReportSeen },
 ): string[] {
-  const inner = isLast ? '   ' : '│  ';
-  const phase = migration?.status?.phase ?? report?.phase ?? null;
-  const at = phase === null || phase === 'ended' ? '' : `, ${phases[phase].says}`;
-  const id = migrationId === null ? '' : `  migration ${migrationId}`;
-  const how = size === null ? '' : `  ${size.mode}, ${bytesText(size.bytes)}`;
-  const colour = stage === 'failed' ? pc.red : stage === 'finalized' ? pc.green : pc.bold;
-  const binary = step === 'binary' ? ' (binary)' : '';
-  const lines = [
-    `${isLast ? '└─' : '├─'} ${pc.bold(member)} on ${host}: ${colour(stage)}${binary}${at}${id}${how}`,
+  const { member, host, headline, phase, progress, waiting, reason } = view;
+  const own = report.status?.members.find((one) => one.member === member);
+  const migration = report.migrations.find(({ replica }) => replica.member === member);
+  const isStuck = migration && (migration.attempt?.lastFailure != null || isAgentAway(migration));
+  const at = phase === null || phase === 'soak' ? '' : `; ${phases[phase].says}`;
+  const how = own?.size == null ? '' : pc.dim(`  ${own.size.mode}, ${bytesText(own.size.bytes)}`);
+  const binary = own?.step === 'binary' ? ' (binary)' : '';
+  return [
+    `${pc.bold(member)} on ${host}: ${headlineText(headline)}${binary}${at}${how}`,
+    ...(verbose && own !== undefined ? detailLines(view, own) : []),
+    ...(reason === null || reason === waiting?.reason ? [] : [`because  ${oneLine(reason)}`]),
+    ...(progress === null ? [] : [`progress ${progress.text}`]),
+    ...(migration && (isStuck || verbose) ? attemptLines(migration) : []),
+    ...waitingLines(waiting),
   ];
-  const details: string[] = [];
-  if (standing != null) {
-    const lag = standing.lag === null ? '' : `, ${standing.lag} committed entries behind`;
-    const { atMs } = standing;
-    const when =
-      atMs === undefined ? 'at the last check' : `${durationText(Date.now() - atMs)} ago`;
-    details.push(pc.dim(`raft     ${standing.role}${lag}, ${when}`));
-  }
-  if (reason !== null && ['failed', 'skipped', 'rolled-back'].includes(stage)) {
-    details.push(`because  ${oneLine(reason)}`);
-  }
-  if (migration !== null) {
-    details.push(...progressLines(migration));
-    if (migration.status !== null) details.push(...attemptLines({ ...migration }));
-  }
-  const waiting = migration?.status?.waiting ?? report?.waiting ?? null;
-  const isOver = ['finalized', 'rolled-back', 'skipped'].includes(stage);
-  if (waiting !== null && !isOver) details.push(...waitingLines(waiting, ''));
-  lines.push(...details.map((line) => `${inner}${line}`));
-  return lines;
 }
 
-function waitingLines({ kind, reason, remedy, sinceMs }: RolloutWaiting, indent: string): string[] {
-  const since = durationText(Date.now() - sinceMs);
-  return [
-    `${indent}${pc.yellow('waiting')}  ${kind}: ${oneLine(reason)}`,
-    `${indent}         since ${since}; what to do: ${remedy}`,
-  ];
+function detailLines({ from, to }: MemberView, { migrationId, standing }: MemberStatus): string[] {
+  const lines = [`storage  ${from ?? '?'}${to === null ? '' : ` → ${to}`}`];
+  if (migrationId !== null) lines.push(`id       ${migrationId}`);
+  if (standing == null) return lines;
+  const { role, lag, atMs } = standing;
+  const behind = lag === null ? '' : `, ${lag} committed entries behind`;
+  const when = atMs === undefined ? 'at the last check' : `${durationText(Date.now() - atMs)} ago`;
+  return [...lines, `raft     ${role}${behind}, ${when}`];
 }
 
 /** @param limit the throttle of each member's bulk work in bytes per second, or null for none */

@@ -5,111 +5,76 @@ import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts'
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { countText } from '../../core/text/amount-text.ts';
+import { zonedText } from '../../core/text/zoned-time.ts';
+import { fleetView, type FleetClusterView, type FleetView, type WaveView } from '../../core/view/fleet-view.ts';
+import { tallyText } from '../../core/view/wave-view.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
-import type { ClusterReport, FleetStatus, WaveStatus } from '../../workflows/messages.ts';
-import { clusterText } from './cluster-text.ts';
+import { memberTree } from './cluster-text.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
-import { actionsLine } from './request-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
+import { aimLines, closingLines, headLine, headlineText, treeLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
 
 /** With the clusters that are shown member by member. */
 export interface FleetTree extends FleetReport {
   readonly members: readonly ClusterReportSeen[];
 }
 
-export function fleetText(report: FleetTree): string {
-  const { fleet, rolloutId, run, status, failure, closedAt, startedAt } = report;
-  const since = closedAt === null ? `started ${startedAt}` : `ended ${closedAt}`;
-  const lines = [`${pc.bold(fleet)}  rollout ${rolloutId ?? '?'}  ${run}  ${since}`];
+export function fleetText(report: FleetTree, options: TextOptions = {}): string {
+  const { fleet, rolloutId, run, status, failure, unanswered } = report;
+  const view = fleetView(report, { reports: report.members });
+  const lines = [headLine(view, { ...report, name: fleet, id: `rollout ${rolloutId ?? '?'}` })];
   if (failure !== null) lines.push(`${pc.red('failed')}   ${failure}`);
-  if (status === null) {
-    return [...lines, ...silentRollout(run, '<cluster>/<member>')].join('\n');
+  if (status === null || view.counts === null) {
+    const advice = silentRollout(run, '<cluster>/<member>', unanswered);
+    return [...lines, ...unansweredLines(view), ...advice].join('\n');
   }
-  const { stage, waiting, outcome, actions, paused, bytesPerSecond } = status;
-  const limit = bytesPerSecond === null ? '' : `, at most ${bytesText(bytesPerSecond)}/s each`;
-  lines.push(`stage    ${stage}${paused ? ', paused' : ''}${limit}`, countsLine(status));
-  lines.push(...paceLines(status));
-  if (run === 'running' && waiting !== null) {
-    const waited = durationText(Date.now() - waiting.sinceMs);
-    lines.push(
-      `${pc.yellow('waiting')}  ${waiting.kind}: ${oneLine(waiting.reason)}`,
-      `         since ${waited}; what to do: ${waiting.remedy}`,
-    );
-  }
-  lines.push(...waveLines(report, status));
-  if (outcome !== null) lines.push(`outcome  ${outcome}`);
-  if (run === 'running' && actions.length > 0) lines.push(actionsLine(actions));
-  return lines.join('\n');
+  return [
+    ...lines,
+    ...aimLines(view),
+    `progress ${tallyText(view.total, view.counts)}`,
+    ...paceLines(view, status.startedMs),
+    ...treeLines(view.waves.map((wave) => waveLines(wave, { report, ...options }))),
+    ...waitingLines(view.waiting),
+    ...closingLines(view),
+  ].join('\n');
 }
 
-function countsLine({ counts }: FleetStatus): string {
-  const { total, begun, moving, soaking, finalized, rolledBack, failed, skipped } = counts;
-  const parts = [
-    `${begun} of ${total} begun`,
-    `${moving} in progress`,
-    `${soaking} soaking`,
-    `${finalized} finalized`,
-    ...(failed > 0 ? [pc.red(`${failed} failed`)] : []),
-    ...(rolledBack > 0 ? [`${rolledBack} rolled back`] : []),
-    ...(skipped > 0 ? [`${skipped} skipped`] : []),
-  ];
-  return `clusters ${parts.join(', ')}`;
-}
-
-/** The rate of progress so far, including waits and soaks. */
-function paceLines({ counts, startedMs, outcome }: FleetStatus): string[] {
-  const { total, finalized, soaking, rolledBack, skipped } = counts;
-  const done = finalized + soaking + rolledBack + skipped;
+/** The rate so far, including waits and soaks. It predicts nothing unless clusters are moving. */
+function paceLines({ counts, headline }: FleetView, startedMs: number): string[] {
+  if (counts === null || headline.state !== 'running') return [];
+  const done = counts.finalized + counts.soaking;
+  const left = counts.pending + counts.moving;
   const elapsedMs = Date.now() - startedMs;
-  if (outcome !== null || done === 0 || elapsedMs <= 0) return [];
+  if (done === 0 || left === 0 || elapsedMs <= 0) return [];
   const perHour = (done * 3_600_000) / elapsedMs;
-  const leftMs = ((total - done) * elapsedMs) / done;
+  const leftMs = (left * elapsedMs) / done;
   return [`pace     ${perHour.toFixed(1)} clusters/h, ${durationText(leftMs)} left at this rate`];
 }
 
-function waveLines(report: FleetTree, { waves, clusters }: FleetStatus): string[] {
-  const lines: string[] = [];
-  let from = 0;
-  for (const [number, { name, upTo, state }] of waves.entries()) {
-    const isLast = number === waves.length - 1;
-    const size = `${from + 1} to ${upTo}`;
-    lines.push(`${isLast ? '└─' : '├─'} ${pc.bold(name)} (clusters ${size}): ${stateText(state)}`);
-    from = upTo;
-    const inner = isLast ? '   ' : '│  ';
-    const ofWave = clusters.filter(({ wave }) => wave === number);
-    for (const [i, cluster] of ofWave.entries()) {
-      const text = clusterLines(report, cluster, i === ofWave.length - 1);
-      lines.push(...text.map((line) => `${inner}${line}`));
-    }
-  }
-  return lines;
+interface TreeOptions extends TextOptions {
+  readonly report: FleetTree;
 }
 
-function stateText(state: WaveStatus['state']): string {
-  if (state === 'done') return pc.green(state);
-  if (state === 'failed') return pc.red(state);
-  return state === 'approval' ? pc.yellow('waits for approval') : state;
-}
-
-function clusterLines({ members }: FleetTree, report: ClusterReport, isLast: boolean): string[] {
-  const { cluster, stage, moved, total, waiting, reason } = report;
-  const colour = stage === 'failed' ? pc.red : (text: string) => text;
-  const seen = members.find((one) => one.cluster === cluster);
-  const head = `${isLast ? '└─' : '├─'} ${pc.bold(cluster)} ${colour(stage)}, ${moved} of ${total} members moved`;
-  const why = reason ?? (waiting === null ? null : `${waiting.kind}: ${waiting.reason}`);
-  const inner = isLast ? '   ' : '│  ';
-  const tree = seen === undefined ? [] : memberTree(clusterText(seen).split('\n'));
+function waveLines({ name, first, last, headline, clusters }: WaveView, options: TreeOptions) {
+  const size = countText(last - first + 1, 'cluster');
   return [
-    head,
-    ...(why === null ? [] : [`${inner}${pc.dim(oneLine(why))}`]),
-    ...tree.map((line) => `${inner}${line}`),
+    `${pc.bold(name)} (${size}): ${headlineText(headline)}`,
+    ...treeLines(clusters.map((cluster) => clusterLines(cluster, options))),
   ];
 }
 
-/** Only the member lines of a cluster's text. The fleet's text already covers the other lines. */
-function memberTree(lines: readonly string[]): readonly string[] {
-  const first = lines.findIndex((line) => /^[├└]─/.test(line));
-  return first === -1 ? [] : lines.slice(first).filter((line) => /^[├└│ ]/.test(line));
+function clusterLines(
+  { cluster, headline, moved, reason }: FleetClusterView,
+  { report, ...options }: TreeOptions,
+): string[] {
+  const seen = report.members.find((one) => one.cluster === cluster);
+  const count = moved && `, ${moved.members} of ${countText(moved.of, 'member')} moved`;
+  return [
+    `${pc.bold(cluster)} ${headlineText(headline)}${count ?? ''}`,
+    ...(reason === null ? [] : [pc.dim(oneLine(reason))]),
+    ...(seen === undefined ? [] : memberTree(seen, options)),
+  ];
 }
 
 export interface FleetPlan {
@@ -132,7 +97,7 @@ export interface FleetPlan {
 }
 
 export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetPlan): string {
-  const lines = [`${clusters.length} clusters on ${machines} machines`];
+  const lines = [`${countText(clusters.length, 'cluster')} on ${countText(machines, 'machine')}`];
   for (const { name, from, to, estimateMs } of waves) {
     lines.push(
       `${pc.bold(name)}: clusters ${from + 1} to ${to}, about ${durationText(estimateMs)}`,
@@ -161,16 +126,17 @@ const shownClusters = 10;
 
 export function scheduleText(report: ScheduleReport): string {
   const { schedule, fleet, overlap, paused, note, next, recent, running, missed, skipped } = report;
+  const at = (iso: string) => zonedText(iso, report.timeZone);
   const lines = [
     `${pc.bold(schedule)}  rolls out fleet ${fleet}${paused ? pc.yellow('  paused') : ''}`,
     `when     ${whenText(report.when, report.timeZone)}; overlap ${overlap}`,
-    `next     ${next.length === 0 ? 'never again' : next.slice(0, 3).join(', ')}`,
+    `next     ${next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
   ];
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
   if (running > 0) lines.push('running  a run is in progress');
   for (const { rolloutId, scheduledAt, startedAt } of recent.slice(0, 5)) {
-    lines.push(`run      ${rolloutId}, due ${scheduledAt}, began ${startedAt}`);
+    lines.push(`run      ${rolloutId}, due ${at(scheduledAt)}, began ${at(startedAt)}`);
   }
   if (skipped > 0)
     lines.push(`skipped  ${skipped}, because the previous run was still in progress`);
@@ -186,5 +152,6 @@ export function scheduleNotes({ notes = [], paused, next }: ScheduleReport): rea
 
 export function whenText(when: FleetSchedule['when'], timeZone: string): string {
   if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
-  return 'at' in when ? `once, at ${when.at}` : `every ${durationText(when.everySeconds * 1000)}`;
+  if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
+  return `every ${durationText(when.everySeconds * 1000)}`;
 }

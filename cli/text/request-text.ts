@@ -2,6 +2,7 @@
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 
 /** Added to the answer of every request to a paused migration. */
@@ -19,10 +20,9 @@ export function rollbackText(
   return `accepted, but the ${request} does not start while ${pausedText(replica)}`;
 }
 
-/** The requests that are possible now. The status calls finalize `complete`. */
+/** The requests that are possible now. */
 export function actionsLine(actions: readonly string[]): string {
-  const names = actions.map((action) => (action === 'complete' ? 'finalize' : action));
-  return `you may  ${names.join(', ')}`;
+  return `you may  ${actions.map(commandName).join(', ')}`;
 }
 
 /** The command, ready to paste. @param config the agent's configuration, if one was named */

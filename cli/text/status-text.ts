@@ -6,12 +6,17 @@ import type { AttemptReport } from '../../client/temporal/attempt-report.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { phases, type MigrationMode, type Phase } from '../../core/phases.ts';
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
+import { progressView } from '../../core/view/progress-view.ts';
+import type { StepView } from '../../core/view/replica-steps.ts';
+import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, LeftAside, StepResult } from '../../schemas/binding-record.ts';
 import { heldTag, type Holder } from '../../storage/binding/record/holder-file.ts';
+import type { MigrationStatus } from '../../workflows/messages.ts';
 import type { MachineLook } from '../connection/machine-record.ts';
-import { bytesText, durationText, oneLine } from './output.ts';
-import { actionsLine, recoverCommand } from './request-text.ts';
+import { durationText, oneLine } from './output.ts';
+import { recoverCommand } from './request-text.ts';
+import { aimLines, closingLines, headLine, soakLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
 
 /** Temporal's report, and the machine's record if it is readable from here. */
 export interface MergedReport extends MigrationReport {
@@ -21,58 +26,89 @@ export interface MergedReport extends MigrationReport {
 /** If no agent has picked up a step within this time, the agent counts as unresponsive. */
 const takenWithinMs = 5_000;
 
-export function reportText(report: MergedReport): string {
-  const { status, machine } = report;
+export function reportText(report: MergedReport, { verbose = false }: TextOptions = {}): string {
+  const { status, machine, attempt, failure } = report;
+  const view = replicaView(report);
   const name = replicaText(report.replica);
-  const lines = [`${pc.bold(name)}  migration ${report.migrationId ?? '?'}  ${runText(report)}`];
-  if (status === null) {
-    lines.push('the workflow does not answer: is a control worker running?');
-    lines.push(...attemptLines(report));
-    if (machine.record === null) {
-      lines.push(`on its machine, run: quorumshift status --local ${name}`);
-      return [...lines, ...problemLines(machine)].join('\n');
-    }
-    lines.push('its machine reports:', recordText(machine.record, machine.served));
-    return lines.join('\n');
+  const head = headLine(view, { ...report, name, id: `migration ${report.migrationId ?? '?'}` });
+  const failed = failure === null ? [] : [`${pc.red('failed')}   ${failure}`];
+  if (status === null) return [head, ...failed, ...withoutStatus(report, view)].join('\n');
+  const isOrdinary = attempt?.lastFailure === null && !isAgentAway(report);
+  return [
+    head,
+    ...(status.coordinator == null ? [] : [`part of  ${status.coordinator}`]),
+    ...aimLines(view),
+    `machine  ${status.input.host}${view.mode === null ? '' : `; ${modeTexts[view.mode]}`}`,
+    ...primaryLines(report, status, verbose),
+    ...servedLines(machine.served),
+    ...pauseLines(status.results),
+    ...(verbose ? [...machineLines(report), ...detailLines(status, view)] : problemLines(machine)),
+    ...(view.phase === null ? [] : [`phase    ${phaseText(view.phase)}`]),
+    ...(isOrdinary && !verbose ? [] : attemptLines(report)),
+    ...progressLines(report),
+    ...soakLines(view.soakEndsMs),
+    ...waitingLines(view.waiting),
+    ...refusalLines(status),
+    ...failed,
+    ...(status.reason == null || failure !== null ? [] : [`because  ${oneLine(status.reason)}`]),
+    ...closingLines(view),
+    ...ownedLines(report),
+  ].join('\n');
+}
+
+const modeTexts = {
+  live: 'live migration',
+  stopped: 'stopped migration',
+  binary: 'program upgrade',
+} as const satisfies Record<MigrationMode, string>;
+
+function withoutStatus(report: MergedReport, view: ReplicaView): string[] {
+  const { machine, replica } = report;
+  const lines = [...unansweredLines(view), ...attemptLines(report), ...progressLines(report)];
+  if (machine.record !== null) {
+    return [...lines, 'its machine reports:', recordText(machine.record, machine.served)];
   }
-  if (status.coordinator != null) lines.push(`part of  ${status.coordinator}`);
-  const { source, target } = status.input;
-  lines.push(`from     ${instanceText(source)}`, `to       ${instanceText(target)}`);
-  if (status.phase !== null) lines.push(`phase    ${phaseText(status.phase)}`);
-  if (status.view !== null && status.phase !== null) {
-    // The workflow does not learn of a promotion before its next step.
-    const known = machine.record?.migration ?? machine.record?.lastEnded;
-    const recorded = known?.id === report.migrationId ? machine.record?.primary : undefined;
-    const { log, parkedTag } = recorded ? { ...recorded.uris, ...recorded } : status.view.primary;
-    lines.push(`primary  ${placeText(instanceAt(log, [source, target]), parkedTag)}`);
-    if (status.view.proof !== null) {
-      const { digest, generation } = status.view.proof;
-      lines.push(`proof    ${digest} (generation ${generation})`);
-    }
-  }
-  lines.push(...servedLines(machine.served), ...pauseLines(status.results));
-  lines.push(...machineLines(report), ...attemptLines(report), ...progressLines(report));
-  // Once a run is over, the workflow's last status no longer applies.
-  const runs = report.run === 'running';
-  if (runs && status.waiting !== null) {
-    const { kind, reason, remedy, sinceMs } = status.waiting;
-    lines.push(`${pc.yellow('waiting')}  ${kind}: ${oneLine(reason)}`);
-    lines.push(`         since ${durationText(Date.now() - sinceMs)}; what to do: ${remedy}`);
-  }
-  for (const finding of status.findings.filter(({ ok }) => !ok)) {
-    lines.push(
-      `${pc.red('refused')}  ${finding.check}: ${finding.measured} (needs ${finding.limit})`,
-    );
-    lines.push(`         what to do: ${finding.remedy}`);
-  }
-  if (report.failure !== null) lines.push(`${pc.red('failed')}   ${report.failure}`);
-  if (status.outcome !== null) lines.push(`outcome  ${status.outcome}`);
-  lines.push(...ownedLines(report));
-  if (runs && status.actions.length > 0) lines.push(actionsLine(status.actions));
-  if (runs && status.compensations.length > 0) {
-    lines.push(pc.dim(`rollback would: ${status.compensations.join(' → ')}`));
-  }
-  return lines.join('\n');
+  const local = `on its machine, run: quorumshift status --local ${replicaText(replica)}`;
+  return [...lines, local, ...problemLines(machine)];
+}
+
+function primaryLines(
+  { machine: { record }, migrationId }: MergedReport,
+  { view, phase, input }: MigrationStatus,
+  verbose: boolean,
+): string[] {
+  if (view === null || phase === null) return [];
+  // The workflow does not learn of a promotion before its next step.
+  const known = record?.migration ?? record?.lastEnded;
+  const recorded = known?.id === migrationId ? record?.primary : undefined;
+  const { log, parkedTag } = recorded ? { ...recorded.uris, ...recorded } : view.primary;
+  const place = instanceAt(log, [input.source, input.target]);
+  return [`primary  ${verbose ? placeText(place, parkedTag) : place}`];
+}
+
+function detailLines({ view: record, compensations }: MigrationStatus, view: ReplicaView) {
+  const proof = record?.proof ?? null;
+  const canRollBack = view.actions.includes('rollback') && compensations.length > 0;
+  return [
+    ...(proof === null ? [] : [`proof    ${proof.digest} (generation ${proof.generation})`]),
+    ...view.steps.map((step, i) => `${i === 0 ? 'steps' : '     '}    ${stepText(step)}`),
+    ...(canRollBack ? [`rollback would: ${compensations.join(' → ')}`] : []),
+  ];
+}
+
+function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): string {
+  const took = startedMs === null || endedMs === null ? '' : durationText(endedMs - startedMs);
+  const result = state === 'done' ? (outcome ?? state) : state;
+  return `${phase.padEnd(20)}${result.padEnd(12)}${took}`.trimEnd();
+}
+
+function refusalLines({ findings }: MigrationStatus): string[] {
+  return findings
+    .filter(({ ok }) => !ok)
+    .flatMap(({ check, measured, limit, remedy }) => [
+      `${pc.red('refused')}  ${check}: ${measured} (needs ${limit})`,
+      `         what to do: ${remedy}`,
+    ]);
 }
 
 /**
@@ -102,19 +138,13 @@ function servedLines(served: ReplicaStatus | null): string[] {
 function pauseLines(results: readonly StepResult[]): string[] {
   const pauses = results.flatMap(({ did, info }) => {
     const ms = info['pauseMs'];
-    return typeof ms === 'number' ? [`${did} ${msText(ms)}`] : [];
+    return typeof ms === 'number' ? [`${msText(ms)} at the ${did === 'swap' ? 'cutover' : `step ${did}`}`] : [];
   });
   return pauses.length === 0 ? [] : [`pause    writers waited ${pauses.join(', ')}`];
 }
 
 function msText(ms: number): string {
   return `${ms.toFixed(1)} ms`;
-}
-
-function runText(report: MigrationReport): string {
-  const colour = report.run === 'failed' ? pc.red : pc.green;
-  const since = `started ${report.startedAt}`;
-  return `${colour(report.run)}  ${report.closedAt ? `ended ${report.closedAt}` : since}`;
 }
 
 /** The phase's name and description. Some descriptions equal the name, or begin with it. */
@@ -127,18 +157,8 @@ function placeText(place: string, parkedTag: string | null): string {
   return parkedTag === null ? `${place} (at its path)` : `${place} (parked under ${parkedTag})`;
 }
 
-export function progressLines(report: MigrationReport): string[] {
-  const { progress } = report;
-  const lines: string[] = [];
-  if (progress !== null && progress.bytesTotal > 0) {
-    const { bytesDone, bytesTotal, bytesPerSecond, paused } = progress;
-    const percent = Math.min(100, Math.floor((bytesDone * 100) / bytesTotal));
-    const left = Math.max(0, bytesTotal - bytesDone) / Math.max(1, bytesPerSecond);
-    const rate = paused ? 'paused' : `${bytesText(bytesPerSecond)}/s`;
-    const time = bytesPerSecond > 0 ? `, ${durationText(left * 1000)} left` : '';
-    lines.push(`progress ${percent} % of ${bytesText(bytesTotal)}, ${rate}${time}`);
-  }
-  return lines;
+export function progressLines({ progress, run }: MigrationReport): string[] {
+  return progress === null || run !== 'running' ? [] : [`progress ${progressView(progress).text}`];
 }
 
 /**
@@ -210,7 +230,6 @@ function heardFrom({ taken, heartbeatAt, scheduledAt }: AttemptReport): string {
   return `last report ${durationText(Math.max(0, now - Date.parse(heartbeatAt)))} ago`;
 }
 
-/** The same from the machine's record, without Temporal. */
 function asideLines(leftAside: readonly LeftAside[]): string[] {
   return leftAside.map(({ uris, tag, why }) => `aside    ${instanceText(uris)} ${tag}: ${why}`);
 }
@@ -236,14 +255,30 @@ export function recordText(
   served: ReplicaStatus | null = null,
   config?: string,
 ): string {
-  return [...recordLines(record, served), ...adviceLines(record, config)].join('\n');
+  return localText(record, { served, config });
 }
 
-export function recordLines(record: BindingRecord, served: ReplicaStatus | null): string[] {
-  const { migration, primary, lastEnded } = record;
+/** A status from the machine's record, without Temporal. */
+export function localText(
+  record: BindingRecord,
+  options: TextOptions & {
+    readonly served: ReplicaStatus | null;
+    readonly config?: string | undefined;
+  },
+): string {
+  const { served, config } = options;
+  return [...recordLines(record, served, options), ...adviceLines(record, config)].join('\n');
+}
+
+export function recordLines(
+  record: BindingRecord,
+  served: ReplicaStatus | null,
+  { verbose = false }: TextOptions = {},
+): string[] {
+  const { migration, primary, lastEnded, generation, revision } = record;
   const name = replicaText(record.replica);
   const lines = [
-    `${pc.bold(name)}  generation ${record.generation}, revision ${record.revision}`,
+    `${pc.bold(name)}${verbose ? `  generation ${generation}, revision ${revision}` : ''}`,
     `primary  ${placeText(instanceText(primary.uris), primary.parkedTag)}`,
     ...servedLines(served),
   ];
@@ -257,7 +292,8 @@ export function recordLines(record: BindingRecord, served: ReplicaStatus | null)
     return lines;
   }
   const { phase, direction, rollback, input, proof } = migration;
-  lines.push(`owner    migration ${migration.id}, token ${record.lease}.${record.token.step}`);
+  const token = verbose ? `, token ${record.lease}.${record.token.step}` : '';
+  lines.push(`owner    migration ${migration.id}${token}`);
   lines.push(`phase    ${phaseText(phase)}`);
   lines.push(`from     ${instanceText(input.source)}`, `to       ${instanceText(input.target)}`);
   if (direction === 'back') lines.push('         rolling back into a new instance at the source');

@@ -9,6 +9,7 @@ import type { Watched } from './watched.ts';
 
 export interface WatchOptions {
   readonly output: OutputFormat;
+  readonly verbose?: boolean;
   /** The watch ends when this phase or state is reached. */
   readonly until?: string;
   /** In milliseconds. */
@@ -70,7 +71,7 @@ export async function watchToEnd<Report>(
   const { until = '' } = options;
   const { outcome } = look(last);
   if (outcome !== null) throw fail('watch.missed', { subject: name, until, outcome });
-  // Its text says that the workflow does not answer.
+  // Its text says why there is no outcome.
   process.exitCode = exitCodes.unreachable;
 }
 

@@ -1,8 +1,11 @@
 /** Adapts a cluster rollout for watching. */
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
+import { clusterView } from '../../core/view/cluster-view.ts';
+import type { RunView, Wait } from '../../core/view/run-view.ts';
 import type { ClusterStage, RolloutOutcome, RolloutWaiting } from '../../workflows/messages.ts';
 import { oneLine } from '../text/output.ts';
-import { endingNews, tenthsText, type Watched } from './watched.ts';
+import { stateText } from '../text/view-text.ts';
+import { endingNews, progressNews, unansweredNews, type Watched } from './watched.ts';
 
 /** The states that a rollout passes through if nothing fails. */
 const way: readonly ClusterStage[] = ['preflight', 'moving', 'soaking', 'finalizing'];
@@ -24,26 +27,20 @@ export const clusterStates: readonly string[] = [
   'rolling-back',
 ];
 
-export function watchedCluster({ run, status, failure, migrations }: ClusterReportSeen): Watched {
-  if (status === null) return silent(run, failure);
-  const { stage, outcome, waiting, members } = status;
+export function watchedCluster(report: ClusterReportSeen): Watched {
+  const { run, status, failure } = report;
+  const view = clusterView(report);
+  if (status === null) return silent(run, failure, view);
+  const { stage } = status;
+  const { outcome, waiting, members } = view;
   const reached = outcome === 'finalized' ? way.length : way.indexOf(stage);
   const news = [
     `stage ${stage}`,
-    ...members.map(
-      ({ member, stage: at, reason }) =>
-        `${member} ${at}${at === 'failed' && reason !== null ? `: ${oneLine(reason)}` : ''}`,
-    ),
-    ...migrations.flatMap(({ replica, progress }) =>
-      progress === null
-        ? []
-        : tenthsText(
-            `${replica.member} ${progress.phase}:`,
-            progress.bytesDone,
-            progress.bytesTotal,
-          ),
-    ),
-    ...(run === 'running' && waiting !== null ? [waitingText(waiting)] : []),
+    ...members.flatMap(({ member, headline, reason, phase, progress }) => [
+      `${member} ${stateText(headline)}${reason === null ? '' : `: ${oneLine(reason)}`}`,
+      ...progressNews(`${member} ${phase ?? 'preflight'}:`, progress),
+    ]),
+    ...waitingNews(view),
     ...endingNews({ run, outcome }, failure),
   ];
   return {
@@ -56,24 +53,35 @@ export function watchedCluster({ run, status, failure, migrations }: ClusterRepo
     hasReached: (state) =>
       state === outcome ||
       state === stage ||
+      state === status.waiting?.kind ||
       state === waiting?.kind ||
       way.some((passed, i) => passed === state && i <= reached),
   };
 }
 
-export function waitingText({ kind, reason, remedy }: RolloutWaiting): string {
+export function waitingText({ kind, reason, remedy }: Wait): string {
   return `waiting, ${kind}: ${oneLine(reason)}; what to do: ${remedy}`;
 }
 
-/** The status of a workflow that does not respond. */
-export function silent(run: Watched['run'], failure: string | null): Watched {
-  const text = 'the workflow does not answer: is a control worker running?';
+/** Why it waits, and the command that lets it continue. */
+export function waitingNews({ waiting, next }: RunView): string[] {
+  return waiting === null ? [] : [`${waitingText(waiting)}${next === null ? '' : `; next: ${next}`}`];
+}
+
+/** A rollout whose workflow did not answer. Its outcome is known all the same. */
+export function silent(
+  run: Watched['run'],
+  failure: string | null,
+  view: Pick<RunView, 'unanswered' | 'outcome'> = { unanswered: 'no answer', outcome: null },
+): Watched {
+  const { outcome } = view;
   return {
     run,
-    outcome: null,
+    outcome,
     needsOperator: false,
     awaitsComplete: false,
-    news: [text, ...endingNews({ run, outcome: null }, failure)],
-    hasReached: () => false,
+    news: [...unansweredNews(view), ...endingNews({ run, outcome }, failure)],
+    hasReached: (state) =>
+      state === outcome || (outcome === 'finalized' && way.some((passed) => passed === state)),
   };
 }

@@ -1,7 +1,10 @@
 /** Adapts a fleet rollout for watching. */
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
+import { fleetView } from '../../core/view/fleet-view.ts';
+import { tallyText } from '../../core/view/wave-view.ts';
 import type { FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
-import { rolloutOutcomes, silent, waitingText } from './watched-cluster.ts';
+import { stateText } from '../text/view-text.ts';
+import { rolloutOutcomes, silent, waitingNews } from './watched-cluster.ts';
 import { endingNews, type Watched } from './watched.ts';
 
 const stages: readonly FleetStatus['stage'][] = [
@@ -15,19 +18,23 @@ const waits: readonly RolloutWaiting['kind'][] = ['wave-approval', 'finalize', '
 /** The values of `--until`, the usual ones first. */
 export const fleetStates: readonly string[] = [...waits, 'soaking', ...rolloutOutcomes, ...stages];
 
-export function watchedFleet({ run, status, failure }: FleetReport): Watched {
-  if (status === null) return silent(run, failure);
-  const { stage, outcome, waiting, counts, waves, clusters } = status;
-  const { total, begun, moving, failed, soaking, finalized, rolledBack } = counts;
-  const isSoaking = begun === total && moving === 0 && failed === 0 && soaking > 0;
+export function watchedFleet(report: FleetReport): Watched {
+  const { run, status, failure } = report;
+  const view = fleetView(report);
+  if (status === null || view.counts === null) return silent(run, failure, view);
+  const { stage, waiting } = status;
+  const { outcome, total, counts, waves } = view;
+  const { pending, moving, failed, soaking } = counts;
+  const isSoaking = pending + moving + failed === 0 && soaking > 0;
   const news = [
-    `stage ${stage}`,
     ...waves
-      .filter(({ state }) => state !== 'pending')
-      .map(({ name, state }) => `${name} ${state}`),
-    ...clusters.map(({ cluster, stage: at }) => `${cluster} ${at}`),
-    `${finalized} of ${total} clusters finalized${rolledBack > 0 ? `, ${rolledBack} rolled back` : ''}`,
-    ...(run === 'running' && waiting !== null ? [waitingText(waiting)] : []),
+      .filter(({ headline }) => headline.state !== 'pending')
+      .flatMap(({ name, headline, clusters }) => [
+        `${name} ${stateText(headline)}`,
+        ...clusters.map((one) => `${one.cluster} ${stateText(one.headline)}`),
+      ]),
+    tallyText(total, counts),
+    ...waitingNews(view),
     ...endingNews({ run, outcome }, failure),
   ];
   return {

@@ -1,10 +1,12 @@
 /** Adapts a replica's migration for watching. */
 import type { MigrationReport } from '../../client/migrations.ts';
 import { hasReached, isPhase, phaseNames } from '../../core/phases.ts';
+import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import type { MigrationOutcome, Waiting } from '../../workflows/messages.ts';
 import { oneLine } from '../text/output.ts';
 import { isAgentAway, phaseText } from '../text/status-text.ts';
-import { endingNews, tenthsText, type Watched } from './watched.ts';
+import { waitingNews } from './watched-cluster.ts';
+import { endingNews, progressNews, unansweredNews, type Watched } from './watched.ts';
 
 const outcomes: readonly MigrationOutcome[] = ['finalized', 'rolled-back', 'abandoned'];
 const waits: readonly Waiting['kind'][] = ['approval', 'finalize', 'paused', 'lease'];
@@ -19,21 +21,29 @@ const troubles: readonly Waiting['kind'][] = ['failed', 'held', 'cancelled'];
 
 export function watchedReplica(report: MigrationReport): Watched {
   const { run, status, failure } = report;
-  const outcome = status?.outcome ?? null;
+  const view = replicaView(report);
+  const { outcome, headline } = view;
   const waiting = status?.waiting ?? null;
   return {
     run,
     outcome,
     needsOperator: waiting !== null && troubles.includes(waiting.kind),
     awaitsComplete: waiting?.kind === 'finalize',
-    news: [...newsOf(report), ...endingNews({ run, outcome }, failure)],
+    news: [...newsOf(report, view), ...endingNews({ run, outcome }, failure)],
     hasReached: (state) =>
-      state === outcome || state === waiting?.kind || (isPhase(state) && isAt(report, state)),
+      state === outcome ||
+      state === waiting?.kind ||
+      `waiting-${state}` === headline.state ||
+      (isPhase(state) && isAt(report, state)),
   };
 }
 
-function isAt({ status }: MigrationReport, phase: Parameters<typeof hasReached>[0]): boolean {
-  if (status === null) return false;
+/** The phases that every finalized migration has passed, whatever its mode. */
+const alwaysPassed = ['probe', 'soak', 'finalize', 'ended'];
+
+function isAt(report: MigrationReport, phase: Parameters<typeof hasReached>[0]): boolean {
+  const { status } = report;
+  if (status === null) return report.outcome === 'finalized' && alwaysPassed.includes(phase);
   const { view, outcome, results } = status;
   if (results.some(({ did }) => did === phase)) return true;
   const { direction = 'forward', mode = 'stopped' } = view ?? {};
@@ -43,25 +53,20 @@ function isAt({ status }: MigrationReport, phase: Parameters<typeof hasReached>[
   return hasReached(phase, { phase: at, direction, mode });
 }
 
-function newsOf(report: MigrationReport): string[] {
+function newsOf(report: MigrationReport, view: ReplicaView): string[] {
   const { status, progress, attempt, run } = report;
-  if (status === null) return ['the workflow does not answer: is a control worker running?'];
-  const { phase, waiting, findings } = status;
-  const refused = findings.filter(({ ok }) => !ok);
+  if (status === null) return unansweredNews(view);
+  const refused = status.findings.filter(({ ok }) => !ok);
   return [
-    ...(phase === null || phase === 'ended' ? [] : [`phase ${phaseText(phase)}`]),
-    ...(progress === null
-      ? []
-      : tenthsText(`${progress.phase}:`, progress.bytesDone, progress.bytesTotal)),
+    ...(view.phase === null ? [] : [`phase ${phaseText(view.phase)}`]),
+    ...(progress === null ? [] : progressNews(`${progress.phase}:`, view.progress)),
     ...(isAgentAway(report)
       ? [`machine ${status.input.host} does not answer: is its agent running?`]
       : []),
     ...(run === 'running' && attempt?.lastFailure
       ? [`${attempt.step} failed: ${oneLine(attempt.lastFailure)}`]
       : []),
-    ...(run === 'running' && waiting !== null
-      ? [`waiting, ${waiting.kind}: ${oneLine(waiting.reason)}; what to do: ${waiting.remedy}`]
-      : []),
+    ...waitingNews(view),
     ...refused.map(
       ({ check, measured, limit }) => `refused, ${check}: ${measured} (needs ${limit})`,
     ),

@@ -1,9 +1,11 @@
 /** The interface that a watch needs from the report of a replica, a cluster or a fleet. */
 import type { RunState } from '../../client/temporal/workflow-calls.ts';
+import type { ProgressView } from '../../core/view/progress-view.ts';
+import type { RunView } from '../../core/view/run-view.ts';
 
 export interface Watched {
   readonly run: RunState;
-  /** Null until the run has ended, or if its workflow does not respond. */
+  /** Null until the run has ended. */
   readonly outcome: string | null;
   /** Nothing continues before an operator has repaired something. */
   readonly needsOperator: boolean;
@@ -19,6 +21,16 @@ export interface Watched {
 export function tenthsText(what: string, done: number, total: number): string[] {
   const tenths = total > 0 ? Math.min(10, Math.floor((done * 10) / total)) : 0;
   return tenths === 0 ? [] : [`${what} ${tenths * 10} %`];
+}
+
+export function progressNews(what: string, progress: ProgressView | null): string[] {
+  return tenthsText(what, progress?.percent ?? 0, 100);
+}
+
+/** Why there is no status, unless the outcome says all that a watch needs. */
+export function unansweredNews(view: Pick<RunView, 'unanswered' | 'outcome'>): string[] {
+  const { unanswered, outcome } = view;
+  return unanswered === null || outcome !== null ? [] : [`status unknown: ${unanswered}`];
 }
 
 /** The lines for a run that is over or waits for an operator; the same for all kinds of run. */

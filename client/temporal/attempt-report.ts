@@ -2,6 +2,8 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import { optionalTsToDate } from '@temporalio/common/time';
 
+import { failureMessage } from '../../core/temporal/failure-size.ts';
+
 export interface AttemptReport {
   /** The activity: a phase, or a query to the agent. */
   readonly step: string;
@@ -20,14 +22,14 @@ type PendingActivity = NonNullable<
 >[number];
 
 export function attemptReport(pending: PendingActivity): AttemptReport {
-  const { attempt, activityType, scheduledTime, lastHeartbeatTime } = pending;
+  const { attempt, activityType, scheduledTime, lastHeartbeatTime, lastFailure } = pending;
   return {
     step: activityType?.name ?? '?',
     number: attempt ?? 1,
     taken: Number(pending.state) !== scheduledState,
     scheduledAt: timeText(scheduledTime),
     heartbeatAt: timeText(lastHeartbeatTime),
-    lastFailure: pending.lastFailure?.message ?? null,
+    lastFailure: failureMessage(lastFailure?.message, lastFailure?.cause?.message),
   };
 }
 

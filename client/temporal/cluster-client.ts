@@ -19,7 +19,7 @@ import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
-import { allOf, runPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import { allOf, listedPage, type ListedRun, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
@@ -27,7 +27,7 @@ import {
   WorkflowCalls,
   type ClientOptions,
   type OperationOptions,
-  type RunState,
+  type RunReport,
   type Subject,
 } from './workflow-calls.ts';
 
@@ -37,18 +37,11 @@ const workflowIdPrefix = clusterWorkflowId('');
 const endsWithinMs = 15_000;
 
 /** A rollout's externally visible state, available even if its workflow does not respond. */
-export interface ClusterReportSeen {
+export interface ClusterReportSeen extends RunReport<ClusterStatus> {
   readonly cluster: string;
   readonly rolloutId: string | null;
-  readonly run: RunState;
-  readonly startedAt: string;
-  readonly closedAt: string | null;
-  /** Null when no worker answered within 2 s, or the history is gone. */
-  readonly status: ClusterStatus | null;
   /** The members' open migrations, as they report themselves. */
   readonly migrations: readonly MigrationReport[];
-  /** Why the run failed. */
-  readonly failure: string | null;
 }
 
 export interface StartedRollout {
@@ -59,12 +52,9 @@ export interface StartedRollout {
   readonly fresh: boolean;
 }
 
-export interface ClusterListing {
+export interface ClusterListing extends ListedRun {
   readonly cluster: string;
   readonly rolloutId: string | null;
-  readonly run: RunState;
-  readonly startedAt: string;
-  readonly closedAt: string | null;
 }
 
 export class ClusterClient {
@@ -121,7 +111,7 @@ export class ClusterClient {
     const { workflowId } = subjectOf(cluster);
     const run = await this.#calls.describe(workflowId);
     if (run === null || runState(run.status.name) !== 'running') return;
-    const status = await this.#calls.query<ClusterStatus>(workflowId, 'clusterStatus');
+    const status = await this.ownStatus(cluster);
     if (status === null || status.actions.length > 0) return;
     const atMs = Date.now() + endsWithinMs;
     await this.#client.withDeadline(atMs, () => this.result(cluster)).catch(() => {});
@@ -163,21 +153,21 @@ export class ClusterClient {
   /** @throws `rollout.not-found` */
   async status(cluster: string): Promise<ClusterReportSeen> {
     const { workflowId, text } = subjectOf(cluster);
-    const description = await this.#calls.describe(workflowId);
-    if (description === null) throw fail('rollout.not-found', { subject: text });
+    const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
+    if (seen === null) throw fail('rollout.not-found', { subject: text });
+    const { description, report } = seen;
     const rolloutId = description.memo?.['rolloutId'];
-    const status = await this.#calls.query<ClusterStatus>(workflowId, 'clusterStatus');
     return {
       cluster,
       rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
-      run: runState(description.status.name),
-      startedAt: description.startTime.toISOString(),
-      closedAt: description.closeTime?.toISOString() ?? null,
-      status,
-      migrations: status === null ? [] : await this.#migrationsOf(status),
-      failure:
-        description.status.name === 'FAILED' ? await this.#calls.failureOf(workflowId) : null,
+      ...report,
+      migrations: report.status === null ? [] : await this.#migrationsOf(report.status),
     };
+  }
+
+  /** Only the workflow's own status, in one call; null if it does not answer soon. */
+  ownStatus(cluster: string): Promise<ClusterStatus | null> {
+    return this.#calls.query<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
   }
 
   /** The migrations of the members that are migrating, soaking or failed. */
@@ -267,7 +257,7 @@ export class ClusterClient {
     return this.#update(cluster, 'abandon', { options, extra: { reason } });
   }
 
-  /** Rollouts that Temporal knows, newest first; visibility lags by a moment. */
+  /** Rollouts that Temporal knows, running ones first; visibility lags by a moment. */
   async list(options: { readonly limit: number }): Promise<ClusterListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }
@@ -275,8 +265,7 @@ export class ClusterClient {
   /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<ClusterListing>> {
     const of = { type: 'migrateCluster', prefix: workflowIdPrefix, ...request };
-    const { items, next } = await runPage(this.#client, of);
-    return { items: items.map(listedRun), next };
+    return listedPage(this.#client, of, nameOf);
   }
 
   /** Loads what only a start needs: schemas and storage families. */
@@ -309,7 +298,6 @@ export function rolloutDigest(rollout: ClusterRollout): string {
   return createHash('sha256').update(rolloutText(rollout)).digest('hex');
 }
 
-function listedRun({ workflowId, memo, run, startedAt, closedAt }: Run): ClusterListing {
-  const cluster = workflowId.slice(workflowIdPrefix.length);
-  return { cluster, rolloutId: memo('rolloutId'), run, startedAt, closedAt };
+function nameOf({ workflowId, memo }: Run) {
+  return { cluster: workflowId.slice(workflowIdPrefix.length), rolloutId: memo('rolloutId') };
 }

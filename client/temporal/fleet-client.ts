@@ -13,14 +13,13 @@ import type { FleetStart } from '../rollout-request.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
-import { allOf, runPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import { allOf, listedPage, type ListedRun, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
-  runState,
   WorkflowCalls,
   type ClientOptions,
   type OperationOptions,
-  type RunState,
+  type RunReport,
   type Subject,
 } from './workflow-calls.ts';
 
@@ -35,19 +34,15 @@ export interface StartedFleet {
 }
 
 /** A fleet rollout's externally visible state, available even if its workflow does not respond. */
-export interface FleetReport {
+export interface FleetReport extends RunReport<FleetStatus> {
   readonly fleet: string;
   readonly rolloutId: string | null;
-  readonly run: RunState;
-  readonly startedAt: string;
-  readonly closedAt: string | null;
-  /** Null when no worker answered within 2 s, or the history is gone. */
-  readonly status: FleetStatus | null;
-  /** Why the run failed. */
-  readonly failure: string | null;
 }
 
-export type FleetListing = Omit<FleetReport, 'status' | 'failure'>;
+export interface FleetListing extends ListedRun {
+  readonly fleet: string;
+  readonly rolloutId: string | null;
+}
 
 export class FleetClient {
   readonly #client: Client;
@@ -107,14 +102,10 @@ export class FleetClient {
   /** @throws `rollout.not-found` */
   async status(fleet: string): Promise<FleetReport> {
     const { workflowId, text } = subjectOf(fleet);
-    const description = await this.#calls.describe(workflowId);
-    if (description === null) throw fail('rollout.not-found', { subject: text });
-    const failed = description.status.name === 'FAILED';
-    return {
-      ...listingOf(description),
-      status: await this.#calls.query<FleetStatus>(workflowId, 'fleetStatus'),
-      failure: failed ? await this.#calls.failureOf(workflowId) : null,
-    };
+    const seen = await this.#calls.report<FleetStatus>(workflowId, 'fleetStatus');
+    if (seen === null) throw fail('rollout.not-found', { subject: text });
+    const rolloutId = seen.description.memo?.['rolloutId'];
+    return { fleet, rolloutId: typeof rolloutId === 'string' ? rolloutId : null, ...seen.report };
   }
 
   /** Reports until the rollout has ended, once every `intervalMs`. */
@@ -175,7 +166,7 @@ export class FleetClient {
     return this.finalize(fleet, options);
   }
 
-  /** Rollouts of fleets that Temporal knows, newest first; visibility lags by a moment. */
+  /** Rollouts of fleets that Temporal knows, running ones first; visibility lags by a moment. */
   async list(options: { readonly limit: number }): Promise<FleetListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }
@@ -183,8 +174,7 @@ export class FleetClient {
   /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<FleetListing>> {
     const of = { type: 'migrateFleet', prefix: workflowIdPrefix, ...request };
-    const { items, next } = await runPage(this.#client, of);
-    return { items: items.map(listedRun), next };
+    return listedPage(this.#client, of, nameOf);
   }
 
   #handle(fleet: string): WorkflowHandle<typeof migrateFleet> {
@@ -207,24 +197,6 @@ function subjectOf(fleet: string): Subject {
   return { workflowId: fleetWorkflowId(fleet), text: `fleet ${fleet}` };
 }
 
-function listingOf(run: {
-  readonly workflowId: string;
-  readonly status: { readonly name: string };
-  readonly memo?: Readonly<Record<string, unknown>>;
-  readonly startTime: Date;
-  readonly closeTime?: Date;
-}): FleetListing {
-  const rolloutId = run.memo?.['rolloutId'];
-  return {
-    fleet: run.workflowId.slice(workflowIdPrefix.length),
-    rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
-    run: runState(run.status.name),
-    startedAt: run.startTime.toISOString(),
-    closedAt: run.closeTime?.toISOString() ?? null,
-  };
-}
-
-function listedRun({ workflowId, memo, run, startedAt, closedAt }: Run): FleetListing {
-  const fleet = workflowId.slice(workflowIdPrefix.length);
-  return { fleet, rolloutId: memo('rolloutId'), run, startedAt, closedAt };
+function nameOf({ workflowId, memo }: Run) {
+  return { fleet: workflowId.slice(workflowIdPrefix.length), rolloutId: memo('rolloutId') };
 }

@@ -34,7 +34,7 @@ import type {
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { attemptReport } from './attempt-report.ts';
 import { MachineClient } from './machine-client.ts';
-import { allOf, runPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
@@ -154,25 +154,17 @@ export class MigrationClient implements Migrations {
 
   /** @throws `migration.not-found` */
   async status(replica: ReplicaName): Promise<MigrationReport> {
-    const description = await this.#describe(replica);
-    if (description === null) {
-      throw fail('migration.not-found', { replica: replicaText(replica) });
-    }
-    const workflowId = replicaWorkflowId(replica);
+    const seen = await this.#calls.report<MigrationStatus>(replicaWorkflowId(replica), 'status');
+    if (seen === null) throw fail('migration.not-found', { replica: replicaText(replica) });
+    const { description, report } = seen;
     const pending = description.raw.pendingActivities?.[0];
-    const details = pending?.heartbeatDetails?.payloads?.[0];
     const migrationId = description.memo?.['migrationId'];
     return {
       replica,
       migrationId: typeof migrationId === 'string' ? migrationId : null,
-      run: runState(description.status.name),
-      startedAt: description.startTime.toISOString(),
-      closedAt: description.closeTime?.toISOString() ?? null,
-      status: await this.#calls.query<MigrationStatus>(workflowId, 'status'),
-      progress: progressOf(details),
+      ...report,
+      progress: progressOf(pending?.heartbeatDetails?.payloads?.[0]),
       attempt: pending ? attemptReport(pending) : null,
-      failure:
-        description.status.name === 'FAILED' ? await this.#calls.failureOf(workflowId) : null,
     };
   }
 
@@ -258,7 +250,7 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'abandon', options, { reason });
   }
 
-  /** Migrations that Temporal knows, newest first; visibility lags by a moment. */
+  /** Migrations that Temporal knows, running ones first; visibility lags by a moment. */
   async list(options: { readonly limit: number }): Promise<MigrationListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }
@@ -266,8 +258,7 @@ export class MigrationClient implements Migrations {
   /** Returns one page of the list. `next` is Temporal's page token, or null at the end. */
   async page(request: RunPageRequest): Promise<Page<MigrationListing>> {
     const of = { type: 'migrateReplica', prefix: workflowIdPrefix, ...request };
-    const { items, next } = await runPage(this.#client, of);
-    return { items: items.map(listingOf), next };
+    return listedPage(this.#client, of, nameOf);
   }
 
   /** Loads what only a start needs: schemas and storage families. */
@@ -280,10 +271,6 @@ export class MigrationClient implements Migrations {
     return this.#client.workflow.getHandle<typeof migrateReplica>(replicaWorkflowId(replica));
   }
 
-  #describe(replica: ReplicaName): Promise<WorkflowExecutionDescription | null> {
-    return this.#calls.describe(replicaWorkflowId(replica));
-  }
-
   #update(
     replica: ReplicaName,
     name: string,
@@ -292,12 +279,12 @@ export class MigrationClient implements Migrations {
   ): Promise<Accepted> {
     const text = replicaText(replica);
     const notRunning = async () => {
-      const { run } = await this.status(replica);
+      const { run, outcome } = await this.status(replica);
       return fail('migration.illegal-action', {
         action: name,
         replica: text,
         required: 'it must be running',
-        actual: `it is ${run}`,
+        actual: `it is ${outcome ?? run}`,
       });
     };
     const subject = { workflowId: replicaWorkflowId(replica), text };
@@ -311,8 +298,8 @@ function progressOf(details: Payload | undefined): StepProgress | null {
   return defaultPayloadConverter.fromPayload<StepProgress | null | undefined>(details) ?? null;
 }
 
-function listingOf({ workflowId, memo, run, startedAt, closedAt }: Run): MigrationListing {
+function nameOf({ workflowId, memo, attribute, run }: Run) {
   const [cluster = '', member = ''] = workflowId.slice(workflowIdPrefix.length).split('/');
-  const replica = { cluster, member };
-  return { replica, migrationId: memo('migrationId'), run, startedAt, closedAt };
+  const phase = run === 'running' ? attribute('QuorumshiftPhase') : null;
+  return { replica: { cluster, member }, migrationId: memo('migrationId'), phase };
 }

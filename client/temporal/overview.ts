@@ -8,6 +8,7 @@ import { isGrpcServiceError, type Client } from '@temporalio/client';
 import type { RolloutWaiting, Waiting } from '../../workflows/messages.ts';
 import { inParallel } from '../in-parallel.ts';
 import { runPage, type Page, type Run } from './run-page.ts';
+import { outcomeOfRun } from './run-query.ts';
 import { WorkflowCalls } from './workflow-calls.ts';
 
 /** The limit for each kind of run. Visibility returns no more in one page. */
@@ -150,12 +151,7 @@ export class OverviewReader {
 
   async #outcomeOf({ kind, name, run, runId }: EndedRun): Promise<string | null> {
     if (run !== 'completed') return null;
-    const result: unknown = await this.#client.workflow
-      .result(`${kinds[kind].prefix}${name}`, runId, { followRuns: false })
-      // Its history may have been removed meanwhile.
-      .catch(() => null);
-    const hasOutcome = typeof result === 'object' && result !== null && 'outcome' in result;
-    return hasOutcome && typeof result.outcome === 'string' ? result.outcome : null;
+    return outcomeOfRun(this.#client, { workflowId: `${kinds[kind].prefix}${name}`, runId });
   }
 
   async #open(

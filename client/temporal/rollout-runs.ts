@@ -39,13 +39,13 @@ export function rolloutStanding(
 export function notRunningError(
   action: string,
   { text }: Subject,
-  { run }: { readonly run: RunState },
+  { run, outcome }: { readonly run: RunState; readonly outcome?: string | null },
 ): Error {
   const required = 'its rollout must be running';
   return fail('rollout.illegal-action', {
     action,
     subject: text,
     required,
-    actual: `it is ${run}`,
+    actual: outcome == null ? `it is ${run}` : `it has ended as ${outcome}`,
   });
 }

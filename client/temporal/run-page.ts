@@ -1,4 +1,7 @@
-/** Pages of the workflows that Temporal knows: newest first, from its visibility store. */
+/**
+ * Pages of the workflows that Temporal knows, from its visibility store. That store has one order:
+ * running workflows first, the newest first, and then the others, the last to end first.
+ */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { rethrowKnownErrorTypes } from '@temporalio/client/lib/helpers';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
@@ -6,6 +9,8 @@ import { optionalTsToDate } from '@temporalio/common/time';
 
 import { runStateByNumber, type RunState } from '../../core/temporal/run-state.ts';
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
+import { inParallel } from '../in-parallel.ts';
+import { outcomeOfRun } from './run-query.ts';
 
 type RunFilter = Exclude<RunState, 'other'> | 'closed';
 
@@ -29,6 +34,17 @@ export interface Run {
   readonly run: RunState;
   readonly startedAt: string;
   readonly closedAt: string | null;
+}
+
+/** What every list says of a run. The API of an earlier release omits the optional fields. */
+export interface ListedRun {
+  readonly run: RunState;
+  readonly startedAt: string;
+  readonly closedAt: string | null;
+  /** Null while it runs, and if it failed or was terminated. */
+  readonly outcome?: string | null;
+  /** While it runs: its stage, or `waiting-<kind>`. Null without search attributes. */
+  readonly state?: string | null;
 }
 
 export interface Page<Item> {
@@ -76,7 +92,26 @@ export async function runPage(
   return { items, next: more ? nextPageToken : null };
 }
 
-/** The newest `limit`, page by page. */
+/** Results that are read at once. */
+const readAtOnce = 16;
+
+/** A page of runs with their outcomes. @param nameOf the fields that identify a run */
+export async function listedPage<Name>(
+  client: Client,
+  request: Parameters<typeof runPage>[1],
+  nameOf: (run: Run) => Name,
+): Promise<Page<Name & ListedRun>> {
+  const { items, next } = await runPage(client, request);
+  const listed = await inParallel(items, readAtOnce, async (seen) => {
+    const { run, startedAt, closedAt } = seen;
+    const outcome = run === 'completed' ? await outcomeOfRun(client, seen) : null;
+    const state = run === 'running' ? seen.attribute('QuorumshiftState') : null;
+    return { ...nameOf(seen), run, startedAt, closedAt, outcome, state };
+  });
+  return { items: listed, next };
+}
+
+/** The first `limit`, page by page. */
 export async function allOf<Item>(
   limit: number,
   pageOf: (request: RunPageRequest) => Promise<Page<Item>>,

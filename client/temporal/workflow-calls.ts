@@ -16,17 +16,20 @@ import { ApplicationFailure } from '@temporalio/common';
 
 import { errorRegistry } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
-import { isEarlyQuery, runIsClosed } from '../../core/temporal/early-query.ts';
+import { runState, type RunState } from '../../core/temporal/run-state.ts';
+import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
+import { recentPollers } from './recent-pollers.ts';
+import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from './run-query.ts';
 
-export { runState, type RunState } from '../../core/temporal/run-state.ts';
+export { runState, type RunState };
 
-/** A workflow that does not answer within this is reported as such, with what else is known. */
+/** A workflow usually answers well within this time. */
 export const queryTimeoutMs = 2_000;
 
-/** A query that came too early is sent again; the second one waits for the pending task. */
-const mostQueries = 3;
+/** The extra time for a status while a control worker is connected, which may have to replay. */
+const slowQueryMs = 6_000;
 
 /**
  * How long a control worker may take to accept a request or a plan. A restarted worker replays
@@ -50,6 +53,21 @@ export interface Subject {
   readonly workflowId: string;
   /** `kv/n1`, `cluster kv`. */
   readonly text: string;
+}
+
+/** What the reports of replicas, clusters and fleets have in common. */
+export interface RunReport<Status> {
+  readonly run: RunState;
+  readonly startedAt: string;
+  readonly closedAt: string | null;
+  /** Null if the workflow did not answer. */
+  readonly status: Status | null;
+  /** Why the status is null. The API of an earlier release omits this and the outcome. */
+  readonly unanswered?: Unanswered | null;
+  /** How a completed run ended, even without a status. */
+  readonly outcome?: string | null;
+  /** Why the run failed. */
+  readonly failure: string | null;
 }
 
 export class WorkflowCalls {
@@ -99,24 +117,52 @@ export class WorkflowCalls {
     }
   }
 
-  /** Null when nobody answers: no worker, or the workflow failed before it could. */
+  /** Null when nobody answers soon: no worker, or the workflow failed before it could. */
   async query<T>(workflowId: string, name: string): Promise<T | null> {
-    let closedRunId: string | undefined;
-    for (let tries = 0; tries < mostQueries; tries += 1) {
-      const handle = this.client.workflow.getHandle(workflowId, closedRunId);
-      const args = closedRunId === undefined ? [] : [runIsClosed];
-      try {
-        return await this.client.withDeadline(Date.now() + queryTimeoutMs, () =>
-          handle.query<T, string[]>(name, ...args),
-        );
-      } catch (error) {
-        if (!(error instanceof Error)) throw error;
-        if (!isEarlyQuery(error.message)) return null;
-      }
-      const run = await this.describe(workflowId);
-      if (run?.closeTime !== undefined) closedRunId = run.runId;
+    return (await queryRun<T>(this.client, { workflowId, name, withinMs: queryTimeoutMs })).status;
+  }
+
+  /** Describes and queries the newest run; null where the server knows none under the id. */
+  async report<Status extends { readonly outcome: string | null }>(
+    workflowId: string,
+    name: string,
+  ): Promise<{ description: WorkflowExecutionDescription; report: RunReport<Status> } | null> {
+    const before = await this.describe(workflowId);
+    if (before === null) return null;
+    const answer = await this.#status<Status>(before, name);
+    // It may have ended while the query waited.
+    const description = (answer.status === null && (await this.describe(workflowId))) || before;
+    const ending = description.status.name;
+    const outcome =
+      ending === 'COMPLETED'
+        ? (answer.status?.outcome ?? (await outcomeOfRun(this.client, description)))
+        : null;
+    const report = {
+      run: runState(ending),
+      startedAt: description.startTime.toISOString(),
+      closedAt: description.closeTime?.toISOString() ?? null,
+      ...answer,
+      outcome,
+      failure: ending === 'FAILED' ? await this.failureOf(workflowId) : null,
+    };
+    return { description, report };
+  }
+
+  async #status<Status>(
+    { workflowId, taskQueue }: WorkflowExecutionDescription,
+    name: string,
+  ): Promise<QueryAnswer<Status>> {
+    const ask = (withinMs: number) => queryRun<Status>(this.client, { workflowId, name, withinMs });
+    const first = await ask(queryTimeoutMs);
+    if (first.unanswered?.kind !== 'timed-out') return first;
+    const queue = { name: taskQueue, kind: 'workflow' } as const;
+    const workers = await recentPollers(this.client, queue).catch(() => null);
+    if (workers?.length === 0) {
+      return unanswered('no-worker', 'no control worker is connected to Temporal');
     }
-    return null;
+    const second = await ask(slowQueryMs);
+    const isLate = second.unanswered?.kind === 'timed-out';
+    return isLate ? timedOut(queryTimeoutMs + slowQueryMs) : second;
   }
 
   /** Why the run failed; null when it did not. */

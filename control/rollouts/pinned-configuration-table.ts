@@ -106,6 +106,22 @@ export class SnapshotTable {
     return { clusters, next: next < total ? next : null, total };
   }
 
+  /** The first clusters of the fleet's order with their members; none of an unknown digest. */
+  first(request: {
+    readonly snapshot: string;
+    readonly limit: number;
+  }): Pick<ClusterRollout, 'cluster' | 'members'>[] {
+    const rows = this.#tables.all(
+      'SELECT cluster, members FROM snapshot_cluster WHERE digest = ? ORDER BY position LIMIT ?',
+      request.snapshot,
+      request.limit,
+    );
+    return rows.map((row) => ({
+      cluster: text(row, 'cluster'),
+      members: JSON.parse(text(row, 'members')) as ClusterRollout['members'],
+    }));
+  }
+
   /** One cluster's rollout. @throws `snapshot.unknown` */
   cluster(request: { readonly snapshot: string; readonly cluster: string }): ClusterRollout {
     const { snapshot, cluster } = request;

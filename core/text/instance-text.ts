@@ -2,7 +2,7 @@
  * Formats an instance as the short URI that commands accept, so that people can type it again.
  * Records hold an instance's three URIs, which `local` keeps below one directory.
  */
-interface Places {
+export interface Places {
   readonly log: string;
   readonly meta: string;
   readonly snapshot: string;

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import { phaseNames } from '../../core/phases.ts';
+import { unansweredKinds } from '../../core/view/run-view.ts';
 import {
   instanceUrisSchema,
   migrationInputSchema,
@@ -12,6 +13,7 @@ import {
 import { nameSchema } from '../names.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
+import { migrationSummarySchema, stepOutcomeSchema } from './summary.ts';
 
 const count = z.number().int().min(0);
 const phase = z.enum(phaseNames);
@@ -75,13 +77,39 @@ export const runFields = {
   closedAt: moment.nullable(),
 };
 
+const endedOutcome = z
+  .string()
+  .nullable()
+  .exactOptional()
+  .describe('such as `rolled-back`; null while it runs, and if it failed or was terminated');
+
+/** What a list says of each run. */
+export const listedFields = {
+  outcome: endedOutcome,
+  state: z
+    .string()
+    .nullable()
+    .exactOptional()
+    .describe('while it runs: its stage, or `waiting-<kind>`; null without search attributes'),
+};
+
+/** What a report says even if its workflow does not answer. */
+export const reportFields = {
+  outcome: endedOutcome,
+  unanswered: z
+    .object({ kind: z.enum(unansweredKinds), reason: z.string() })
+    .nullable()
+    .exactOptional()
+    .describe('why `status` is null'),
+};
+
 const migrationRunFields = {
   replica: replicaNameSchema,
   migrationId: z.string().nullable(),
   ...runFields,
 };
 
-export const listedMigrationSchema = z.object(migrationRunFields).meta({ id: 'ListedMigration' });
+export const listedMigrationSchema = z.object({ ...migrationRunFields, ...listedFields, phase: z.string().nullable().exactOptional() }).meta({ id: 'ListedMigration' });
 
 export const migrationPageSchema = pageOf(listedMigrationSchema).meta({ id: 'MigrationPage' });
 
@@ -127,7 +155,7 @@ const stepResultSchema = z
     step: count,
     did: phase,
     next: phase,
-    outcome: z.enum(['done', 'held', 'different', 'lost', 'stale']),
+    outcome: stepOutcomeSchema,
     info: stepInfo,
   })
   .meta({ id: 'StepResult' });
@@ -169,13 +197,29 @@ const migrationStatusSchema = z
     compensations: z.array(phase),
     actions: z.array(z.string()),
     outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
+    /** Why it was rolled back or abandoned. Earlier releases lack this and the following fields. */
+    reason: z.string().nullable().exactOptional(),
+    /** A decision that has been accepted, and that the machine's record does not show yet. */
+    requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),
+    /** When this workflow ran its steps. */
+    timeline: z
+      .array(
+        z.object({
+          phase,
+          startedMs: z.number(),
+          endedMs: z.number().nullable(),
+          outcome: stepOutcomeSchema.nullable(),
+        }),
+      )
+      .exactOptional(),
   })
   .meta({ id: 'MigrationStatus' });
 
 export const migrationSchema = z
   .object({
     ...migrationRunFields,
-    /** Null when no control worker answered within 2 s, or the history is gone. */
+    ...reportFields,
+    summary: migrationSummarySchema,
     status: migrationStatusSchema.nullable(),
     /** The progress of the running bulk step, from its last heartbeat. */
     progress: z

@@ -8,8 +8,10 @@ import { nameSchema } from '../names.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import {
   findingSchema,
+  listedFields,
   migrationSchema,
   proofNameSchema,
+  reportFields,
   runFields,
   runFilterFields,
   waitingFields,
@@ -18,6 +20,7 @@ import {
 } from './migration.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { pageOf } from './paging.ts';
+import { clusterSummarySchema, fleetSummarySchema, tallySchema } from './summary.ts';
 
 const count = z.number().int();
 const rolloutId = clusterRolloutSchema.shape.rolloutId;
@@ -179,6 +182,8 @@ const clusterStatusSchema = z
     waiting: rolloutWaitingSchema.nullable(),
     refusals: z.array(refusalSchema),
     paused: z.boolean(),
+    /** The current throttle. Absent from earlier releases. */
+    bytesPerSecond: z.number().nullable().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
   })
@@ -193,7 +198,8 @@ const clusterRunFields = {
 export const clusterSchema = z
   .object({
     ...clusterRunFields,
-    /** Null when no control worker answered within 2 s, or the history is gone. */
+    ...reportFields,
+    summary: clusterSummarySchema,
     status: clusterStatusSchema.nullable(),
     /** The members' open migrations, as they report themselves. */
     migrations: z.array(migrationSchema),
@@ -201,7 +207,7 @@ export const clusterSchema = z
   })
   .meta({ id: 'ClusterRollout' });
 
-export const clusterPageSchema = pageOf(z.object(clusterRunFields)).meta({ id: 'ClusterPage' });
+export const clusterPageSchema = pageOf(z.object({ ...clusterRunFields, ...listedFields })).meta({ id: 'ClusterPage' });
 
 const startedFields = { rolloutId: z.string(), workflowId: z.string(), fresh: z.boolean() };
 
@@ -242,10 +248,13 @@ const fleetStatusSchema = z
         name: z.string(),
         upTo: count,
         state: z.enum(['pending', 'running', 'soaking', 'approval', 'done', 'failed']),
+        /** Absent if an earlier release began the wave. */
+        counts: tallySchema.exactOptional(),
       }),
     ),
     counts: z.object({
       total: count,
+      /** Includes clusters that were skipped before they began. */
       begun: count,
       moving: count,
       soaking: count,
@@ -283,12 +292,14 @@ const fleetStatusSchema = z
 export const fleetSchema = z
   .object({
     ...fleetRunFields,
+    ...reportFields,
+    summary: fleetSummarySchema,
     status: fleetStatusSchema.nullable(),
     failure: z.string().nullable(),
   })
   .meta({ id: 'FleetRollout' });
 
-export const fleetPageSchema = pageOf(z.object(fleetRunFields)).meta({ id: 'FleetPage' });
+export const fleetPageSchema = pageOf(z.object({ ...fleetRunFields, ...listedFields })).meta({ id: 'FleetPage' });
 
 export const fleetPlanSchema = z
   .object({

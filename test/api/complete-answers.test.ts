@@ -5,6 +5,9 @@ import type { MigrationReport } from '../../client/migrations.ts';
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
+import type { ClusterView } from '../../core/view/cluster-view.ts';
+import type { FleetView } from '../../core/view/fleet-view.ts';
+import type { ReplicaView } from '../../core/view/replica-view.ts';
 import type { migrationSchema, planSchema } from '../../schemas/http/migration.ts';
 import type { clusterSchema, fleetSchema } from '../../schemas/http/rollout.ts';
 import type { scheduleSchema } from '../../schemas/http/schedule.ts';
@@ -31,6 +34,12 @@ describe('an answer of the API has every field', () => {
   test('of migrations and plans', () => {
     expectTypeOf<LeftOut<MigrationReport, typeof migrationSchema>>().toBeNever();
     expectTypeOf<LeftOut<PlanAnswer, typeof planSchema>>().toBeNever();
+  });
+
+  test('of summaries', () => {
+    expectTypeOf<LeftOut<{ summary: ReplicaView }, typeof migrationSchema>>().toBeNever();
+    expectTypeOf<LeftOut<{ summary: ClusterView }, typeof clusterSchema>>().toBeNever();
+    expectTypeOf<LeftOut<{ summary: FleetView }, typeof fleetSchema>>().toBeNever();
   });
 
   test('of rollouts and schedules', () => {

@@ -13,6 +13,7 @@ const seen = {
   startedAt: '2026-07-01T10:00:00.000Z',
   closedAt: null,
   status: null,
+  unanswered: { kind: 'no-worker', reason: 'no control worker is connected to Temporal' },
   failure: null,
 } as const;
 

@@ -5,32 +5,31 @@ import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { timeText } from '../clock.ts';
 import { useLive } from '../live.ts';
+import { Aim } from '../parts/aim.tsx';
 import { Mark } from '../parts/mark.tsx';
 import { NotYet } from '../parts/not-yet.tsx';
 import { Progress } from '../parts/progress.tsx';
 import { RunHead, Silent } from '../parts/run-head.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { linkTo } from '../route.ts';
-import { stateShown, waitShown } from '../state-text.ts';
+import { headlineShown } from '../state-text.ts';
 
 type ClusterRollout = Schemas['ClusterRollout'];
-type Member = Schemas['MemberStatus'];
+type Member = Schemas['ClusterSummary']['members'][number];
 
 export function Cluster({ name }: { readonly name: string }) {
   const path = `/v1/clusters/${encodeURIComponent(name)}/events`;
   const { state, refusal } = useLive<ClusterRollout>(path);
   if (state === null) return <NotYet name={`Cluster ${name}`} refusal={refusal} />;
-  const { status, run, rolloutId } = state;
-  const stage = run === 'running' ? (status?.stage ?? null) : (status?.outcome ?? run);
+  const { status, summary, rolloutId } = state;
   return (
     <>
       <RunHead
         name={`Cluster ${name}`}
-        state={stage}
-        isWaiting={run === 'running' && status?.waiting != null}
+        summary={summary}
         report={state}
       />
-      {status === null ? <Silent run={run} /> : <Status cluster={state} status={status} />}
+      {status === null ? <Silent summary={summary} /> : <Status cluster={state} status={status} />}
       <p class="soft">Rollout {rolloutId}</p>
     </>
   );
@@ -43,12 +42,11 @@ function Status({
   readonly cluster: ClusterRollout;
   readonly status: Schemas['ClusterStatus'];
 }) {
-  const { members, order, waiting, refusals, actions } = status;
+  const { members, refusals } = status;
+  const { summary } = cluster;
+  const { waiting, actions, members: inOrder } = summary;
   const isRunning = cluster.run === 'running';
-  // The order has those that have not begun; the others come before them.
-  const place = ({ member }: Member) => order.indexOf(member);
-  const inOrder = members.toSorted((a, b) => place(a) - place(b));
-  const next = isRunning ? inOrder.find(({ stage }) => stage === 'pending')?.member : undefined;
+  const next = inOrder.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
   const checkedMs = Math.max(...members.map(({ standing }) => standing?.atMs ?? 0));
   const soaking = members.filter(({ stage }) => stage === 'soaking').map(({ member }) => member);
   return (
@@ -81,6 +79,7 @@ function Status({
           <small>checked {timeText(checkedMs)}</small>
         </p>
       )}
+      <Aim summary={summary} />
       <h2>Members, in migration order</h2>
       <ol class="members">
         {inOrder.map((member) => (
@@ -111,56 +110,44 @@ function MemberItem({
   readonly cluster: ClusterRollout;
   readonly isNext: boolean;
 }) {
-  const { member: name, host, stage, report, size, reason, standing, step } = member;
-  const migration = cluster.migrations.find(({ replica }) => replica.member === name);
-  // A report is older than what its own workflow answers.
-  const { phase = null, waiting = null } = migration?.status ?? report ?? {};
-  const isOpen = stage === 'moving' || stage === 'soaking' || stage === 'failed';
+  const { member: name, host, headline, phase, progress, waiting, reason } = member;
+  const own = cluster.status?.members.find((one) => one.member === name);
+  const { report, size, standing, step, migrationId = null } = own ?? {};
   const full = `${cluster.cluster}/${name}`;
   return (
     <li>
       <div class="member">
         <span class="name">
-          {member.migrationId === null ? name : <a href={linkTo('replica', full)}>{name}</a>}
+          {migrationId === null ? name : <a href={linkTo('replica', full)}>{name}</a>}
           <small> on {host}</small>
         </span>
-        <Mark {...(isOpen ? openShown(stage, waiting) : stateShown(stage))} />
+        <Mark {...headlineShown(headline)} />
         <small>
           {[
             standing == null ? '' : roleText(standing),
-            size === null ? '' : `${bytesText(size.bytes)}, ${modeTexts[size.mode]}`,
+            size == null ? '' : `${bytesText(size.bytes)}, ${modeTexts[size.mode]}`,
           ]
             .filter((text) => text !== '')
             .join(' · ')}
         </small>
         {isNext && <small class="next">next</small>}
       </div>
-      {isOpen && phase !== null && phase !== 'ended' && (
+      {phase !== null && (
         <p>
           {step === 'binary' && 'Program upgrade: '}
           {phases[phase].says}
         </p>
       )}
-      {migration !== undefined && <Progress progress={migration.progress} />}
-      {reason !== null && reason !== waiting?.reason && stage !== 'finalized' && <p>{reason}</p>}
+      <Progress progress={progress} />
+      {reason !== null && reason !== waiting?.reason && <p>{reason}</p>}
       {report?.soakProblem != null && <p>{report.soakProblem}</p>}
-      {isOpen && waiting !== null && !isByRollout(waiting) && (
+      {waiting !== null && (
         <p class="soft">
           {waiting.reason}. What to do: {waiting.remedy}
         </p>
       )}
     </li>
   );
-}
-
-/** What the rollout says once for all members, above them. */
-function isByRollout({ kind }: Schemas['Waiting']): boolean {
-  return kind === 'approval' || kind === 'finalize' || kind === 'soak';
-}
-
-function openShown(stage: string, waiting: Schemas['Waiting'] | null) {
-  if (waiting === null || waiting.kind === 'finalize') return stateShown(stage);
-  return waitShown(waiting.kind === 'approval' ? 'rollout' : waiting.kind);
 }
 
 function roleText({ role, lag }: { readonly role: string; readonly lag: string | null }): string {

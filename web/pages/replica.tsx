@@ -1,9 +1,9 @@
 /** The migration of a replica: its steps, its speed, its proof, and what may be done. */
-import { isPhase } from '../../core/phases.ts';
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
+import { Aim } from '../parts/aim.tsx';
 import { Facts } from '../parts/facts.tsx';
 import { NotYet } from '../parts/not-yet.tsx';
 import { PhaseLine } from '../parts/phase-line.tsx';
@@ -28,27 +28,21 @@ export function Replica({
   const place = `${encodeURIComponent(cluster)}/${encodeURIComponent(member)}`;
   const { state, refusal } = useLive<Migration>(`/v1/migrations/${place}/events`);
   if (state === null) return <NotYet name={`Replica ${cluster}/${member}`} refusal={refusal} />;
-  const { status, run, migrationId } = state;
+  const { status, summary, migrationId } = state;
   const coordinator = status?.coordinator?.split('/')[1];
   const part = coordinator === undefined ? null : ({ kind: 'cluster', name: coordinator } as const);
-  const isRunning = run === 'running';
   return (
     <>
       <RunHead
         name={`Replica ${cluster}/${member}`}
         part={part}
-        state={isRunning ? stageOf(status) : (status?.outcome ?? run)}
-        isWaiting={isRunning && status?.waiting != null}
+        summary={summary}
         report={state}
       />
-      {status === null ? <Silent run={run} /> : <Status migration={state} status={status} />}
+      {status === null ? <Silent summary={summary} /> : <Status migration={state} status={status} />}
       <p class="soft">Migration {migrationId}</p>
     </>
   );
-}
-
-function stageOf(status: MigrationStatus | null): string | null {
-  return status?.phase === 'soak' ? 'soaking' : (status?.stage ?? null);
 }
 
 function Status({
@@ -58,40 +52,35 @@ function Status({
   readonly migration: Migration;
   readonly status: MigrationStatus;
 }) {
-  const { replica, run, progress, attempt } = migration;
-  const { view, findings, phase, input, actions } = status;
+  const { replica, run, progress, attempt, summary } = migration;
+  const { view, findings, input } = status;
   const isRunning = run === 'running';
   const refused = findings.filter(({ ok }) => !ok);
   return (
     <>
-      {isRunning && <ReplicaWaiting status={status} cluster={replica.cluster} />}
+      <ReplicaWaiting migration={migration} />
       {isRunning && (
         <Actions
           subject={{ kind: 'replica', name: `${replica.cluster}/${replica.member}` }}
-          allowed={actions}
+          allowed={summary.actions}
           proof={view?.proof ?? null}
           loses={`${instanceText(input.source)} will no longer be usable.`}
         />
       )}
       {refused.length > 0 && <Findings findings={refused} />}
       <h2>Steps</h2>
-      <Progress progress={progress} />
+      <Progress progress={summary.progress} />
       <ReplicaSpeed progress={progress} />
       {attempt?.lastFailure != null && (
         <p class="refused">
           {attempt.step}, attempt {attempt.number}, last failure: {attempt.lastFailure}
         </p>
       )}
-      <PhaseLine
-        mode={view?.mode ?? 'stopped'}
-        phase={phase !== null && isPhase(phase) ? phase : null}
-        isOver={!isRunning}
-      />
+      <PhaseLine steps={summary.steps} />
       <h2>Storage</h2>
+      <Aim summary={summary} />
       <Facts
         facts={{
-          From: <code>{instanceText(input.source)}</code>,
-          To: <code>{instanceText(input.target)}</code>,
           'In use':
             view === null ? null : (
               <code>{instanceAt(view.primary.log, [input.source, input.target])}</code>
@@ -100,27 +89,21 @@ function Status({
           Proof: view?.proof == null ? null : <code>{view.proof.digest}</code>,
         }}
       />
-      {view?.mode === 'live' && <ReplicaLatency replica={replica} results={status.results} />}
+      {summary.mode === 'live' && isRunning && <ReplicaLatency replica={replica} results={status.results} />}
       <Proofs replica={replica} step={view?.step ?? 0} />
       <Journal replica={replica} step={view?.step ?? 0} />
     </>
   );
 }
 
-function ReplicaWaiting({
-  status,
-  cluster,
-}: {
-  readonly status: MigrationStatus;
-  readonly cluster: string;
-}) {
-  const { waiting, view, actions, coordinator } = status;
-  const isOperators = actions.includes('approve') || actions.includes('resume');
-  if (waiting?.kind !== 'approval' || coordinator == null || isOperators) {
+function ReplicaWaiting({ migration }: { readonly migration: Migration }) {
+  const { summary, status, replica } = migration;
+  const { waiting } = summary;
+  const { cluster } = replica;
+  // Before there is a proof, the rollout checks whether the group can lose this member.
+  if (waiting?.kind !== 'rollout' || status?.view?.proof == null) {
     return <Waiting waiting={waiting} />;
   }
-  // Before there is a proof, the rollout checks whether the group can lose this member.
-  if (view?.proof == null) return <Waiting waiting={{ ...waiting, kind: 'rollout' }} />;
   // The rollout approves the cutovers of all members: nobody may approve one of them.
   return (
     <Waiting waiting={waiting}>

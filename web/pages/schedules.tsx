@@ -1,9 +1,9 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
 import { durationText } from '../../core/text/amount-text.ts';
+import { zonedText } from '../../core/text/zoned-time.ts';
 import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
-import { timeText } from '../clock.ts';
 import { Facts } from '../parts/facts.tsx';
 import { Mark } from '../parts/mark.tsx';
 import { Refused } from '../parts/refused.tsx';
@@ -33,6 +33,7 @@ export function Schedules() {
 
 function One({ schedule }: { readonly schedule: Schedule }) {
   const { schedule: name, fleet, paused, note, next, recent, missed, skipped, running } = schedule;
+  const timeText = (iso: string) => zonedText(iso, schedule.timeZone);
   return (
     <section class="card">
       <h2>{name}</h2>
@@ -71,5 +72,6 @@ function One({ schedule }: { readonly schedule: Schedule }) {
 
 function whenText({ when, timeZone }: Schedule): string {
   if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
-  return 'at' in when ? `once, at ${when.at}` : `every ${durationText(when.everySeconds * 1000)}`;
+  if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
+  return `every ${durationText(when.everySeconds * 1000)}`;
 }

@@ -1,26 +1,27 @@
+import type { RunView } from '../../core/view/run-view.ts';
 import type { Schemas } from '../api.ts';
 import { timeText } from '../clock.ts';
 import { linkTo } from '../route.ts';
-import { stateShown } from '../state-text.ts';
+import { headlineShown, waitShown } from '../state-text.ts';
 import { Mark } from './mark.tsx';
 
 /** What a page of a migration or rollout begins with. */
 export function RunHead({
   name,
   part,
-  state,
-  isWaiting,
+  summary,
   report,
 }: {
   readonly name: string;
   /** What it belongs to. */
   readonly part?: { readonly kind: 'fleet' | 'cluster'; readonly name: string } | null;
-  readonly state: string | null;
-  /** What follows says more than its state. */
-  readonly isWaiting: boolean;
+  readonly summary: RunView;
   readonly report: Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'>;
 }) {
   const { startedAt, closedAt, failure } = report;
+  const { headline, waiting } = summary;
+  // The wait below the head has the same mark.
+  const isWaiting = waiting !== null && waitShown(waiting.kind).text === headline.text;
   return (
     <>
       <nav class="way" aria-label="Breadcrumb">
@@ -36,7 +37,7 @@ export function RunHead({
       </nav>
       <h1>{name}</h1>
       <p class="state">
-        {!isWaiting && <Mark {...stateShown(state)} />}
+        {!isWaiting && <Mark {...headlineShown(headline)} />}
         <small>
           began {timeText(startedAt)}
           {closedAt !== null && `, ended ${timeText(closedAt)}`}
@@ -51,13 +52,11 @@ export function RunHead({
   );
 }
 
-/** Its workflow does not answer: nothing is known but that it is there. */
-export function Silent({ run }: { readonly run: string }) {
+/** Why there is no status. */
+export function Silent({ summary: { unanswered, outcome } }: { readonly summary: RunView }) {
   return (
-    <p class="refused">
-      {run === 'running'
-        ? 'Its workflow does not answer. Is "quorumshift control" running?'
-        : 'Its workflow has ended, and its last status is not available.'}
+    <p class={outcome === null ? 'refused' : 'soft'}>
+      {outcome === null ? 'Its status is' : 'Its details are'} not available, because {unanswered}.
     </p>
   );
 }

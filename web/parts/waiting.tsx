@@ -1,22 +1,16 @@
 import type { ComponentChildren } from 'preact';
 
+import type { Wait } from '../../core/view/run-view.ts';
 import { sinceText } from '../clock.ts';
 import { waitShown } from '../state-text.ts';
 import { Mark } from './mark.tsx';
-
-export interface WaitingState {
-  readonly kind: string;
-  readonly reason: string;
-  readonly remedy: string;
-  readonly sinceMs: number;
-}
 
 /** Why nothing moves, since when, and what to do. */
 export function Waiting({
   waiting,
   children,
 }: {
-  readonly waiting: WaitingState | null;
+  readonly waiting: Wait | null;
   /** In place of the remedy. */
   readonly children?: ComponentChildren;
 }) {
@@ -26,7 +20,7 @@ export function Waiting({
   const isSaid = remedy === shown.text.toLowerCase();
   return (
     <div class="why">
-      <Mark {...shown} /> <small>for {sinceText(sinceMs)}</small>
+      <Mark {...shown} /> {sinceMs !== null && <small>for {sinceText(sinceMs)}</small>}
       <p>{reason}</p>
       {children === undefined && isSaid ? null : (
         <p class="soft">What to do: {children ?? remedy}</p>

@@ -5,7 +5,7 @@ import { canBeSkipped, canGoBack, isWaitingPaused, memberStatus } from './member
 import { isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
-  const { members, order, refusals, paused, outcome } = state;
+  const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
   return {
     rollout: rolloutOf(state),
     stage: stageOf(state, nowMs),
@@ -14,6 +14,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     waiting: waitingOf(state),
     refusals: [...refusals],
     paused,
+    bytesPerSecond,
     actions: actionsOf(state),
     outcome,
   };

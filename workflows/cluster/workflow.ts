@@ -3,7 +3,7 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and continues.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import { CancellationScope, condition, continueAsNew, patched, workflowInfo } from '@temporalio/workflow';
 
 import {
   type MigrateClusterRequest,
@@ -94,7 +94,9 @@ function showCluster(state: ClusterState): () => boolean {
   const values = () => {
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    return { QuorumshiftState: waiting === null ? stage : `waiting-${waiting.kind}` };
+    const isPaused = state.paused && waiting?.kind === 'member' && patched('pause-is-listed');
+    const kind = isPaused ? 'paused' : waiting?.kind;
+    return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
   };
   const { searchAttributes = [] } = state.request;
   return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });

@@ -17,6 +17,7 @@ import type { ClusterRollouts } from './rollouts.ts';
 import {
   clusterNamed,
   clustersAt,
+  countInWave,
   hasBegun,
   leaveOut,
   passPosition,
@@ -205,6 +206,7 @@ async function readPage(
     if (outcome === undefined) return true;
     passPosition(state, position);
     countEnded(state, outcome);
+    countInWave(state, position, outcome);
     return false;
   });
   return { clusters, next: page.next };

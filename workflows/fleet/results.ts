@@ -2,7 +2,7 @@
 import type { ClusterResult } from '../../activities/contract.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
-import { clusterNamed, deadlineMsOf, notify, type FleetState } from './state.ts';
+import { clusterNamed, countInWave, deadlineMsOf, notify, type FleetState } from './state.ts';
 
 /** It is over for this rollout, once its result is recorded. */
 export function endCluster(
@@ -10,6 +10,7 @@ export function endCluster(
   member: FleetCluster,
   { outcome, reason }: Pick<ClusterResult, 'outcome' | 'reason'>,
 ): void {
+  countInWave(state, member.position, outcome);
   Object.assign(member, { standing: 'ended', counts: false });
   state.endings = [...state.endings, { cluster: member.cluster, outcome, reason }];
   state.news += 1;

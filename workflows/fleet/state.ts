@@ -49,6 +49,8 @@ export interface Candidate extends Listed {
   readonly position: number;
 }
 
+type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
+
 export class FleetState {
   /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
@@ -84,6 +86,10 @@ export class FleetState {
     rolledBack: 0,
     skipped: 0,
   };
+  /** The same by wave, for the status. State from earlier releases has only the totals. */
+  endedByWave?: Readonly<Record<number, Partial<Record<Ending, number>>>>;
+  /** The furthest that {@link waveNumber} has been, for the status. */
+  reachedWave?: number;
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
   hasPartlyMoved?: boolean;
   /** Skipped by name before they began. */
@@ -162,6 +168,37 @@ export function waveNumber(state: FleetState): number {
   return wave === -1 ? waves.length : wave;
 }
 
+/**
+ * The wave that the rollout has reached. {@link waveNumber} goes back while the clusters of earlier
+ * waves are paused or retried, and advances while they are rolled back.
+ */
+export function shownWave(state: FleetState): number {
+  const { reachedWave, rollback } = state;
+  if (rollback !== null && reachedWave !== undefined) return reachedWave;
+  return Math.max(reachedWave ?? 0, waveNumber(state));
+}
+
+const endings = {
+  finalized: 'finalized',
+  'rolled-back': 'rolledBack',
+  partly: 'partly',
+  abandoned: 'skipped',
+  skipped: 'skipped',
+} as const satisfies Record<ClusterResult['outcome'], Ending>;
+
+/** Counts the end of the cluster at this position for its wave. */
+export function countInWave(
+  state: FleetState,
+  position: number,
+  outcome: ClusterResult['outcome'],
+): void {
+  const wave = wavesOf(state).findIndex(({ to }) => position < to);
+  const counts = state.endedByWave?.[wave] ?? {};
+  const name = endings[outcome];
+  const counted = { ...counts, [name]: (counts[name] ?? 0) + 1 };
+  state.endedByWave = { ...state.endedByWave, [wave]: counted };
+}
+
 export function deadlineMsOf({ request, startedMs }: FleetState): number {
   const { deadlineSeconds } = request.policy;
   return deadlineSeconds === null ? Infinity : startedMs + deadlineSeconds * 1000;
@@ -219,6 +256,7 @@ export function leaveOut(state: FleetState): void {
   for (const { cluster, position } of state.candidates) {
     if (!state.skip.includes(cluster)) continue;
     passPosition(state, position);
+    countInWave(state, position, 'skipped');
     const reason = 'an operator skipped it';
     state.endings = [...state.endings, { cluster, outcome: 'skipped', reason }];
   }

@@ -1,4 +1,7 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
+import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { countText } from '../../core/text/amount-text.ts';
+import type { Tally } from '../../core/view/wave-view.ts';
 import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
@@ -10,6 +13,7 @@ import {
   failuresOf,
   hasSpentBudget,
   isHeld,
+  shownWave,
   waveNumber,
   wavesOf,
   type FleetState,
@@ -29,13 +33,13 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     rolloutId,
     snapshot,
     policy,
-    wave: waveNumber(state),
+    wave: shownWave(state),
     paused,
     bytesPerSecond,
     outcome,
     startedMs,
     stage: stageOf(state),
-    waves: waves.map(({ name, to }, i) => ({ name, upTo: to, state: waveState(state, i) })),
+    waves: waves.map((wave, number) => waveStatus(state, wave, number)),
     counts: countsOf(state),
     clusters: clusters
       .toSorted((a, b) => rank(a.standing) - rank(b.standing) || a.position - b.position)
@@ -63,15 +67,39 @@ export function stageOf(state: FleetState): FleetStatus['stage'] {
   return total > 0 && begun === total && moving === 0 ? 'finalizing' : 'running';
 }
 
-function waveState(state: FleetState, number: number): WaveStatus['state'] {
-  const { from = 0, to = 0 } = wavesOf(state)[number] ?? {};
-  const present = waveNumber(state);
-  const failed = clustersAt(state, 'failed');
-  if (failed.some(({ position }) => position >= from && position < to)) return 'failed';
+function waveStatus(state: FleetState, wave: PlannedWave, number: number): WaveStatus {
+  const counts = waveCounts(state, wave, number);
+  const counted = Object.values(counts).reduce((sum, count) => sum + count, 0);
+  const isWhole = counted === wave.to - wave.from;
+  const { name, to: upTo } = wave;
+  return { name, upTo, state: waveState(state, number, counts), ...(isWhole && { counts }) };
+}
+
+function waveCounts(state: FleetState, { from, to }: PlannedWave, number: number): Tally {
+  const isIn = (position: number) => position >= from && position < to;
+  const at = (...standings: Standing[]) =>
+    clustersAt(state, ...standings).filter(({ position }) => isIn(position)).length;
+  const ahead = state.ahead.filter(isIn).length;
+  return {
+    pending: Math.max(0, to - Math.max(from, state.cursor)) - ahead,
+    moving: at('under-way', 'between-steps', 'foreign'),
+    soaking: at('soaking', 'soaked'),
+    failed: at('failed'),
+    finalized: 0,
+    partly: 0,
+    rolledBack: 0,
+    skipped: 0,
+    ...state.endedByWave?.[number],
+  };
+}
+
+function waveState(state: FleetState, number: number, counts: Tally): WaveStatus['state'] {
+  const present = shownWave(state);
+  if (counts.failed > 0) return 'failed';
+  if (counts.moving > 0) return 'running';
   if (number !== present) return number < present ? 'done' : 'pending';
   if (state.approvedWaves <= number) return 'approval';
-  const isMoving = clustersAt(state, 'under-way', 'between-steps', 'foreign').length > 0;
-  return state.cursor < to || isMoving ? 'running' : 'soaking';
+  return counts.pending > 0 ? 'running' : 'soaking';
 }
 
 /** Null while anything is progressing by itself. */
@@ -129,13 +157,14 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
   const closed = window !== null && !window.isOpen ? windowWaiting(window) : undefined;
   if (begun < total && wave !== undefined && nowMs < deadlineMsOf(state)) {
     if (state.approvedWaves <= number) {
-      const reason = `${wave.name} (clusters ${wave.from + 1} to ${wave.to}) needs approval`;
+      const size = countText(wave.to - wave.from, 'cluster');
+      const reason = `${wave.name} (${size}) needs approval`;
       return { kind: 'wave-approval', reason, remedy: 'approve' };
     }
     if (closed !== undefined) return closed;
     const { soaking: limit } = request.policy.concurrency;
     if (limit !== null && soaking >= limit && moving === 0) {
-      const reason = `${soaking} clusters are soaking, which is the limit`;
+      const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking, which is the limit`;
       return { kind: 'soak', reason, remedy: 'wait, or finalize' };
     }
     // The next ones begin in a moment.
@@ -150,9 +179,10 @@ function ofSoak(state: FleetState): Reason | null {
   if (soaking === 0) return null;
   const soaked = clustersAt(state, 'soaked').length;
   if (state.request.policy.finalize !== 'manual' || soaked < soaking) {
-    return { kind: 'soak', reason: `${soaking} clusters are soaking`, remedy: 'wait' };
+    const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking`;
+    return { kind: 'soak', reason, remedy: 'wait' };
   }
-  const reason = `${soaked} clusters have soaked; their sources are kept until finalize`;
+  const reason = `${countText(soaked, 'cluster has', 'clusters have')} soaked; the sources are kept until finalize`;
   return { kind: 'finalize', reason, remedy: 'finalize, or roll back' };
 }
 

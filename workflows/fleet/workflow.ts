@@ -33,6 +33,7 @@ import {
   countsOf,
   notify,
   packFleet,
+  shownWave,
   unpackFleet,
   waveNumber,
   wavesOf,
@@ -105,6 +106,7 @@ function isLong(): boolean {
 
 /** Sends one notification for each wait. */
 function show(state: FleetState, log: FleetLog, nowMs: number): void {
+  state.reachedWave = shownWave(state);
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
   state.waiting = waiting;
@@ -117,9 +119,11 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
 function showFleet(state: FleetState): () => boolean {
   const values = () => {
     const { waiting } = state;
+    const [shown, present] = [shownWave(state), waveNumber(state)];
+    const wave = shown !== present && patched('wave-is-kept') ? shown : present;
     return {
       QuorumshiftState: waiting === null ? stageOf(state) : `waiting-${waiting.kind}`,
-      QuorumshiftWave: wavesOf(state)[waveNumber(state)]?.name ?? 'done',
+      QuorumshiftWave: wavesOf(state)[wave]?.name ?? 'done',
     };
   };
   const { searchAttributes = [] } = state.request;

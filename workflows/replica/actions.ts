@@ -27,6 +27,7 @@ import {
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
+import { noteBeginning, noteEnd } from './timeline.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
@@ -164,6 +165,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
     const request = { ...nextStepRequest(state), ...decidedBy(state, phase) };
+    noteBeginning(state, phase, Date.now());
     const scope = new CancellationScope();
     const running = scope.run(() => calls.step(phase)(request));
     let hasEnded = false;
@@ -177,6 +179,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       afterStep(state, await running, Date.now());
     } finally {
       hasEnded = true;
+      noteEnd(state, { phase, outcome: null }, Date.now());
     }
   },
 

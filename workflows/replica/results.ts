@@ -11,6 +11,7 @@ import {
   type Problem,
   type ReplicaState,
 } from './state.ts';
+import { noteBeginning, noteEnd } from './timeline.ts';
 
 /** A check that finds open files is repeated after another stop; then an operator is asked. */
 const checksBeforeAsking = 3;
@@ -36,9 +37,13 @@ const shownResults = 200;
 
 /** The record, as the machine has it now. */
 export function takeView(state: ReplicaState, view: BindingView, nowMs: number): void {
-  state.view = view;
+  // The record of a migration that has ended no longer has its mode.
+  const mode = view.phase === 'ended' ? state.view?.mode : undefined;
+  state.view = mode === undefined ? view : { ...view, mode };
   state.machine.step = Math.max(state.machine.step, view.step);
-  if (isSoaking(state)) state.soak.startedMs ??= nowMs;
+  if (!isSoaking(state) || state.soak.startedMs !== null) return;
+  state.soak.startedMs = nowMs;
+  noteBeginning(state, 'soak', nowMs);
 }
 
 /** This migration owns the replica. What an earlier run requested of the machine still holds. */
@@ -62,6 +67,7 @@ export function afterOwn(
 }
 
 export function afterStep(state: ReplicaState, { result, view }: StepAnswer, nowMs: number): void {
+  noteEnd(state, { phase: result.did, outcome: result.outcome }, nowMs);
   takeView(state, view, nowMs);
   state.results = [...state.results, result].slice(-shownResults);
   const { did, outcome, next, info } = result;

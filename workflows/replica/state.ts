@@ -13,6 +13,7 @@ import {
   type Phase,
   type Position,
 } from '../../core/phases.ts';
+import type { TimedStep } from '../../core/view/replica-steps.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
@@ -47,6 +48,8 @@ export class ReplicaState {
   view: BindingView | null = null;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
+  /** See timeline.ts. Absent before the first step, and in state from earlier releases. */
+  timeline?: readonly TimedStep[];
   /** The number of consecutive unsuccessful steps, by outcome. */
   repeated = { held: 0, copied: 0, mirrored: 0 };
   /** Nothing moves before an operator has decided. */

@@ -8,6 +8,7 @@ import {
   offeredLosses,
   phaseOf,
   positionOf,
+  requestedDirection,
   type ReplicaState,
 } from './state.ts';
 
@@ -34,7 +35,16 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     compensations: view && phase ? [...rollbackPlan(positionOf(view))] : [],
     actions: actionsOf(state),
     outcome,
+    reason: state.reason ?? state.rollback?.reason ?? null,
+    requested: requestedOf(state),
+    timeline: [...(state.timeline ?? [])],
   };
+}
+
+/** A decision that the workflow has accepted and the machine's record may not show yet. */
+function requestedOf(state: ReplicaState): 'rollback' | 'finalize' | null {
+  if (requestedDirection(state) === 'rollback') return 'rollback';
+  return state.complete !== null && isSoaking(state) && !state.cancelled ? 'finalize' : null;
 }
 
 function actionsOf(state: ReplicaState): string[] {

@@ -3,7 +3,7 @@
  * workflow asks for it step by step, and waits where operators, the policy or the Raft group
  * require it. Nothing depends on this run, because a new run reads the record and continues.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import { CancellationScope, condition, continueAsNew, patched, workflowInfo } from '@temporalio/workflow';
 
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
@@ -75,9 +75,15 @@ function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
 function showReplica(state: ReplicaState): () => boolean {
   const values = () => ({
     QuorumshiftPhase: phaseOf(state) ?? state.stage,
-    QuorumshiftState: state.waiting === null ? state.stage : `waiting-${state.waiting.kind}`,
+    QuorumshiftState: listedState(state),
   });
   return keepShown(state.searchAttributes, { values, isOver: () => state.stage === 'ended' });
+}
+
+/** A copy that is paused is still a running step, so the workflow has no wait. */
+function listedState({ waiting, paused, stage }: ReplicaState): string {
+  if (waiting !== null) return `waiting-${waiting.kind}`;
+  return paused && stage === 'running' && patched('pause-is-listed') ? 'waiting-paused' : stage;
 }
 
 /** Why it ended as it did: a request, or where the instances differed. */

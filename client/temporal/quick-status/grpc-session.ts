@@ -10,7 +10,6 @@ import {
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
 } from 'node:http2';
-import { unescape } from 'node:querystring';
 
 /** Before each message: whether it is compressed (one byte), and its length. */
 const prefixBytes = 5;
@@ -21,8 +20,6 @@ export interface GrpcCall {
   readonly message: Buffer;
   readonly headers: Readonly<Record<string, string>>;
   readonly withinMs: number;
-  /** Receives the server's message if the call fails with one. */
-  readonly onRefusal?: (message: string) => void;
 }
 
 export class GrpcSession {
@@ -53,7 +50,7 @@ export class GrpcSession {
   }
 
   /** Returns the message of a successful response, and null for any other outcome. */
-  async call({ path, message, headers, withinMs, onRefusal }: GrpcCall): Promise<Buffer | null> {
+  async call({ path, message, headers, withinMs }: GrpcCall): Promise<Buffer | null> {
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);
     const stream = this.#session.request(
@@ -70,8 +67,6 @@ export class GrpcSession {
     let status: unknown;
     const readStatus = (fields: IncomingHttpHeaders) => {
       status = fields['grpc-status'];
-      const refusal = fields['grpc-message'];
-      if (refusal) onRefusal?.(unescape(String(refusal)));
     };
     // A call that fails without an answer has its status in the headers.
     stream.on('response', readStatus).on('trailers', readStatus);

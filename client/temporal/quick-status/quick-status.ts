@@ -9,7 +9,7 @@ import { loadClientConnectConfig } from '@temporalio/envconfig';
 
 import type { StepProgress } from '../../../activities/contract.ts';
 import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
-import { isEarlyQuery } from '../../../core/temporal/early-query.ts';
+import { failureMessage } from '../../../core/temporal/failure-size.ts';
 import { runStateByNumber } from '../../../core/temporal/run-state.ts';
 import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
 import { requireListening } from '../../../worker/temporal/require-listening.ts';
@@ -22,7 +22,7 @@ import { payloadValue, ReceivedMessage } from './received-message.ts';
 
 const service = '/temporal.api.workflowservice.v1.WorkflowService';
 
-/** A workflow that does not answer within this is reported as such. */
+/** If a workflow does not answer within this time, Temporal's client finds out why. */
 const answerWithinMs = 2_000;
 
 /** `temporal.api.enums.v1.PendingActivityState`: no worker has it now. */
@@ -30,7 +30,7 @@ const scheduledState = 1;
 
 /**
  * Returns null if Temporal's client is needed. That client knows about proxies, why a run failed,
- * what a refusal means, and how to repeat a query that came too early.
+ * what a refusal means, and why a query has no answer.
  * @throws `temporal.unavailable`
  */
 export async function quickStatus(
@@ -49,8 +49,6 @@ export async function quickStatus(
     ...(authority && { ':authority': authority }),
     'temporal-namespace': namespace,
   };
-  const refusals: string[] = [];
-  const onRefusal = (message: string) => void refusals.push(message);
   const ask = async (method: string, ...fields: Buffer[]) => {
     const message = Buffer.concat([
       textField(1, namespace),
@@ -58,7 +56,7 @@ export async function quickStatus(
       ...fields,
     ]);
     const call = { path: `${service}/${method}`, message, headers, withinMs: answerWithinMs };
-    const answer = await session.call({ ...call, onRefusal });
+    const answer = await session.call(call);
     return answer && new ReceivedMessage(answer);
   };
   try {
@@ -66,8 +64,7 @@ export async function quickStatus(
       ask('DescribeWorkflowExecution'),
       ask('QueryWorkflow', bytesField(3, textField(1, 'status'))),
     ]);
-    if (refusals.some(isEarlyQuery)) return null;
-    return run && reportOf(replica, run, status);
+    return run && status && reportOf(replica, run, status);
   } finally {
     session.close();
   }
@@ -104,12 +101,14 @@ function tlsOptions(tls: Tls): SecureClientSessionOptions {
 function reportOf(
   replica: ReplicaName,
   described: ReceivedMessage,
-  answer: ReceivedMessage | null,
+  answer: ReceivedMessage,
 ): MigrationReport | null {
   const info = described.message(2);
   const startedAt = info?.time(3) ?? null;
   const run = runStateByNumber(info?.number(5));
   if (info === null || startedAt === null || run === 'failed') return null;
+  const status = payloadValue(answer.message(1)?.message(1)) as MigrationStatus | null;
+  if (status === null) return null;
   const pending = described.message(3);
   return {
     replica,
@@ -117,7 +116,9 @@ function reportOf(
     run,
     startedAt,
     closedAt: info.time(4),
-    status: payloadValue(answer?.message(1)?.message(1)) as MigrationStatus | null,
+    status,
+    unanswered: null,
+    outcome: run === 'completed' ? status.outcome : null,
     progress: payloadValue(pending?.message(4)?.message(1)) as StepProgress | null,
     attempt: pending && attemptOf(pending),
     failure: null,
@@ -126,12 +127,13 @@ function reportOf(
 
 /** Builds the report from a `PendingActivityInfo`. */
 function attemptOf(pending: ReceivedMessage): AttemptReport {
+  const failure = pending.message(11);
   return {
     step: pending.message(2)?.text(1) ?? '?',
     number: pending.number(7),
     taken: pending.number(3) !== scheduledState,
     scheduledAt: pending.time(9),
     heartbeatAt: pending.time(5),
-    lastFailure: pending.message(11)?.text(1) ?? null,
+    lastFailure: failureMessage(failure?.text(1), failure?.message(4)?.text(1)),
   };
 }

@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       const tree = await cli('status', 'kv');
       for (const member of members) expect(tree).toMatch(new RegExp(`─ ${member} on ${member}: `));
       expect(await environment.outcome()).toBe('finalized');
-      await expect.poll(() => cli('list')).toMatch(new RegExp(`kv +${rolloutId} +completed`));
+      await expect.poll(() => cli('list')).toMatch(new RegExp(`kv +${rolloutId} +finalized`));
       await Promise.all(writers.map((writer) => writer.stop()));
       await hasAll(
         kv,

@@ -189,7 +189,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       });
       await waits('b', 'approval');
       const tree = await as('view', 'fleet', 'status', 'f');
-      expect(tree.text).toMatch(/1 of 1 begun, 1 in progress/);
+      expect(tree.text).toMatch(/1 cluster: 1 in progress/);
       expect(tree.text).toMatch(/n1 on m\d: /);
       expect(await json('operate', 'fleet', 'stop', 'f', '--reason', 'page')).toMatchObject({
         t: 'accepted',

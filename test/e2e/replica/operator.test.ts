@@ -130,7 +130,11 @@ describe.skipIf(missing('temporal'))('an operator', () => {
       attempt: { step: 'copy', taken: true, heartbeatAt: expect.any(String) },
       machine: { record: { migration: { phase: 'copy' } }, problem: null },
     });
-    const text = (await cli(here)).stdout.toString();
+    const brief = (await cli(here)).stdout.toString();
+    expect(brief).toMatch(/^\S+ {2}paused {2}migration throttled/);
+    expect(brief).toContain(`next     quorumshift resume ${replicaText(replica)}\n`);
+    expect(brief).not.toMatch(/token|revision|rollback would/);
+    const text = (await cli([...here, '--verbose'])).stdout.toString();
     expect(text).toMatch(/^primary +local:\/\/.*big \(parked under throttled-source\)$/m);
     expect(text).toMatch(/^record +copy; token 1\.\d+\.1, revision \d+, generation \d+$/m);
     expect(text).toMatch(/^step +copy, attempt 1, last report \d s ago$/m);

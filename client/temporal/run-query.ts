@@ -1,0 +1,79 @@
+/** Queries a workflow, and says why if there is no answer. */
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { isGrpcServiceError, type Client } from '@temporalio/client';
+
+import { messageOf } from '../../core/errors.ts';
+import { isEarlyQuery, runIsClosed } from '../../core/temporal/early-query.ts';
+import type { Unanswered } from '../../core/view/run-view.ts';
+
+/** A query that failed is sent again, because its run may have been starting or ending. */
+const mostFailures = 3;
+
+/** Before a query is repeated. */
+const pauseMs = 100;
+
+export type QueryAnswer<Status> =
+  | { readonly status: Status; readonly unanswered: null }
+  | { readonly status: null; readonly unanswered: Unanswered };
+
+export interface RunQuery {
+  readonly workflowId: string;
+  readonly name: string;
+  readonly withinMs: number;
+}
+
+export async function queryRun<Status>(
+  client: Client,
+  { workflowId, name, withinMs }: RunQuery,
+): Promise<QueryAnswer<Status>> {
+  const untilMs = Date.now() + withinMs;
+  let closedRunId: string | undefined;
+  for (let failures = 0; Date.now() < untilMs; await delay(pauseMs)) {
+    const handle = client.workflow.getHandle(workflowId, closedRunId);
+    const args = closedRunId === undefined ? [] : [runIsClosed];
+    try {
+      const ask = () => handle.query<Status, string[]>(name, ...args);
+      return { status: await client.withDeadline(untilMs, ask), unanswered: null };
+    } catch (error) {
+      const cause = error instanceof Error && isGrpcServiceError(error.cause) ? error.cause : null;
+      if (cause?.code === grpcStatus.DEADLINE_EXCEEDED) break;
+      const said = cause?.details ?? messageOf(error);
+      // The server buffers one query for each run, and refuses others meanwhile.
+      if (cause?.code === grpcStatus.RESOURCE_EXHAUSTED || isLate(said)) continue;
+      failures += 1;
+      if (failures >= mostFailures) return unanswered('failed', `its status query failed: ${said}`);
+      if (!isEarlyQuery(said)) continue;
+      const run = await handle.describe();
+      if (run.closeTime !== undefined) closedRunId = run.runId;
+    }
+  }
+  return timedOut(withinMs);
+}
+
+/** The server gives up shortly before the caller's deadline, in words of its own. */
+function isLate(said: string): boolean {
+  return /no poller seen|timed out|deadline exceeded/i.test(said);
+}
+
+export function timedOut(waitedMs: number): QueryAnswer<never> {
+  const reason = `its status query timed out after ${waitedMs / 1000} s: the control worker is busy, or has just stopped`;
+  return unanswered('timed-out', reason);
+}
+
+export function unanswered(kind: Unanswered['kind'], reason: string): QueryAnswer<never> {
+  return { status: null, unanswered: { kind, reason } };
+}
+
+/** The outcome of a completed run, which needs no worker; null if its history is gone. */
+export async function outcomeOfRun(
+  client: Client,
+  { workflowId, runId }: { readonly workflowId: string; readonly runId: string },
+): Promise<string | null> {
+  const result: unknown = await client.workflow
+    .result(workflowId, runId, { followRuns: false })
+    .catch(() => null);
+  const hasOutcome = typeof result === 'object' && result !== null && 'outcome' in result;
+  return hasOutcome && typeof result.outcome === 'string' ? result.outcome : null;
+}

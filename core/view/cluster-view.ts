@@ -1,0 +1,169 @@
+/** The view of a cluster's rollout (run-view.ts). */
+import type { Phase } from '../phases.ts';
+import { instanceText, type Places } from '../text/instance-text.ts';
+import { headlineOf, type Headline } from './headlines.ts';
+import type { ProgressView } from './progress-view.ts';
+import { replicaView, type ReplicaReport } from './replica-view.ts';
+import {
+  familiesText,
+  rolloutSettings,
+  targetText,
+  type ReportedPolicy,
+} from './rollout-policy.ts';
+import {
+  answerTo,
+  bareView,
+  isOpen,
+  openHeadline,
+  usefulActions,
+  waitOf,
+  type ReportedRun,
+  type ReportedStatus,
+  type RunView,
+  type Wait,
+} from './run-view.ts';
+
+interface ReportedMember {
+  readonly member: string;
+  readonly host: string;
+  readonly stage: string;
+  readonly reason: string | null;
+  readonly report: {
+    readonly phase: Phase | null;
+    readonly rollingBack: boolean;
+    readonly waiting: Wait | null;
+  } | null;
+}
+
+export interface ReportedCluster extends ReportedStatus {
+  readonly rollout: {
+    readonly cluster: string;
+    readonly policy: ReportedPolicy;
+    readonly members: readonly {
+      readonly member: string;
+      readonly source: Places;
+      readonly target: Places | null;
+    }[];
+  };
+  readonly stage: string;
+  readonly members: readonly ReportedMember[];
+  /** Of the members that have not begun. */
+  readonly order: readonly string[];
+  readonly bytesPerSecond?: number | null;
+}
+
+export interface ClusterReport extends ReportedRun<ReportedCluster> {
+  /** The members' open migrations, which know more than their last reports to the rollout. */
+  readonly migrations: readonly ReplicaReport[];
+}
+
+export interface MemberView {
+  readonly member: string;
+  readonly host: string;
+  readonly headline: Headline;
+  readonly from: string | null;
+  readonly to: string | null;
+  readonly phase: Phase | null;
+  readonly progress: ProgressView | null;
+  /** A wait that the rollout's own does not explain. */
+  readonly waiting: Wait | null;
+  /** Why it failed, was skipped or rolled back. */
+  readonly reason: string | null;
+  readonly soakEndsMs: number | null;
+}
+
+export interface ClusterView extends RunView {
+  /** Those that have begun, then the others in their order. */
+  readonly members: readonly MemberView[];
+  /** Members that run on their targets. */
+  readonly moved: number;
+  /** When the last member's soak ends; null unless all that remain are soaking. */
+  readonly soakEndsMs: number | null;
+}
+
+export function clusterView(report: ClusterReport): ClusterView {
+  const { status } = report;
+  if (status === null) return { ...bareView(report), members: [], moved: 0, soakEndsMs: null };
+  const { rollout, order, stage } = status;
+  const { policy } = rollout;
+  const place = (one: ReportedMember) => (one.stage === 'pending' ? order.indexOf(one.member) : -2);
+  const members = status.members
+    .toSorted((a, b) => place(a) - place(b))
+    .map((member) => memberView(member, { ...report, status }));
+  const soakEnds = members.flatMap(({ soakEndsMs }) => soakEndsMs ?? []);
+  const { bytesPerSecond = policy.replica.bytesPerSecond } = status;
+  const targets = rollout.members.flatMap(({ target }) => target ?? []);
+  return {
+    ...bareView(report),
+    from: familiesText(rollout.members.map(({ source }) => source)),
+    to: targetText(policy) ?? familiesText(targets),
+    policy: rolloutSettings(policy),
+    bytesPerSecond,
+    members,
+    moved: countAt(status, 'soaking', 'finalized'),
+    soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
+    ...(isOpen(report) && whileOpen(status)),
+  };
+}
+
+function countAt({ members }: ReportedCluster, ...stages: string[]): number {
+  return members.filter(({ stage }) => stages.includes(stage)).length;
+}
+
+function whileOpen(status: ReportedCluster) {
+  const { stage, rollout } = status;
+  const waiting = waitOf(status);
+  const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
+  const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
+  // A staged rollout has its second step before it.
+  const hasNoMore = isThrough && rollout.policy.shape !== 'staged';
+  const actions = usefulActions(status.actions, {
+    approve: hasNoMore || isBack,
+    throttle: isThrough,
+    pause: isFinalizing && hasNoMore,
+    rollback: isFinalizing && hasNoMore && waiting?.kind === 'member',
+    complete: isFinalizing || isBack,
+  });
+  const answer = answerTo(waiting, actions);
+  const next = answer && `quorumshift cluster ${answer} ${rollout.cluster}`;
+  return { headline: openHeadline(stage, waiting), waiting, actions, next };
+}
+
+/** The rollout says these once for all members. */
+const saidByRollout = ['approval', 'rollout', 'finalize', 'soak'];
+
+function memberView(
+  reported: ReportedMember,
+  { status, migrations }: ClusterReport & { readonly status: ReportedCluster },
+): MemberView {
+  const { member, host, stage, reason, report } = reported;
+  const spec = status.rollout.members.find((one) => one.member === member);
+  const isActive = ['moving', 'soaking', 'failed'].includes(stage);
+  const migration = migrations.find((one) => one.replica.member === member && one.status !== null);
+  const own = isActive && migration !== undefined ? replicaView(migration) : null;
+  const { phase = null, waiting = null } = own ?? (isActive ? report : null) ?? {};
+  const isOwnState = own !== null && stage !== 'failed' && waiting?.kind !== 'finalize';
+  return {
+    member,
+    host,
+    headline: isOwnState ? own.headline : reportedHeadline(reported),
+    from: spec === undefined ? null : instanceText(spec.source),
+    to: spec?.target ? instanceText(spec.target) : null,
+    phase: phase === 'ended' ? null : phase,
+    progress: own?.progress ?? null,
+    waiting: waiting === null || saidByRollout.includes(waiting.kind) ? null : waiting,
+    reason: ['failed', 'skipped', 'rolled-back'].includes(stage) ? reason : null,
+    soakEndsMs: own?.soakEndsMs ?? null,
+  };
+}
+
+/** A member's state by its last report to the rollout. */
+function reportedHeadline({ stage, report }: ReportedMember): Headline {
+  if (report === null || (stage !== 'moving' && stage !== 'soaking')) return headlineOf(stage);
+  const { waiting, rollingBack } = report;
+  if (waiting?.kind === 'approval') return headlineOf('waiting-rollout');
+  return openHeadline(
+    rollingBack ? 'rolling-back' : stage,
+    waiting?.kind === 'finalize' ? null : waiting,
+  );
+}

@@ -1,0 +1,237 @@
+/** The view of a fleet's rollout (run-view.ts): its waves, their clusters, and their members. */
+import type { Places } from '../text/instance-text.ts';
+import { clusterView, type ClusterReport } from './cluster-view.ts';
+import { headlineOf, type Headline } from './headlines.ts';
+import {
+  familiesText,
+  rolloutSettings,
+  targetText,
+  type ReportedPolicy,
+} from './rollout-policy.ts';
+import {
+  answerTo,
+  bareView,
+  isOpen,
+  openHeadline,
+  usefulActions,
+  waitOf,
+  type ReportedRun,
+  type ReportedStatus,
+  type RunView,
+  type Wait,
+} from './run-view.ts';
+import { fleetTally, waveHeadline, type ReportedWaves, type Tally } from './wave-view.ts';
+
+/** A cluster that has begun and not ended, by its last report to the fleet. */
+interface OpenCluster {
+  readonly cluster: string;
+  readonly stage: string;
+  readonly waiting: Wait | null;
+  readonly moved: number;
+  /** 0 if the fleet has no report. */
+  readonly total: number;
+  readonly outcome: string | null;
+  readonly reason: string | null;
+  readonly paused?: boolean;
+  readonly wave?: number;
+}
+
+interface ReportedFleet extends ReportedStatus, ReportedWaves {
+  readonly fleet: string;
+  readonly policy: ReportedPolicy & { readonly failureBudget: number | string };
+  readonly wave: number;
+  readonly clusters: readonly OpenCluster[];
+  readonly bytesPerSecond: number | null;
+}
+
+/** A cluster of the pinned configuration. */
+export interface PinnedCluster {
+  readonly cluster: string;
+  readonly members: readonly {
+    readonly member: string;
+    readonly host: string;
+    readonly source: Places;
+  }[];
+  /** How it ended in this rollout; null if it has not. */
+  readonly result: { readonly outcome: string; readonly reason: string | null } | null;
+}
+
+/** What the fleet's workflow does not know. Without it, the view has only the open clusters. */
+export interface FleetDetails {
+  /** The first clusters of the fleet's order. */
+  readonly pinned?: readonly PinnedCluster[];
+  /** The own reports of some open clusters. */
+  readonly reports?: readonly (ClusterReport & { readonly cluster: string })[];
+}
+
+export interface FleetClusterView {
+  readonly cluster: string;
+  readonly headline: Headline;
+  /** Why it waits, failed or ended as it did. */
+  readonly reason: string | null;
+  /** Null if unknown. */
+  readonly moved: { readonly members: number; readonly of: number } | null;
+  /** Empty if unknown. A member's headline is null if only the cluster's is known. */
+  readonly members: readonly {
+    readonly member: string;
+    readonly host: string;
+    readonly headline: Headline | null;
+  }[];
+  readonly canSkip: boolean;
+}
+
+export interface WaveView {
+  readonly name: string;
+  /** Positions `first..last` in the fleet's order, counted from 1. */
+  readonly first: number;
+  readonly last: number;
+  readonly headline: Headline;
+  readonly isCurrent: boolean;
+  /** Those that are known by name. */
+  readonly clusters: readonly FleetClusterView[];
+}
+
+export interface FleetView extends RunView {
+  readonly total: number;
+  /** Each cluster is counted once. Null without a status. */
+  readonly counts: Tally | null;
+  readonly waves: readonly WaveView[];
+}
+
+export function fleetView(
+  report: ReportedRun<ReportedFleet>,
+  details: FleetDetails = {},
+): FleetView {
+  const { status } = report;
+  if (status === null) return { ...bareView(report), total: 0, counts: null, waves: [] };
+  const { policy } = status;
+  const { pinned = [], reports = [] } = details;
+  const counts = fleetTally(status);
+  const members = [...pinned, ...reports.flatMap((one) => one.status?.rollout ?? [])];
+  const budget = { name: 'failure budget', value: String(policy.failureBudget) };
+  return {
+    ...bareView(report),
+    from: familiesText(members.flatMap((one) => one.members.map(({ source }) => source))),
+    to: targetText(policy),
+    policy: [...rolloutSettings(policy), budget],
+    bytesPerSecond: status.bytesPerSecond ?? policy.replica.bytesPerSecond,
+    total: status.counts.total,
+    counts,
+    waves: wavesOf(status, details, isOpen(report)),
+    ...(isOpen(report) && whileOpen(status, counts)),
+  };
+}
+
+function whileOpen(status: ReportedFleet, { pending, moving, failed, soaking }: Tally) {
+  const { fleet, clusters, policy } = status;
+  const stage = stageOf(status, pending);
+  const waiting = waitOf(status);
+  const isBack = stage === 'rolling-back';
+  const hasNoMore = stage === 'finalizing' && policy.shape !== 'staged';
+  const actions = usefulActions(status.actions, {
+    approve: isBack || pending === 0,
+    complete: isBack || stage === 'finalizing' || soaking === 0,
+    rollback: hasNoMore,
+    skip: (isBack || pending === 0) && failed === 0 && !clusters.some(isStill),
+    throttle: pending + moving + failed === 0 && !isBack,
+  });
+  const shown = stage === 'finalizing' && waiting?.kind === 'finalize' ? null : waiting;
+  const answer = answerTo(shown, actions);
+  const next = answer && `quorumshift fleet ${answer} ${fleet}`;
+  return { headline: openHeadline(stage, shown), waiting: shown, actions, next };
+}
+
+/** The workflow's stage `finalizing` only means that every cluster has begun and none moves. */
+function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
+  if (stage !== 'finalizing') return stage;
+  const areFinal = clusters.every((one) => one.stage === 'finalizing' || one.stage === 'ended');
+  return areFinal && pending === 0 ? stage : 'running';
+}
+
+/** It has failed, or waits for its second step or for another rollout. */
+function isStill({ stage, waiting }: OpenCluster): boolean {
+  return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');
+}
+
+function wavesOf(status: ReportedFleet, details: FleetDetails, isRunning: boolean): WaveView[] {
+  const { pinned = [] } = details;
+  const open = new Map(status.clusters.map((one) => [one.cluster, one]));
+  const names = new Set(pinned.map(({ cluster }) => cluster));
+  const { moving, soaking, failed } = status.counts;
+  // A status names only the first of very many open clusters.
+  const areAllNamed = open.size >= moving + soaking + failed;
+  return status.waves.map(({ name, upTo, counts }, number) => {
+    const from = status.waves[number - 1]?.upTo ?? 0;
+    const isUnbegun = areAllNamed || counts?.pending === upTo - from;
+    const named = pinned.slice(from, upTo).map((one) => {
+      const reported = open.get(one.cluster);
+      if (reported === undefined) return closedCluster(one, { isUnbegun, isRunning });
+      return openCluster(reported, { ...details, isRunning });
+    });
+    const others = status.clusters
+      .filter(({ cluster, wave }) => wave === number && !names.has(cluster))
+      .map((one) => openCluster(one, { ...details, isRunning }));
+    return {
+      name,
+      first: from + 1,
+      last: upTo,
+      headline: waveHeadline(status, { number, isRunning }),
+      isCurrent: isRunning && number === status.wave,
+      clusters: [...named, ...others],
+    };
+  });
+}
+
+function openCluster(
+  reported: OpenCluster,
+  { pinned = [], reports = [], isRunning }: FleetDetails & { readonly isRunning: boolean },
+): FleetClusterView {
+  const { cluster, stage, moved, total, outcome, reason, paused = false } = reported;
+  const waiting = waitOf({ waiting: reported.waiting, paused });
+  const report = reports.find((one) => one.cluster === cluster && one.status !== null);
+  const own = report === undefined ? null : clusterView(report);
+  const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
+  const areAllSoaking = stage === 'soaking' && total > 0 && moved === total;
+  const ofAll = areAllSoaking ? headlineOf(stage) : null;
+  const members = own?.members ?? declared.map((one) => ({ ...one, headline: ofAll }));
+  const byReport = total === 0 ? null : { members: moved, of: total };
+  // The fleet is not sent a report for each member that begins.
+  const said = waiting?.kind === 'member' ? null : (waiting?.reason ?? null);
+  return {
+    cluster,
+    headline: stage === 'failed' ? headlineOf(stage) : clusterHeadline(outcome ?? stage, waiting),
+    reason: reason ?? said,
+    moved: own === null ? byReport : { members: own.moved, of: own.members.length },
+    members: members.map(({ member, host, headline }) => ({ member, host, headline })),
+    canSkip: isRunning && isStill(reported),
+  };
+}
+
+function clusterHeadline(stage: string, waiting: Wait | null): Headline {
+  if (waiting?.kind === 'held') return headlineOf('waiting-other-rollout');
+  return openHeadline(stage, waiting?.kind === 'finalize' ? null : waiting);
+}
+
+/** A cluster that has ended, or that the status does not name. */
+function closedCluster(
+  { cluster, members, result }: PinnedCluster,
+  { isUnbegun, isRunning }: { readonly isUnbegun: boolean; readonly isRunning: boolean },
+): FleetClusterView {
+  const headline = headlineOf(result?.outcome ?? (isUnbegun ? 'pending' : 'unknown'));
+  const { state } = headline;
+  const isAlike = state === 'pending' || state === 'finalized';
+  const of = members.length;
+  const isCounted = isAlike || state === 'rolled-back';
+  return {
+    cluster,
+    headline,
+    reason: result?.reason ?? null,
+    moved: isCounted ? { members: state === 'finalized' ? of : 0, of } : null,
+    members: members.map(({ member, host }) => ({
+      member,
+      host,
+      headline: isAlike ? headline : null,
+    })),
+    canSkip: isRunning && state === 'pending',
+  };
+}

@@ -1,0 +1,82 @@
+/** The states of runs, waves and members in words, for the terminal and the web page alike. */
+
+export const tones = [
+  'moving',
+  'soaking',
+  'asks',
+  'held',
+  'failed',
+  'done',
+  'back',
+  'waits',
+] as const;
+
+/** What kind of state it is. It selects a colour or a symbol. */
+export type Tone = (typeof tones)[number];
+
+export interface Headline {
+  /** A stage, an outcome, or `waiting-<kind>`. */
+  readonly state: string;
+  readonly text: string;
+  readonly tone: Tone;
+}
+
+const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
+  'waiting-approval': ['asks', 'Needs approval'],
+  'waiting-wave-approval': ['asks', 'Next wave needs approval'],
+  'waiting-finalize': ['asks', 'Finalize or roll back'],
+  'waiting-failed': ['failed', 'Failed'],
+  'waiting-held': ['failed', 'Its files are held open'],
+  'waiting-budget': ['failed', 'Failure budget exceeded'],
+  'waiting-stopped': ['held', 'Stopped'],
+  'waiting-paused': ['held', 'Paused'],
+  'waiting-cancelled': ['held', 'Cancelled'],
+  'waiting-host-unreachable': ['failed', 'Machine unreachable'],
+  'waiting-lease': ['waits', 'Waiting for its group'],
+  'waiting-soak': ['soaking', 'Soaking'],
+  'waiting-health': ['waits', 'Waiting for a healthy group'],
+  'waiting-window': ['waits', 'Waiting for its window'],
+  'waiting-slot': ['waits', 'Waiting for a slot'],
+  'waiting-member': ['moving', 'In progress'],
+  'waiting-rollout': ['waits', 'Waiting for its rollout'],
+  'waiting-other-rollout': ['waits', 'Waiting for another rollout'],
+  pending: ['waits', 'Not started'],
+  preflight: ['waits', 'Checking'],
+  running: ['moving', 'In progress'],
+  moving: ['moving', 'In progress'],
+  pausing: ['held', 'Pausing'],
+  soaking: ['soaking', 'Soaking'],
+  finalizing: ['moving', 'Finalizing'],
+  'rolling-back': ['back', 'Rolling back'],
+  'budget-spent': ['failed', 'Failure budget exceeded'],
+  stopped: ['held', 'Stopped'],
+  failed: ['failed', 'Failed'],
+  skipped: ['waits', 'Skipped'],
+  finalized: ['done', 'Finalized'],
+  'rolled-back': ['back', 'Rolled back'],
+  partly: ['held', 'Partly migrated'],
+  abandoned: ['held', 'Abandoned'],
+  superseded: ['held', 'Replaced by another run'],
+  done: ['done', 'Done'],
+  ended: ['waits', 'Ended'],
+  completed: ['waits', 'Ended'],
+  cancelled: ['held', 'Cancelled'],
+  terminated: ['failed', 'Terminated'],
+  unknown: ['waits', 'Status unknown'],
+};
+
+/** A state of a later release is shown by its name. */
+export function headlineOf(state: string): Headline {
+  const [tone, text] = headlines[state] ?? ['waits', state];
+  return { state, text, tone };
+}
+
+/** A run as lists know it, without a query. `state` comes from a search attribute, which lags. */
+export function listedHeadline(listed: {
+  readonly run: string;
+  readonly outcome?: string | null;
+  readonly state?: string | null;
+}): Headline {
+  const { run, outcome, state } = listed;
+  return headlineOf(run === 'running' ? (state ?? run) : (outcome ?? run));
+}

@@ -1,0 +1,166 @@
+/** The view of one replica's migration (run-view.ts). */
+import { replicaText, type ReplicaName } from '../ids.ts';
+import type { Direction, MigrationMode, Phase } from '../phases.ts';
+import { instanceText, type Places } from '../text/instance-text.ts';
+import { headlineOf } from './headlines.ts';
+import { progressView, type ProgressView, type ReportedProgress } from './progress-view.ts';
+import { replicaSteps, type StepView, type TimedStep } from './replica-steps.ts';
+import {
+  answerTo,
+  bareView,
+  isOpen,
+  openHeadline,
+  soakSetting,
+  usefulActions,
+  waitOf,
+  type ReportedRun,
+  type ReportedStatus,
+  type RunView,
+  type Setting,
+  type Wait,
+} from './run-view.ts';
+
+interface ReplicaStatus extends ReportedStatus {
+  readonly input: {
+    readonly host: string;
+    readonly source: Places;
+    readonly target: Places;
+    readonly mode?: MigrationMode | null;
+    readonly policy: {
+      readonly approval: string;
+      readonly soakSeconds: number;
+      readonly finalize: string;
+      readonly deleteSource: boolean;
+    };
+  };
+  readonly coordinator?: string | null;
+  readonly phase: Phase | null;
+  /** The machine's record. */
+  readonly view: {
+    readonly direction: Direction;
+    readonly mode?: MigrationMode;
+    readonly proof: { readonly digest: string } | null;
+    readonly rollingBack: boolean;
+  } | null;
+  readonly bytesPerSecond: number | null;
+  readonly requested?: 'rollback' | 'finalize' | null;
+  readonly timeline?: readonly TimedStep[];
+}
+
+export interface ReplicaReport extends ReportedRun<ReplicaStatus> {
+  readonly replica: ReplicaName;
+  readonly progress: ReportedProgress | null;
+}
+
+export interface ReplicaView extends RunView {
+  /** Null until the checks have found out. */
+  readonly mode: MigrationMode | null;
+  /** Null before the first step and after the last. */
+  readonly phase: Phase | null;
+  readonly progress: ProgressView | null;
+  readonly steps: readonly StepView[];
+  /** When the soak ends or has ended; null unless it is soaking. */
+  readonly soakEndsMs: number | null;
+}
+
+export function replicaView(report: ReplicaReport): ReplicaView {
+  const { status } = report;
+  const progress = isOpen(report) && report.progress ? progressView(report.progress) : null;
+  const bare = { ...bareView(report), progress, soakEndsMs: null };
+  if (status === null) return { ...bare, mode: null, phase: null, steps: [] };
+  const { input, view, phase, bytesPerSecond } = status;
+  const mode = view === null ? (input.mode ?? null) : (view.mode ?? 'stopped');
+  return {
+    ...bare,
+    from: instanceText(input.source),
+    to: mode === 'binary' ? null : instanceText(input.target),
+    policy: policyOf(status),
+    bytesPerSecond,
+    mode,
+    phase: phase === 'ended' ? null : phase,
+    steps: stepsOf(report, status),
+    ...(isOpen(report) && whileOpen(report, status)),
+  };
+}
+
+function stepsOf(report: ReplicaReport, status: ReplicaStatus): StepView[] {
+  const { view, phase, outcome, timeline = [] } = status;
+  if (view === null || phase === null) return [];
+  const { direction, mode = 'stopped' } = view;
+  const isFinalized = outcome === 'finalized';
+  const position = { phase, direction, mode };
+  return replicaSteps({ position, timeline, isOpen: isOpen(report), isFinalized });
+}
+
+function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] {
+  const decided = (own: string) => (coordinator == null ? own : 'by its rollout');
+  return [
+    { name: 'approval', value: decided(policy.approval) },
+    soakSetting(policy.soakSeconds),
+    { name: 'finalize', value: decided(policy.finalize) },
+    ...(policy.deleteSource ? [{ name: 'source', value: 'deleted at finalize' }] : []),
+  ];
+}
+
+function whileOpen({ replica, progress }: ReplicaReport, status: ReplicaStatus) {
+  const stage = stageOf(status);
+  const waiting = ownWait(status);
+  const isDecided = stage === 'rolling-back' || stage === 'finalizing';
+  // Nothing interrupts the last step, but it may have failed or been paused before it began.
+  const isEnding = status.phase === 'finalize' && status.waiting === null;
+  const actions = usefulActions(status.actions, {
+    pause: isEnding,
+    throttle: isEnding || status.view?.mode === 'binary',
+    approve: isDecided,
+    complete: isDecided && waiting?.kind !== 'failed',
+  });
+  const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
+  return {
+    headline: isPausing ? headlineOf('pausing') : openHeadline(stage, waiting),
+    waiting,
+    actions,
+    next: nextCommand(replica, status, { waiting, actions }),
+    soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
+  };
+}
+
+function stageOf({ view, phase, requested }: ReplicaStatus): string {
+  if (view === null) return 'preflight';
+  if (view.rollingBack || requested === 'rollback') return 'rolling-back';
+  if (phase === 'finalize' || requested === 'finalize') return 'finalizing';
+  return phase === 'soak' || phase === 'soak-validate' ? 'soaking' : 'running';
+}
+
+/** A member's migration reports every wait for its rollout as one for approval. */
+function ownWait(status: ReplicaStatus): Wait | null {
+  const waiting = waitOf(status);
+  if (waiting?.kind !== 'approval') return waiting;
+  const { actions, coordinator } = status;
+  if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };
+  if (coordinator == null) return waiting;
+  const remedy = actions.includes('resume')
+    ? 'its rollout is gone: start that again, or resume if the group can lose this member'
+    : 'see the status of its rollout, which decides for all members';
+  return { ...waiting, kind: 'rollout', remedy };
+}
+
+function soakEndsMs({ timeline = [], input }: ReplicaStatus): number | null {
+  const soak = timeline.findLast(({ phase }) => phase === 'soak');
+  return soak === undefined ? null : soak.startedMs + input.policy.soakSeconds * 1000;
+}
+
+function nextCommand(
+  replica: ReplicaName,
+  { view, coordinator, input }: ReplicaStatus,
+  { waiting, actions }: Pick<RunView, 'waiting' | 'actions'>,
+): string | null {
+  const kind = waiting?.kind;
+  if (kind === 'host-unreachable') return `quorumshift doctor --host ${input.host}`;
+  if (kind === 'rollout' || (kind === 'finalize' && coordinator != null)) {
+    return `quorumshift cluster status ${replica.cluster}`;
+  }
+  const answer = answerTo(waiting, actions);
+  if (answer === null) return null;
+  const proof = answer === 'approve' && view?.proof ? ` --proof ${view.proof.digest}` : '';
+  return `quorumshift ${answer} ${replicaText(replica)}${proof}`;
+}

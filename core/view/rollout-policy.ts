@@ -1,0 +1,52 @@
+/** What the views of clusters and fleets say about a rollout's policy. */
+import { durationText } from '../text/amount-text.ts';
+import { instanceText, type Places } from '../text/instance-text.ts';
+import { soakSetting, type Setting } from './run-view.ts';
+
+export interface ReportedPolicy {
+  readonly shape: string;
+  readonly target: string | Places | null;
+  readonly approval: string;
+  readonly soakSeconds: number;
+  readonly finalize: string;
+  readonly onFailure: string;
+  readonly deadlineSeconds: number | null;
+  readonly windows: readonly {
+    readonly days?: readonly string[];
+    readonly from: string;
+    readonly to: string;
+    readonly timeZone: string;
+  }[];
+  readonly replica: { readonly bytesPerSecond: number | null; readonly deleteSource: boolean };
+}
+
+/** The settings that an operator should know before an approval. */
+export function rolloutSettings(policy: ReportedPolicy): Setting[] {
+  const { shape, deadlineSeconds, windows, replica } = policy;
+  return [
+    ...(shape === 'storage' ? [] : [{ name: 'shape', value: shape }]),
+    { name: 'approval', value: policy.approval },
+    soakSetting(policy.soakSeconds),
+    { name: 'finalize', value: policy.finalize },
+    { name: 'on failure', value: policy.onFailure },
+    ...(replica.deleteSource ? [{ name: 'sources', value: 'deleted at finalize' }] : []),
+    ...windows.map(({ days = ['daily'], from, to, timeZone }) => ({
+      name: 'window',
+      value: `${days.join('/')} ${from} to ${to} ${timeZone}`,
+    })),
+    ...(deadlineSeconds === null
+      ? []
+      : [{ name: 'deadline', value: `${durationText(deadlineSeconds * 1000)} after the start` }]),
+  ];
+}
+
+/** With its placeholders, such as `{member}`. */
+export function targetText({ target }: ReportedPolicy): string | null {
+  return target === null || typeof target === 'string' ? target : instanceText(target);
+}
+
+/** The schemes of these instances, such as `local, sqlite`; null if there are none. */
+export function familiesText(instances: readonly Places[]): string | null {
+  const schemes = new Set(instances.map(({ log }) => log.split(':', 1)[0]));
+  return schemes.size === 0 ? null : [...schemes].join(', ');
+}

@@ -1,0 +1,154 @@
+/**
+ * The view of a run: what the terminal, the API (`summary`) and the web page say about a migration
+ * or a rollout. Each of them only lays it out, so they cannot disagree.
+ *
+ * A view is a pure function of a report. It holds moments and no "time left", so it changes only
+ * when the run does. Fields that workflows of earlier releases do not report are optional in the
+ * reports, and the view then says less rather than guessing.
+ */
+import { durationText } from '../text/amount-text.ts';
+import { headlineOf, type Headline } from './headlines.ts';
+
+export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
+
+/** Why a report has no status. */
+export interface Unanswered {
+  readonly kind: (typeof unansweredKinds)[number];
+  readonly reason: string;
+}
+
+/** What the reports of replicas, clusters and fleets have in common. */
+export interface ReportedRun<Status> {
+  readonly run: string;
+  readonly status: Status | null;
+  /** From the run's result, which needs no worker. */
+  readonly outcome?: string | null;
+  readonly unanswered?: Unanswered | null;
+}
+
+export interface Wait {
+  readonly kind: string;
+  readonly reason: string;
+  readonly remedy: string;
+  /** Null if the workflow does not record when it began. */
+  readonly sinceMs: number | null;
+}
+
+export interface ReportedStatus {
+  readonly waiting: Wait | null;
+  readonly paused: boolean;
+  readonly actions: readonly string[];
+  readonly outcome: string | null;
+}
+
+export interface Setting {
+  readonly name: string;
+  readonly value: string;
+}
+
+export interface RunView {
+  readonly headline: Headline;
+  /** Null while it runs, and if it failed or was terminated. */
+  readonly outcome: string | null;
+  /** Why the fields below are empty; null if the workflow has answered. */
+  readonly unanswered: string | null;
+  /** A replica's URI, or a rollout's families; null if unknown. */
+  readonly from: string | null;
+  /** Null if unknown, or if only programs are replaced. */
+  readonly to: string | null;
+  readonly policy: readonly Setting[];
+  /** The current throttle; null if there is none. */
+  readonly bytesPerSecond: number | null;
+  readonly waiting: Wait | null;
+  /** The requests that would have an effect now, named as in a status. */
+  readonly actions: readonly string[];
+  /** The command that lets it continue; null if it needs no operator. */
+  readonly next: string | null;
+}
+
+export function outcomeOf({ status, outcome }: ReportedRun<ReportedStatus>): string | null {
+  return status?.outcome ?? outcome ?? null;
+}
+
+/** A run has its outcome a moment before Temporal closes it. */
+export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
+  return report.run === 'running' && outcomeOf(report) === null;
+}
+
+/** The view of a run that has ended, or of which nothing else is known. */
+export function bareView(report: ReportedRun<ReportedStatus>): RunView {
+  const { run, status, unanswered } = report;
+  const outcome = outcomeOf(report);
+  return {
+    headline: headlineOf(outcome ?? (run === 'running' ? 'unknown' : run)),
+    outcome,
+    unanswered: status === null ? (unanswered?.reason ?? 'the workflow did not answer') : null,
+    from: null,
+    to: null,
+    policy: [],
+    bytesPerSecond: null,
+    waiting: null,
+    actions: [],
+    next: null,
+  };
+}
+
+/** Waits that an operator must see even while the run is paused or rolls back. */
+const troubles = ['failed', 'held', 'cancelled', 'host-unreachable', 'stopped', 'budget'];
+
+const pause: Wait = {
+  kind: 'paused',
+  reason: 'an operator paused it',
+  remedy: 'resume',
+  sinceMs: null,
+};
+
+/** A workflow that is paused in the middle of a step reports no wait, or an earlier one. */
+export function waitOf({ waiting, paused }: Pick<ReportedStatus, 'waiting' | 'paused'>) {
+  const isSaid = waiting !== null && [...troubles, 'paused'].includes(waiting.kind);
+  return paused && !isSaid ? pause : waiting;
+}
+
+/** The headline of an open run. */
+export function openHeadline(stage: string, waiting: Wait | null): Headline {
+  if (waiting === null) return headlineOf(stage);
+  const isUrgent = [...troubles, 'paused'].includes(waiting.kind);
+  const isStageFirst = ['rolling-back', 'finalizing'].includes(stage) || waiting.kind === 'member';
+  return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);
+}
+
+/** The request that ends each kind of wait. */
+const answers: Readonly<Record<string, string>> = {
+  approval: 'approve',
+  'wave-approval': 'approve',
+  finalize: 'complete',
+  paused: 'resume',
+  stopped: 'resume',
+  failed: 'resume',
+  held: 'resume',
+  budget: 'resume',
+  cancelled: 'resume',
+};
+
+/** The command's name for the request that ends the wait; null if none is possible or needed. */
+export function answerTo(waiting: Wait | null, actions: readonly string[]): string | null {
+  const action = answers[waiting?.kind ?? ''];
+  return action !== undefined && actions.includes(action) ? commandName(action) : null;
+}
+
+/** A status calls finalize `complete`. */
+export function commandName(action: string): string {
+  return action === 'complete' ? 'finalize' : action;
+}
+
+/** @param isUseless by action: whether it would have no effect now */
+export function usefulActions(
+  actions: readonly string[],
+  isUseless: Readonly<Record<string, boolean>>,
+): string[] {
+  return actions.filter((action) => isUseless[action] !== true);
+}
+
+export function soakSetting(soakSeconds: number): Setting {
+  return { name: 'soak', value: soakSeconds === 0 ? 'none' : durationText(soakSeconds * 1000) };
+}

@@ -1,0 +1,126 @@
+/** The view of a run (core/view/), which the API sends as `summary`. */
+import { z } from 'zod';
+
+import { phaseNames } from '../../core/phases.ts';
+import { tones } from '../../core/view/headlines.ts';
+import { stepStates } from '../../core/view/replica-steps.ts';
+import { migrationModeSchema } from '../migration.ts';
+
+const count = z.number().int();
+const phase = z.enum(phaseNames);
+const text = z.string().nullable();
+const moment = z.number().nullable().describe('milliseconds since 1970');
+
+export const stepOutcomeSchema = z.enum(['done', 'held', 'different', 'lost', 'stale']);
+
+const headline = z
+  .object({
+    state: z.string().describe('a stage, an outcome, or `waiting-<kind>`'),
+    text: z.string(),
+    tone: z.enum(tones),
+  })
+  .meta({ id: 'Headline' });
+
+const wait = z
+  .object({ kind: z.string(), reason: z.string(), remedy: z.string(), sinceMs: moment })
+  .meta({ id: 'Wait' });
+
+const progress = z
+  .object({ percent: z.number().nullable(), leftMs: z.number().nullable(), text: z.string() })
+  .meta({ id: 'ProgressSummary' });
+
+export const tallySchema = z
+  .object({
+    pending: count,
+    moving: count,
+    soaking: count,
+    failed: count,
+    finalized: count,
+    partly: count,
+    rolledBack: count,
+    skipped: count,
+  })
+  .meta({ id: 'Tally', description: 'the number of clusters in each state' });
+
+const runFields = {
+  headline,
+  outcome: text,
+  unanswered: text.describe('why the other fields are empty'),
+  from: text,
+  to: text,
+  policy: z.array(z.object({ name: z.string(), value: z.string() })),
+  bytesPerSecond: z.number().nullable().describe('the current throttle'),
+  waiting: wait.nullable(),
+  actions: z.array(z.string()).describe('the requests that would have an effect now'),
+  next: text.describe('the command that lets it continue'),
+};
+
+export const migrationSummarySchema = z
+  .object({
+    ...runFields,
+    mode: migrationModeSchema.nullable(),
+    phase: phase.nullable(),
+    progress: progress.nullable(),
+    steps: z.array(
+      z.object({
+        phase,
+        text: z.string(),
+        state: z.enum(stepStates),
+        startedMs: moment,
+        endedMs: moment,
+        outcome: stepOutcomeSchema.nullable(),
+      }),
+    ),
+    soakEndsMs: moment,
+  })
+  .meta({ id: 'MigrationSummary' });
+
+const memberFields = { member: z.string(), host: z.string() };
+
+export const clusterSummarySchema = z
+  .object({
+    ...runFields,
+    members: z.array(
+      z.object({
+        ...memberFields,
+        headline,
+        from: text,
+        to: text,
+        phase: phase.nullable(),
+        progress: progress.nullable(),
+        waiting: wait.nullable(),
+        reason: text,
+        soakEndsMs: moment,
+      }),
+    ),
+    moved: count,
+    soakEndsMs: moment,
+  })
+  .meta({ id: 'ClusterSummary' });
+
+const fleetCluster = z.object({
+  cluster: z.string(),
+  headline,
+  reason: text,
+  moved: z.object({ members: count, of: count }).nullable(),
+  members: z.array(z.object({ ...memberFields, headline: headline.nullable() })),
+  canSkip: z.boolean(),
+});
+
+export const fleetSummarySchema = z
+  .object({
+    ...runFields,
+    total: count,
+    counts: tallySchema.nullable(),
+    waves: z.array(
+      z.object({
+        name: z.string(),
+        first: count,
+        last: count,
+        headline,
+        isCurrent: z.boolean(),
+        clusters: z.array(fleetCluster).describe('the first 200 of the fleet, and open ones'),
+      }),
+    ),
+  })
+  .meta({ id: 'FleetSummary' });
