@@ -135,7 +135,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       fail('api.rate-limited', { most: max, window: after }),
   });
   await addOpenApi(app);
-  const clients = clientsOf(temporal);
+  const clients = clientsOf(temporal, store);
   await app.register(async (scope: ApiApp) => {
     addRoutes(scope, { temporal, store, clients, authentication, changes, streams, metrics });
     refuseOtherMethods(scope, routes);

@@ -54,6 +54,8 @@ export interface Migrations {
    * @throws `agent.unreachable`, `control.unreachable`
    */
   plan(request: MigrationRequest): Promise<PlanAnswer>;
+  /** Says that no agent serves the machine, and which machines have one; null if one does. */
+  missingAgent?(host: string): Promise<string | null>;
   /** @throws `migration.not-found` */
   status(replica: ReplicaName): Promise<MigrationReport>;
   /** Reports until the migration has ended, once every `intervalMs`. */

@@ -10,7 +10,7 @@ import { agentConfigSchema } from '../dist/schemas/agent-config.js';
 import { controlConfigSchema } from '../dist/schemas/control-config.js';
 import { hostConfigSchema } from '../dist/schemas/host-config.js';
 import { inventorySchema } from '../dist/schemas/inventory.js';
-import { rolloutPolicySchema } from '../dist/schemas/rollout-policy.js';
+import { describedPolicySchema } from '../dist/schemas/policy-file.js';
 
 const directory = join(dirname(dirname(fileURLToPath(import.meta.url))), 'docs', 'schemas');
 
@@ -18,7 +18,7 @@ const schemas = {
   'agent-config.schema.json': ['Quorumshift agent configuration', agentConfigSchema],
   'host-config.schema.json': ['Quorumshift storage host configuration', hostConfigSchema],
   'inventory.schema.json': ['Quorumshift inventory', inventorySchema],
-  'rollout-policy.schema.json': ['Quorumshift rollout policy', rolloutPolicySchema],
+  'rollout-policy.schema.json': ['Quorumshift rollout policy', describedPolicySchema],
   'control-config.schema.json': ['Quorumshift control configuration', controlConfigSchema],
 };
 

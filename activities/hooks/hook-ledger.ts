@@ -82,16 +82,36 @@ export async function livingProcesses(ledger: HookLedger): Promise<number[]> {
 }
 
 /**
+ * `left`: the command has exited, and processes that it started still run. For the start hook that
+ * is `ended`, because what it leaves behind is the node. Processes of any other hook could still
+ * act on the replica.
+ */
+export async function hookState(ledger: HookLedger): Promise<'running' | 'left' | 'ended'> {
+  const living = await livingProcesses(ledger);
+  if (living.includes(ledger.pid)) return 'running';
+  return living.length === 0 || ledger.hook === 'start' ? 'ended' : 'left';
+}
+
+/**
  * Waits for the session to end, and returns whether it did so within `timeoutMs`.
  * @throws the signal's reason
  */
-export async function waitUntilGone(
+export function waitUntilGone(
   ledger: HookLedger,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
+  return waitWhile(async () => (await livingProcesses(ledger)).length > 0, timeoutMs, signal);
+}
+
+/** Returns whether `holds` became false within `timeoutMs`. @throws the signal's reason */
+export async function waitWhile(
+  holds: () => Promise<boolean>,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
   const until = performance.now() + timeoutMs;
-  while ((await livingProcesses(ledger)).length > 0) {
+  while (await holds()) {
     signal?.throwIfAborted();
     if (performance.now() >= until) return false;
     await delay(pollMs);

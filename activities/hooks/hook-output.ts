@@ -5,7 +5,7 @@
  * goes to the new end. Only the output between reading the tail and truncating is lost.
  */
 import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
-import { open, type FileHandle } from 'node:fs/promises';
+import { open, rename, type FileHandle } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
 export interface HookOutput {
@@ -35,6 +35,16 @@ export async function openOutput(ledgerPath: string): Promise<HookOutput> {
   } catch (error) {
     await stdout.close();
     throw error;
+  }
+}
+
+/**
+ * Leaves the files to a node that the start hook has left running, and which may still write to
+ * them. Its lines would otherwise appear in the output of later hooks.
+ */
+export async function leaveOutput(ledgerPath: string): Promise<void> {
+  for (const stream of ['stdout', 'stderr']) {
+    await rename(`${ledgerPath}.${stream}`, `${ledgerPath}.start.${stream}`);
   }
 }
 

@@ -14,15 +14,16 @@ import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { commandEnvironment } from './command-environment.ts';
 import {
+  hookState,
   identify,
   killSession,
   livingProcesses,
   readLedger,
-  waitUntilGone,
+  waitWhile,
   writeLedger,
   type HookLedger,
 } from './hook-ledger.ts';
-import { keptShort, openOutput, readTail, type HookOutput } from './hook-output.ts';
+import { keptShort, leaveOutput, openOutput, readTail, type HookOutput } from './hook-output.ts';
 
 export interface HookRun {
   /** `stop`, `repoint`, `replace`, `start` or `probe`. */
@@ -64,9 +65,8 @@ const messageCharacters = 400;
 const gateScript = 'read go && exec "$@"';
 
 /**
- * Runs the command to completion. A process that it leaves behind in its session is left alone, but
- * prevents the next hook from starting. A start command must hand over to a supervisor, or
- * `setsid`.
+ * Runs the command to completion. A process that it leaves behind in its session is left alone. It
+ * prevents the next hook from starting, unless the command is the start hook.
  * @throws `hook.still-running`, `hook.failed` (exit code, signal or time-out); the signal's reason
  */
 export async function runHook(run: HookRun): Promise<HookResult> {
@@ -79,6 +79,8 @@ export async function runHook(run: HookRun): Promise<HookResult> {
     const ended = await keptShort(output, () => waitForEnd(run, child, ledger));
     const stdoutTail = await readTail(output.stdout);
     const stderrTail = await readTail(output.stderr);
+    const hasLeftNode = run.hook === 'start' && (await livingProcesses(ledger)).length > 0;
+    if (hasLeftNode) await leaveOutput(run.ledgerPath);
     if (ended !== 'exit code 0') {
       const printed = [stdoutTail, stderrTail]
         .map((text) => text.trim().slice(-messageCharacters))
@@ -97,10 +99,19 @@ export async function runHook(run: HookRun): Promise<HookResult> {
  * @throws the signal's reason, so that an agent that must exit does not wait for leftover processes
  */
 export async function waitForPreviousHook(
-  previous: PreviousHook & { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  previous: PreviousHook & {
+    readonly timeoutMs: number;
+    /** A shorter limit if only processes that the hook left behind are running. */
+    readonly leftTimeoutMs?: number;
+    readonly signal?: AbortSignal;
+  },
 ): Promise<boolean> {
+  const { timeoutMs, leftTimeoutMs = timeoutMs, signal } = previous;
   const ledger = await readLedger(previous.files, previous.ledgerPath);
-  return ledger === null || waitUntilGone(ledger, previous.timeoutMs, previous.signal);
+  if (ledger === null) return true;
+  const limitMs = (await hookState(ledger)) === 'left' ? leftTimeoutMs : timeoutMs;
+  const isBlocking = async () => (await hookState(ledger)) !== 'ended';
+  return waitWhile(isBlocking, Math.min(limitMs, timeoutMs), signal);
 }
 
 /** Kills the remaining processes of the previous hook, and returns once they are gone. */
@@ -144,7 +155,7 @@ async function launchHook(run: HookRun, output: HookOutput): Promise<Launched> {
 }
 
 async function requireGone(run: HookRun, previous: HookLedger): Promise<void> {
-  if ((await livingProcesses(previous)).length === 0) return;
+  if ((await hookState(previous)) === 'ended') return;
   throw fail('hook.still-running', { hook: run.hook, replica: run.replica, group: previous.pid });
 }
 

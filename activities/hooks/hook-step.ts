@@ -13,13 +13,20 @@ import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 /** How much of a hook's last output a result includes; far below the history's limits. */
 const shownOutputCharacters = 500;
 
+/**
+ * How long a step's first attempt waits for processes that the previous hook left behind. It then
+ * fails, so that the status shows the reason while the next attempt waits.
+ */
+const firstWaitMs = 3_000;
+
 /** A step that runs `hook` with the URIs of the instance that the replica is or will be on. */
 export function hookStep(hook: HookName, side: 'source' | 'target'): StepBody {
   return async ({ context, store, guard, attempt, phase }) => {
     const { migration } = guard;
     const effect = <T>(launch: () => Promise<T>) => guard.effect(launch);
     const { signal } = attempt;
-    const ran = await runHookOf(context, { hook, side, store, migration, phase, signal, effect });
+    const asked = { hook, side, store, migration, phase, signal, effect };
+    const ran = await runHookOf(context, { ...asked, isFirstAttempt: attempt.attempt === 1 });
     if (ran === null) return { outcome: 'done', info: { hook: 'none' } };
     const output = ran.stdoutTail.trim().slice(-shownOutputCharacters);
     return { outcome: 'done', info: { hook, ms: Math.round(ran.durationMs), output } };
@@ -34,6 +41,7 @@ interface MigrationHook {
   readonly migration: MigrationState;
   readonly phase: Phase;
   readonly signal: AbortSignal;
+  readonly isFirstAttempt?: boolean;
   /** Runs the launch under the record's lock, if the migration is still at that step (OPS-5). */
   readonly effect: <T>(launch: () => Promise<T>) => Promise<T>;
 }
@@ -73,7 +81,8 @@ async function runConfigured(
   const { files } = context;
   const timeoutMs = configured.timeoutSeconds * 1000;
   // A hook of a killed agent may still be running. Wait for it, then report it (OPS-7).
-  await waitForPreviousHook({ files, ledgerPath, timeoutMs, signal });
+  const leftTimeoutMs = asked.isFirstAttempt === true ? firstWaitMs : timeoutMs;
+  await waitForPreviousHook({ files, ledgerPath, timeoutMs, leftTimeoutMs, signal });
   return runHook({
     hook,
     replica: replicaText(store.replica),

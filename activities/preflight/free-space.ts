@@ -1,6 +1,7 @@
 /** Preflight: checks the free bytes and inodes on the target's file systems. */
 import { statfs } from 'node:fs/promises';
 
+import { bytesText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
@@ -22,7 +23,7 @@ export async function checkSpace(
   const parents = () =>
     Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
   const needed = bytes + config.reserveBytes;
-  await check('free space', `at least ${needed} bytes`, async () =>
+  await check('free space', `at least ${bytesText(needed)}`, async () =>
     requireFreeBytes(await parents(), needed),
   );
   await check('free inodes', 'one for each file of the copy', async () => {
@@ -37,8 +38,8 @@ export async function checkSpace(
 export async function requireFreeBytes(paths: readonly string[], needed: number): Promise<string> {
   const found = await Promise.all(paths.map((path) => statfs(path)));
   const free = Math.min(...found.map(({ bavail, bsize }) => bavail * bsize));
-  if (free < needed) throw new Error(`${free} bytes`);
-  return `${free} bytes`;
+  if (free < needed) throw new Error(bytesText(free));
+  return bytesText(free);
 }
 
 /** As {@link requireFreeBytes}. A file system without a limit, such as btrfs, reports 0 in all. */

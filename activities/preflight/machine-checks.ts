@@ -2,6 +2,7 @@
 import { opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { bytesText } from '../../core/text/amount-text.ts';
 import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Finding } from '../contract.ts';
@@ -39,7 +40,7 @@ async function checkRoot(context: AgentContext, root: string, check: Check): Pro
     await probeExchange(files, root);
     return 'it does';
   });
-  await check(`free space in ${root}`, `at least ${config.reserveBytes} bytes`, () =>
+  await check(`free space in ${root}`, `at least ${bytesText(config.reserveBytes)}`, () =>
     requireFreeBytes([root], config.reserveBytes),
   );
   await check(`free inodes in ${root}`, `at least ${spareInodes}`, () =>

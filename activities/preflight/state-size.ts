@@ -6,8 +6,11 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import type { FileLayer, FileStat } from '../../storage/files/file-layer.ts';
 
-/** Entries are sampled up to this many bytes from the front of the log. */
+/** Entries are sampled up to this many bytes at a time. */
 const sampleBytes = 1024 * 1024;
+
+/** The parts of the log that are sampled, because the size of entries changes over its life. */
+const sampledParts = 16n;
 
 /**
  * Canonical bytes of log and snapshot: exact for files, estimated for entries from a sample.
@@ -15,12 +18,18 @@ const sampleBytes = 1024 * 1024;
  */
 export async function stateBytes(instance: Instance, from?: bigint): Promise<number> {
   const { firstIndex, lastIndex } = instance.state();
-  const entries = Number(lastIndex - (from ?? firstIndex) + 1n);
+  const part = (lastIndex - firstIndex) / sampledParts + 1n;
   let bytes = 0;
-  for await (const batch of instance.read(firstIndex, lastIndex, { maxBytes: sampleBytes })) {
-    const sampled = (batch.offsets.at(-1) ?? 0) - (batch.offsets[0] ?? 0);
-    bytes += (sampled / batch.count) * entries;
-    break;
+  for (let next = from ?? firstIndex; next <= lastIndex;) {
+    let entries = part;
+    for await (const batch of instance.read(next, lastIndex, { maxBytes: sampleBytes })) {
+      const sampled = (batch.offsets.at(-1) ?? 0) - (batch.offsets[0] ?? 0);
+      const counted = Math.min(Math.max(batch.count, Number(part)), Number(lastIndex - next + 1n));
+      bytes += (sampled / batch.count) * counted;
+      entries = BigInt(counted);
+      break;
+    }
+    next += entries;
   }
   const snapshot = await instance.snapshots.latest();
   for (const file of snapshot?.files ?? []) bytes += file.bytes;

@@ -18,7 +18,7 @@ interface Sample {
 }
 
 export interface BulkTotals {
-  /** May change while the work runs. It is an estimate if the storage host moves the data. */
+  /** An estimate; 0 if there is none, as when the storage host moves the data. */
   bytesTotal: number;
 }
 

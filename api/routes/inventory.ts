@@ -32,12 +32,14 @@ import { readInventoryBody } from '../requests/inventory-body.ts';
 import { ReadBody } from '../requests/json-body.ts';
 import type { GivenInventory } from '../requests/read-inventory.ts';
 import { conditionalHeaders, problemAnswer } from '../route-schemas.ts';
+import { addInventoryUpdate } from './inventory-update.ts';
 
 const tags = ['inventory'];
 
 export function addInventory(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addComparison(app, context);
+  addInventoryUpdate(app, context);
   addPut(app, context);
 }
 

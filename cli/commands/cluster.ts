@@ -12,6 +12,7 @@ import { clusterPlanText, clusterText, isRefused } from '../text/cluster-text.ts
 import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
+import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
@@ -22,7 +23,7 @@ interface ClusterOptions extends ConnectionOptions {
 
 type InputOptions = ClusterOptions & RolloutInputOptions;
 
-interface SteerOptions extends ClusterOptions {
+interface SteerOptions extends ClusterOptions, WaitOptions {
   readonly reason: string;
   readonly member?: string;
   readonly yes?: boolean;
@@ -42,8 +43,9 @@ function withRollout<T>(
   cluster: string,
   options: InputOptions,
   work: (clusters: Clusters, rollout: ClusterRollout) => Promise<T>,
+  isStart = false,
 ): Promise<T> {
-  return withRollouts(options, { clusters: [cluster] }, ({ clusters }, [rollout]) => {
+  return withRollouts({ ...options, isStart }, { clusters: [cluster] }, ({ clusters }, [rollout]) => {
     assert(rollout !== undefined, 'a selection that is not refused has a cluster');
     return work(clusters, rollout);
   });
@@ -66,10 +68,12 @@ export async function start(
   cluster: string,
   options: InputOptions & WatchOptions & { readonly wait?: boolean },
 ): Promise<void> {
-  const started = await withRollout(cluster, options, (clusters, input) => clusters.start(input));
+  const started = await withRollout(cluster, options, (clusters, input) => clusters.start(input), true);
+  const found = started.amended === true ? 'updated the members' : 'already started';
+  const did = started.fresh ? 'started' : found;
   print(options.output, { t: 'started', ...started }, () =>
     [
-      `${started.fresh ? 'started' : 'already started'}: rollout ${started.rolloutId} of ${cluster}`,
+      `${did}: rollout ${started.rolloutId} of ${cluster}`,
       ...(options.wait === true ? [] : [`watch it: quorumshift cluster status -w ${cluster}`]),
     ].join('\n'),
   );
@@ -113,7 +117,7 @@ export async function list(options: ClusterOptions & { readonly limit: number })
 
 export async function finalize(cluster: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(cluster);
-  await steer((client, name) => client.finalize(name))(cluster, options);
+  await steer((client, name) => client.finalize(name), goals.finalize)(cluster, options);
 }
 
 /** The name in earlier releases. @public */
@@ -121,19 +125,25 @@ export const complete: typeof finalize = (...args) => finalize(...args);
 
 function steer(
   call: (client: Clusters, cluster: string, options: SteerOptions) => Promise<Accepted>,
+  goal?: Goal,
 ) {
   return async (cluster: string, options: SteerOptions): Promise<void> => {
     const accepted = await withClusters(options, (client) => call(client, cluster, options));
     const paused = accepted.paused === true ? `; it is paused: "cluster resume ${cluster}"` : '';
     print(options.output, { t: 'accepted', ...accepted }, () => `accepted${paused}`);
+    if (options.wait !== true) return;
+    await withClusters(options, async (client) => {
+      await untilTakenUp(async () => watchedCluster(await client.status(cluster)));
+      await watchCluster(client, cluster, { ...goal, ...options });
+    });
   };
 }
 
 export const pause = steer((client, name) => client.pause(name));
-export const resume = steer((client, name) => client.resume(name));
+export const resume = steer((client, name) => client.resume(name), goals.resume);
 export const approve = steer((client, name) => client.approve(name));
 export const rollback = steer((client, name, { member = null, reason }) =>
-  client.rollback(name, { member, reason }),
+  client.rollback(name, { member, reason }), goals.rollback,
 );
 export const abandon = steer((client, name, { reason }) => client.abandon(name, reason));
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {

@@ -17,6 +17,7 @@ import { clustersWithTargets } from '../options/rollout-input.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
 import { packageVersion } from '../package-version.ts';
 import { print, type OutputFormat } from '../text/output.ts';
+import { forOutput } from '../watch/fit-lines.ts';
 
 interface DoctorOptions extends TemporalOptions {
   readonly inventory?: string;
@@ -32,7 +33,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   );
   const ok = checks.every((check) => check.ok);
   const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };
-  print(options.output, answer, () => [...checks.map(checkText), answer.bulkWork].join('\n'));
+  print(options.output, answer, () => forOutput([...checks.map(checkText), answer.bulkWork].join('\n')));
   if (!ok) process.exitCode = exitCodes.needsOperator;
 }
 

@@ -3,6 +3,7 @@
 import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import { countText } from '../../core/text/amount-text.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { planFleet } from '../fleet-estimate.ts';
@@ -13,6 +14,7 @@ import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts'
 import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
+import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedFleet } from '../watch/watched-fleet.ts';
@@ -21,7 +23,7 @@ interface FleetOptions extends ConnectionOptions {
   readonly output: OutputFormat;
 }
 
-interface SteerOptions extends FleetOptions {
+interface SteerOptions extends FleetOptions, WaitOptions {
   readonly reason: string;
   readonly yes?: boolean;
 }
@@ -53,7 +55,7 @@ export async function startFleet(
   options: InputOptions & WatchOptions & { readonly wait?: boolean },
 ): Promise<void> {
   const { started, count } = await withRollouts(
-    options,
+    { ...options, isStart: true },
     selectionOf(options),
     async (plane, rollouts) => ({
       started: await plane.startFleet(fleet, rollouts),
@@ -63,7 +65,7 @@ export async function startFleet(
   const { snapshot, fresh, rolloutId } = started;
   print(options.output, { t: 'started', ...started }, () =>
     [
-      `${fresh ? 'started' : 'already started'}: rollout ${rolloutId} of ${count} clusters, with pinned configuration ${snapshot}`,
+      `${fresh ? 'started' : 'already started'}: rollout ${rolloutId} of ${countText(count, 'cluster')}, with pinned configuration ${snapshot}`,
       ...(options.wait === true ? [] : [`watch it: quorumshift fleet status -w ${fleet}`]),
     ].join('\n'),
   );
@@ -124,24 +126,29 @@ export async function list(options: FleetOptions & { readonly limit: number }): 
 
 export async function finalize(fleet: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(fleet);
-  await steer((client, name) => client.finalize(name))(fleet, options);
+  await steer((client, name) => client.finalize(name), goals.finalize)(fleet, options);
 }
 
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-function steer(call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>) {
+function steer(call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>, goal?: Goal) {
   return async (fleet: string, options: SteerOptions): Promise<void> => {
     const accepted = await withControlPlane(options, ({ fleets }) => call(fleets, fleet, options));
     print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
+    if (options.wait !== true) return;
+    await withControlPlane(options, async (plane) => {
+      await untilTakenUp(async () => watchedFleet(await plane.fleets.status(fleet)));
+      await watchFleet(plane, fleet, { ...goal, ...options });
+    });
   };
 }
 
 export const pause = steer((client, name) => client.pause(name));
-export const resume = steer((client, name) => client.resume(name));
+export const resume = steer((client, name) => client.resume(name), goals.resume);
 export const approve = steer((client, name) => client.approve(name));
 export const stop = steer((client, name, { reason }) => client.stop(name, reason));
-export const rollback = steer((client, name, { reason }) => client.rollback(name, reason));
+export const rollback = steer((client, name, { reason }) => client.rollback(name, reason), goals.rollback);
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {
   return steer((client, of) => client.throttle(of, bytes))(name, options);
 }

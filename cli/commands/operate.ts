@@ -7,12 +7,12 @@ import { withMigrations, type ConnectionOptions } from '../connection/connection
 import { identity } from '../connection/identity.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
-import { print, type OutputFormat } from '../text/output.ts';
+import { defaultHostSocket, print } from '../text/output.ts';
 import { rollbackText } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
+import { goals, type Goal, type WaitOptions } from '../watch/after-request.ts';
 
-interface OperateOptions extends ConnectionOptions {
-  readonly output: OutputFormat;
+interface OperateOptions extends ConnectionOptions, WaitOptions {
   readonly reason?: string;
   readonly proof?: string;
   readonly yes?: boolean;
@@ -51,6 +51,14 @@ function steer(call: Steering) {
   };
 }
 
+/** With `--wait`, follows the migration after a request. */
+async function follow(text: string, options: OperateOptions, goal: Goal): Promise<void> {
+  if (options.wait !== true) return;
+  const { watchReplica } = await import('./status.ts');
+  const watching = { ...goal, ...options, socket: defaultHostSocket };
+  await withMigrations(options, (client) => watchReplica(client, parseReplica(text), watching));
+}
+
 export async function list(options: OperateOptions): Promise<void> {
   const found = await withMigrations(options, (client) => client.list({ limit: options.limit }));
   printRuns(options.output, found, {
@@ -63,15 +71,16 @@ export async function list(options: OperateOptions): Promise<void> {
 export async function resume(text: string, options: OperateOptions): Promise<void> {
   if (options.fromRecord === true) {
     const { resumeFromRecord } = await import('./from-record.ts');
-    return resumeFromRecord(text, options);
-  }
-  return steer((client, replica) => client.resume(replica))(text, options);
+    await resumeFromRecord(text, options);
+  } else await steer((client, replica) => client.resume(replica))(text, options);
+  await follow(text, options, goals.resume);
 }
 
 export async function rollback(text: string, options: OperateOptions): Promise<void> {
   if (options.fromRecord === true) {
     const { rollbackFromRecord } = await import('./from-record.ts');
-    return rollbackFromRecord(text, options);
+    await rollbackFromRecord(text, options);
+    return follow(text, options, goals.rollback);
   }
   const { reason = 'operator' } = options;
   const replica = parseReplica(text);
@@ -82,6 +91,7 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
   print(options.output, { t: 'accepted', ...accepted }, () =>
     rollbackText(text, { ...accepted, goes: cancel ? 'forward again' : 'back' }),
   );
+  await follow(text, options, cancel ? goals.resume : goals.rollback);
 }
 
 export async function approve(text: string, options: OperateOptions): Promise<void> {
@@ -111,6 +121,7 @@ export async function accept(text: string, loss: Loss, options: OperateOptions):
 export async function finalize(text: string, options: OperateOptions): Promise<void> {
   if (options.yes !== true) await confirmName(text);
   await steer((client, replica) => client.finalize(replica))(text, options);
+  await follow(text, options, goals.finalize);
 }
 
 /** The name in earlier releases. @public */

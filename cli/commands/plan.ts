@@ -5,7 +5,7 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import { withMigrations } from '../connection/connection.ts';
 import { bytesText, print } from '../text/output.ts';
-import { findingText, planEndText, planEstimateText } from '../text/plan-text.ts';
+import { findingLines, planEndText, planEstimateText } from '../text/plan-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { migrationInput, type StartOptions } from './start.ts';
 
@@ -15,13 +15,13 @@ export async function plan(replica: string, options: StartOptions): Promise<void
   const refused = answer.findings.some(({ ok }) => !ok);
   const end = planEndText({ refused, start: `quorumshift start ${replica}` });
   print(options.output, { t: 'plan', ...answer }, () =>
-    forOutput(`${planText(answer, input)}\n${end}`),
+    forOutput(`${planText(answer, input, options.verbose)}\n${end}`),
   );
   if (refused) process.exitCode = exitCodes.refused;
 }
 
-function planText(answer: PlanAnswer, { policy }: MigrationInput): string {
-  const checks = answer.findings.map(findingText);
+function planText(answer: PlanAnswer, { policy }: MigrationInput, verbose = false): string {
+  const checks = findingLines(answer.findings, verbose);
   const steps = answer.steps.map(
     (phase, i) => `${String(i + 1).padStart(2)}. ${phases[phase].says}`,
   );

@@ -14,6 +14,7 @@ import { identity } from '../connection/identity.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { instanceUris, sideOptions, type SideOptions } from '../options/instance-options.ts';
 import { defaultHostSocket, print, type OutputFormat } from '../text/output.ts';
+import { forOutput } from '../watch/fit-lines.ts';
 import type { WatchOptions } from '../watch/watch.ts';
 import { watchReplica } from './status.ts';
 
@@ -36,7 +37,7 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
   readonly proofMaxAge?: number;
   readonly validateEvery: number;
   readonly deleteSource?: boolean;
-  readonly throttle?: number;
+  readonly throttle?: number | false;
   readonly standalone?: boolean;
   readonly note?: string;
   readonly group?: string;
@@ -45,7 +46,12 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
 
 export async function start(replica: string, options: StartOptions): Promise<void> {
   const input = await migrationInput(replica, options);
-  const started = await withMigrations(options, (client) => client.start(input));
+  const started = await withMigrations(options, async (client) => {
+    const found = await client.start(input);
+    const missing = found.fresh ? await client.missingAgent?.(input.host) : null;
+    if (missing != null && options.output === 'text') warnOfMissingAgent(replica, missing);
+    return found;
+  });
   print(options.output, { t: 'started', ...started }, () =>
     [
       `${started.fresh ? 'started' : 'already started'}: migration ${started.migrationId} of ${replica}`,
@@ -55,6 +61,12 @@ export async function start(replica: string, options: StartOptions): Promise<voi
   if (options.wait !== true) return;
   const watching = { ...options, socket: defaultHostSocket, sinceStart: true };
   await withMigrations(options, (client) => watchReplica(client, input.replica, watching));
+}
+
+function warnOfMissingAgent(replica: string, missing: string): void {
+  const otherwise = `If the name is wrong, run "quorumshift abandon ${replica}" and start again.`;
+  const text = `warning  ${missing}. The migration waits for that agent. ${otherwise}`;
+  process.stderr.write(`${forOutput(text, process.stderr)}\n`);
 }
 
 /** @throws `usage.invalid`, `uri.*`, `record.corrupt` */
@@ -79,7 +91,7 @@ export async function migrationInput(
       validateEverySeconds: options.validateEvery === 0 ? null : options.validateEvery,
       deleteSource: options.deleteSource ?? migrationDefaults.deleteSource,
       ...(options.compact === true && { compact: true }),
-      bytesPerSecond: options.throttle ?? null,
+      bytesPerSecond: options.throttle || null,
     },
     mode: options.binary === true ? 'binary' : (options.mode ?? null),
     standalone: options.standalone === true ? { note: options.note ?? '' } : null,

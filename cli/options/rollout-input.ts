@@ -18,11 +18,14 @@ import { controlPlaneFamilies as families } from '../../storage/families/registr
 import { byApi, withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
 import type { ControlStoreOptions } from './control-store-options.ts';
+import { shareWithDev } from './dev-inventory.ts';
 
 export interface RolloutInputOptions extends ConnectionOptions, ControlStoreOptions {
   readonly inventory?: string;
   readonly policy: string;
   readonly id?: string;
+  /** The work starts or schedules the rollouts, so a local `dev` is to show their inventory. */
+  readonly isStart?: boolean;
 }
 
 /**
@@ -50,7 +53,11 @@ export async function withRollouts<T>(
   const given = declared === null ? [] : rolloutsOf(declared);
   return withControlPlane(options, async (plane) => {
     const present = await plane.inventory();
-    if (present === null) return work(plane, given);
+    if (present === null) {
+      const result = await work(plane, given);
+      if (declared !== null && options.isStart === true) await shareWithDev(declared, options);
+      return result;
+    }
     const rollouts = rolloutsOf(present);
     if (file !== undefined) requireSame(file, given, rollouts);
     return work(plane, rollouts);

@@ -1,5 +1,6 @@
 /** How commands reach Temporal itself. */
 import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
+import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { requireListening } from '../../worker/temporal/require-listening.ts';
 import { connectClient, temporalFailure } from '../../worker/temporal/temporal-connection.ts';
 import { identity } from '../connection/identity.ts';
@@ -16,7 +17,8 @@ export async function withTemporal<T>(
   await requireListening(target.address);
   const client = await connectClient(target, leftMs());
   try {
-    return await work({ client, identity: identity() });
+    const knownHosts = async () => [devBeside(target.address)?.host ?? []].flat();
+    return await work({ client, identity: identity(), knownHosts });
   } catch (error) {
     throw temporalFailure(target, error);
   } finally {

@@ -1,5 +1,5 @@
 /** The declaration of the command line. */
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 
 import { packageVersion } from '../package-version.ts';
 import { commandSections, otherNames } from './command-list.ts';
@@ -29,6 +29,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
     const { addCommands } = await load();
     addCommands(program);
   }
+  acceptYes(program);
   const present = new Set(program.commands.map((command) => command.name()));
   for (const [heading, commands] of commandSections) {
     program.commandsGroup(heading);
@@ -37,4 +38,12 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
     }
   }
   return program;
+}
+
+/** A script may pass `--yes` to any command, whether or not that one asks for confirmation. */
+function acceptYes(command: Command): void {
+  for (const child of command.commands) acceptYes(child);
+  const hasIt = command.options.some(({ long }) => long === '--yes');
+  if (hasIt || command.commands.length > 0 || command.parent === null) return;
+  command.addOption(new Option('--yes').hideHelp());
 }

@@ -21,6 +21,8 @@ export function addCommands(program: Command): void {
       '<cluster>',
       'the cluster’s name in the inventory',
     );
+  const awaited = (name: string, description: string, rest = '') =>
+    addWatchOptions(onCluster(name, description, rest), { flags: '--wait', states: clusterStates });
   const files = '--inventory inventory.yaml --policy policy.yaml';
   const withInput = (name: string, description: string) =>
     addRolloutInput(onCluster(name, description, files)).option(
@@ -49,7 +51,7 @@ export function addCommands(program: Command): void {
   onCluster('pause', 'start no further member or cutover, and suspend copies').action(
     run(({ pause }) => pause),
   );
-  onCluster('resume', 'continue after a pause, or retry what failed').action(
+  awaited('resume', 'continue after a pause, or retry what failed').action(
     run(({ resume }) => resume),
   );
   onCluster('approve', 'approve the cutovers').action(run(({ approve }) => approve));
@@ -59,14 +61,14 @@ export function addCommands(program: Command): void {
   onCluster('skip', 'skip a member', 'n2')
     .argument('<member>')
     .action(run(({ skip }) => skip));
-  onCluster('rollback', 'roll back all members, the most recent first', '--reason "too slow"')
+  awaited('rollback', 'roll back all members, the most recent first', '--reason "too slow"')
     .option(
       '--member <name>',
       'roll back only this member; the rollout then waits for your decision',
     )
     .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ rollback }) => rollback));
-  onCluster('finalize', 'finalize all soaking members; no rollback is possible afterwards')
+  awaited('finalize', 'finalize all soaking members; no rollback is possible afterwards')
     .alias('complete')
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));

@@ -30,6 +30,8 @@ export function addCommands(program: Command): void {
       '<fleet>',
       'a name of your choice for the fleet',
     );
+  const awaited = (name: string, description: string, rest = '') =>
+    addWatchOptions(onFleet(name, description, rest), { flags: '--wait', states: fleetStates });
   const files = '--inventory inventory.yaml --policy policy.yaml';
 
   const planning = onFleet(
@@ -64,7 +66,7 @@ export function addCommands(program: Command): void {
   onFleet('pause', 'start no further cluster, and pause those in progress').action(
     run(({ pause }) => pause),
   );
-  onFleet('resume', 'continue after a pause or a stop, and retry what failed').action(
+  awaited('resume', 'continue after a pause or a stop, and retry what failed').action(
     run(({ resume }) => resume),
   );
   onFleet('approve', 'approve the next wave').action(run(({ approve }) => approve));
@@ -77,10 +79,10 @@ export function addCommands(program: Command): void {
   onFleet('skip', 'skip a cluster that has not started or has failed', 'c17')
     .argument('<cluster>')
     .action(run(({ skip }) => skip));
-  onFleet('rollback', 'roll back every cluster that is not finalized, the most recent first')
+  awaited('rollback', 'roll back every cluster that is not finalized, the most recent first')
     .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ rollback }) => rollback));
-  onFleet('finalize', 'finalize all soaking clusters; no rollback is possible afterwards')
+  awaited('finalize', 'finalize all soaking clusters; no rollback is possible afterwards')
     .alias('complete')
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));

@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
 import { outputFormats } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addSelection, addTemporalOptions } from './shared-options.ts';
+import { addConnectionOptions, addSelection } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/inventory-update.ts'));
 
@@ -25,9 +25,9 @@ export function addInventoryUpdate(inventory: Command): void {
     '-o, --output <file or format>',
     'write to this file instead; text, json or jsonl selects the output format',
   );
-  addTemporalOptions(addSelection(inventory.command('update')))
+  addConnectionOptions(addSelection(inventory.command('update')))
     .description('write the members’ current locations into the file, for example after a rollout')
-    .argument('<file>', 'inventory file in YAML or JSON')
+    .argument('[file]', 'inventory file in YAML or JSON; omit it with --api to update the current inventory')
     .option('--dry-run', 'only show what would change')
     .addOption(output.default({ format: 'text', file: null }, 'text').argParser(parseOutput))
     .addHelpText('after', help)

@@ -24,6 +24,8 @@ export function addCommands(program: Command): void {
       .addHelpText('after', `\nExample:\n  quorumshift ${`${name} ${example}`.trim()}`);
   const onReplica = (name: string, description: string, rest = '') =>
     command(name, description, `kv/n1 ${rest}`).argument('<replica>', '<cluster>/<member>');
+  const awaited = (name: string, description: string, rest = '') =>
+    addWatchOptions(onReplica(name, description, rest), { flags: '--wait', states: replicaStates });
 
   const status = onReplica(
     'status',
@@ -46,7 +48,7 @@ export function addCommands(program: Command): void {
   onReplica('pause', 'stop before the next step, and suspend copies immediately').action(
     run(({ pause }) => pause),
   );
-  onReplica('resume', 'continue after a pause, or retry a failed step')
+  awaited('resume', 'continue after a pause, or retry a failed step')
     .option(
       '--from-record',
       'start a new workflow that continues from the record on this machine; needs Temporal',
@@ -59,7 +61,7 @@ export function addCommands(program: Command): void {
   onReplica('throttle', 'limit the rate of copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
     .action(run(({ throttle }) => throttle));
-  onReplica('rollback', 'return to the source without losing writes', '--reason "too slow"')
+  awaited('rollback', 'return to the source without losing writes', '--reason "too slow"')
     .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .option(
       '--from-record',
@@ -81,11 +83,12 @@ export function addCommands(program: Command): void {
     .addArgument(new Argument('<loss>', 'a loss that the status offers').choices(lossNames))
     .option('--reason <text>', 'reason to record in the audit log', 'operator')
     .action(run(({ accept }) => accept));
-  onReplica(
+  awaited(
     'finalize',
     'keep the target and move the source aside; no rollback is possible afterwards',
   )
     .alias('complete')
+    .addOption(stateDirOption())
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));
   onReplica(

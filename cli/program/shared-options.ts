@@ -56,7 +56,7 @@ export function addSelection(command: Command): Command {
     .option('--label <name=value...>', 'only clusters with all of these labels');
 }
 
-/** Adds `--watch` to a status or `--wait` to a start. The exit code then reports the outcome. */
+/** Adds `--watch` to a status or `--wait` to a request. The exit code then reports the outcome. */
 export function addWatchOptions(
   command: Command,
   {
@@ -78,7 +78,7 @@ export function addWatchOptions(
       'wait until it ends; the exit code gives the outcome (docs/reference/command-line.md)',
     )
     .addOption(
-      new Option('--until <state>', 'stop watching at this phase or state, such as soak')
+      new Option('--until <state>', `stop watching at this phase or state, such as ${states[0]}`)
         .argParser(parseState)
         .implies(implied),
     )

@@ -6,8 +6,8 @@ import { addSideOptions } from '../options/instance-options.ts';
 import {
   outputOption,
   stateDirOption,
-  parseBytes,
   parseCount,
+  parseLimit,
   parseSeconds,
 } from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
@@ -83,8 +83,9 @@ export function addStartOptions(command: Command): Command {
     .option('--delete-source', 'delete the source at finalize, instead of moving it aside')
     .option(
       '--throttle <bytes>',
-      'limit for copies and comparisons, in bytes per second',
-      parseBytes,
+      'limit for copies and comparisons per second, such as 50MiB; "none" is no limit',
+      // Commander would replace null by an empty text.
+      (text: string) => parseLimit(text) ?? false,
     )
     .option(
       '--standalone',

@@ -4,8 +4,10 @@ import pc from 'picocolors';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
+import { forOutput } from '../watch/fit-lines.ts';
 
 export { bytesText, durationText } from '../../core/text/amount-text.ts';
 
@@ -66,8 +68,8 @@ export function printError(format: OutputFormat, thrown: unknown): number {
   const code = known ? error.code : 'unexpected';
   const remedy = known ? error.definition.remedy : 'This is a bug. Please report it.';
   if (format === 'text') {
-    process.stderr.write(`${pc.red(`error [${code}]`)} ${message}\n`);
-    process.stderr.write(`${pc.dim('what to do:')} ${remedy}\n`);
+    const text = `${pc.red(`error [${code}]`)} ${message}\n${pc.dim('what to do:')} ${remedy}`;
+    process.stderr.write(`${forOutput(text, process.stderr)}\n`);
     if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
   } else {
     process.stderr.write(`${toJson({ t: 'error', code, message, remedy })}\n`);
@@ -92,15 +94,15 @@ export function parseCount(text: string): number {
 /** Parses a number of seconds, or a time as {@link parseDuration} does, to seconds. */
 export function parseSeconds(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  if (/^\d{1,9}[smhd]$/.test(text)) return parseDuration(text) / 1_000;
+  const seconds = secondsOf(text);
+  if (seconds !== null) return seconds;
   throw new InvalidArgumentError('must be a whole number of seconds, or a time such as 30m');
 }
 
 /** Parses `90s`, `30m`, `12h`, `7d` to milliseconds. */
 export function parseDuration(text: string): number {
-  const [, amount, unit = ''] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
-  const unitMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }[unit];
-  if (unitMs !== undefined) return Number(amount) * unitMs;
+  const seconds = secondsOf(text);
+  if (seconds !== null) return seconds * 1_000;
   throw new InvalidArgumentError('must be a time such as 90s, 30m, 12h or 7d');
 }
 
@@ -123,13 +125,6 @@ export function parseBytes(text: string): number {
   const bytes = bytesOf(text);
   if (bytes === null) throw new InvalidArgumentError('must be a size such as 64MiB, 10M or 4096');
   return bytes;
-}
-
-function bytesOf(text: string): number | null {
-  const match = /^(\d+(?:\.\d+)?)\s*([KMGT]?)(?:i?B)?$/i.exec(text.trim());
-  if (match === null) return null;
-  const power = ['', 'K', 'M', 'G', 'T'].indexOf((match[2] ?? '').toUpperCase());
-  return Math.round(Number(match[1]) * 1024 ** power);
 }
 
 /** @throws `usage.invalid` for 0, because stopping altogether is a pause */

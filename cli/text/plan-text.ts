@@ -38,6 +38,15 @@ export function findingText(finding: Finding): string {
   return ok ? `${pc.green('ok     ')} ${line}` : `${pc.red('refused')} ${line}${todo}`;
 }
 
+/** Refusals and warnings in full, and the number of checks that passed. */
+export function findingLines(findings: readonly Finding[], verbose: boolean): string[] {
+  const passed = findings.filter(({ ok }) => ok).length;
+  // The finding of a compaction is its estimate, which the plan is made for.
+  const isNews = (one: Finding) => !one.ok || isWarning(one) || one.check === 'compaction';
+  const shown = verbose ? findings : findings.filter(isNews);
+  return [...shown.map(findingText), `${passed} of ${findings.length} checks passed`];
+}
+
 /** The last lines of every plan; `start` is the command that it was made for. */
 export function planEndText({
   refused,

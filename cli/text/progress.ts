@@ -1,6 +1,6 @@
 /** Progress of bulk work: one line that is redrawn on a terminal, plain lines elsewhere. */
+import { progressView } from '../../core/view/progress-view.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
-import { bytesText, durationText } from './output.ts';
 
 /** Redrawing faster than this only flickers. */
 const terminalIntervalMs = 200;
@@ -13,6 +13,8 @@ export interface ProgressState {
   readonly bytesDone: number;
   /** 0 when unknown. */
   readonly bytesTotal: number;
+  readonly entriesDone?: number;
+  readonly entriesTotal?: number;
 }
 
 export class ProgressLine {
@@ -45,13 +47,10 @@ export class ProgressLine {
 }
 
 export function progressText(state: ProgressState, elapsedMs: number): string {
-  const { label, bytesDone, bytesTotal } = state;
-  const rate = (bytesDone * 1000) / Math.max(1, elapsedMs);
-  const rateText = `${bytesText(rate)}/s`;
-  if (bytesTotal === 0) return `${label}: ${bytesText(bytesDone)}, ${rateText}`;
-  const percent = Math.min(100, Math.floor((bytesDone * 100) / bytesTotal));
-  const left = rate > 0 ? durationText((Math.max(0, bytesTotal - bytesDone) * 1000) / rate) : '?';
-  return `${label}: ${percent} % of ${bytesText(bytesTotal)}, ${rateText}, ${left} left`;
+  const { label, entriesDone = 0, entriesTotal = 0, ...bytes } = state;
+  const bytesPerSecond = (bytes.bytesDone * 1000) / Math.max(1, elapsedMs);
+  const progress = { ...bytes, entriesDone, entriesTotal, bytesPerSecond, paused: false };
+  return `${label}: ${progressView(progress).text}`;
 }
 
 /** Runs `work`, and shows its progress. */
@@ -62,10 +61,7 @@ export async function withProgress<T>(
   const line = new ProgressLine();
   try {
     return await work({
-      onProgress: ({ bytesDone, entriesDone, entriesTotal }) => {
-        const bytesTotal = entriesDone > 0 ? (bytesDone * entriesTotal) / entriesDone : 0;
-        line.update({ label, bytesDone, bytesTotal });
-      },
+      onProgress: (progress) => line.update({ label, ...progress, bytesTotal: 0 }),
     });
   } finally {
     line.end();

@@ -59,14 +59,29 @@ export function wrapText(text: string, columns: number | undefined): string {
     .join('\n');
 }
 
-/** Wraps the text if standard output is a terminal, and otherwise leaves it unchanged. */
-export function forOutput(text: string): string {
-  const { isTTY, columns } = process.stdout;
-  return isTTY ? wrapText(text, columns) : text;
+/**
+ * The same for text that stays on the screen. A command, a path or a digest is not broken, so that
+ * it can be copied; the terminal continues it on the next row.
+ */
+export function wrapAtWords(text: string, columns: number | undefined): string {
+  const width = usableWidth(columns);
+  const isCommand = (line: string) => /^(?:next|safe:|see:) +quorumshift /.test(stripVTControlCharacters(line));
+  return text
+    .split('\n')
+    .flatMap((line) => (isCommand(line) ? line : wrapLine(line, width, true)))
+    .join('\n');
+}
+
+/** Wraps the text if the stream is a terminal, and otherwise leaves it unchanged. */
+export function forOutput(
+  text: string,
+  { isTTY, columns }: NodeJS.WriteStream = process.stdout,
+): string {
+  return isTTY ? wrapAtWords(text, columns) : text;
 }
 
 /** Wraps to at most `columns`. Continuation lines align with the text that follows the label. */
-function wrapLine(line: string, columns: number): string[] {
+function wrapLine(line: string, columns: number, keepsWords = false): string[] {
   const plain = stripVTControlCharacters(line);
   const [label = ''] = labelled.exec(plain) ?? [];
   const indented = widthOf(label) + minTextColumns <= columns;
@@ -78,7 +93,9 @@ function wrapLine(line: string, columns: number): string[] {
     // Break at the last space, unless that is inside the label.
     const space = head.lastIndexOf(' ');
     const isText = widthOf(head.slice(0, space)) > widthOf(lines.length === 0 ? label : indent);
-    const end = isText ? space : head.length;
+    const wordEnd = keepsWords ? rest.indexOf(' ', head.length) : head.length;
+    const end = isText ? space : wordEnd;
+    if (end === -1) break;
     lines.push(rest.slice(0, end));
     rest = `${indent}${rest.slice(end).trimStart()}`;
   }

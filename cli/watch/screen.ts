@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:os';
 
-import { cutLine, usableWidth, wrapText } from './fit-lines.ts';
+import { cutLine, usableWidth, wrapAtWords, wrapText } from './fit-lines.ts';
 
 export interface Terminal {
   readonly columns?: number;
@@ -47,7 +47,7 @@ export class Screen {
     if (this.#text === null) return;
     this.#terminal.off('resize', this.#redraw);
     for (const signal of endings) process.off(signal, this.#interrupted);
-    this.#terminal.write(`${alternate.leave}${wrapText(this.#text, this.#terminal.columns)}\n`);
+    this.#terminal.write(`${alternate.leave}${wrapAtWords(this.#text, this.#terminal.columns)}\n`);
     this.#text = null;
   }
 

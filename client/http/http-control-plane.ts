@@ -1,13 +1,17 @@
 /**
  * The control plane behind the HTTP API. The server determines the caller and the machines itself.
  */
+import type { HostedReplica } from '../../activities/contract.ts';
 import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
+import type { Asked } from '../../workflows/questions/read-machines.ts';
 import type { ControlPlane, ScheduleGiven } from '../control-plane.ts';
+import { inParallel } from '../in-parallel.ts';
 import type { StartedFleet } from '../temporal/fleet-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
@@ -15,6 +19,9 @@ import { HttpClusterClient, type PresentClusterRollout } from './http-cluster-cl
 import { HttpFleetClient } from './http-fleet-client.ts';
 import { HttpMigrationClient } from './http-migration-client.ts';
 import { HttpScheduleClient } from './http-schedule-client.ts';
+
+/** How many machines are asked for their replicas at once. */
+const askedAtOnce = 8;
 
 export class HttpControlPlane implements ControlPlane {
   readonly migrations: HttpMigrationClient;
@@ -67,6 +74,30 @@ export class HttpControlPlane implements ControlPlane {
     return this.#api.done(this.#api.calls.POST('/v1/inventory/comparisons', given));
   }
 
+  /**
+   * Writes the locations that the machines report into the current inventory. Requires a token of
+   * role `admin`.
+   */
+  async updateInventory(
+    { clusters, labels }: Selection,
+    { dryRun }: { readonly dryRun: boolean },
+  ): Promise<UpdateInventory> {
+    const params = { header: keyHeader(), query: { dryRun: dryRun ? 'true' : 'false' } } as const;
+    const selection = { ...(clusters && { clusters: [...clusters] }), ...(labels && { labels }) };
+    const body = { selection };
+    return this.#api.done(this.#api.calls.POST('/v1/inventory/updates', { params, body }));
+  }
+
+  /** All replicas of each machine, in the order of `hosts`. */
+  replicas(hosts: readonly string[]): Promise<Asked<readonly HostedReplica[]>[]> {
+    return inParallel(hosts, askedAtOnce, async (host) => {
+      const asked = this.#api.calls.GET('/v1/hosts/{host}', { params: { path: { host } } });
+      const { replicas, problem } = await this.#api.answered(asked);
+      if (replicas !== null) return { host, answer: replicas, problem: null };
+      return { host, answer: null, problem: problem ?? 'its agent did not answer' };
+    });
+  }
+
   /** Lines of the audit log, newest first. */
   async auditLines(filter: AuditFilter, limit: number): Promise<AuditLine[]> {
     return this.#api.listed(limit, (page) =>
@@ -98,6 +129,7 @@ export class HttpControlPlane implements ControlPlane {
 }
 
 type CompareInventory = NonNullable<components['schemas']['CompareInventoryOperation']['result']>;
+type UpdateInventory = NonNullable<components['schemas']['UpdateInventoryOperation']['result']>;
 type StartFleet = components['schemas']['StartFleetInput'];
 type PutInventory = NonNullable<components['schemas']['PutInventoryOperation']['result']>;
 

@@ -9,6 +9,7 @@ import { type Client, type WorkflowExecutionDescription } from '@temporalio/clie
 import { fail, hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, controlTaskQueue } from '../../core/ids.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ClusterPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
 import type { migrateCluster } from '../../workflows/cluster/workflow.ts';
@@ -23,6 +24,7 @@ import { allOf, listedPage, type ListedRun, type Page, type Run, type RunPageReq
 import { runPlan } from './run-plan.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
+  controlUnreachable,
   runState,
   WorkflowCalls,
   type ClientOptions,
@@ -50,6 +52,8 @@ export interface StartedRollout {
   readonly workflowId: string;
   /** False if a rollout with this id is already running or has ended. */
   readonly fresh: boolean;
+  /** The running rollout has taken this input's members. Absent otherwise. */
+  readonly amended?: boolean;
 }
 
 export interface ClusterListing extends ListedRun {
@@ -71,7 +75,8 @@ export class ClusterClient {
   }
 
   /**
-   * Starts the rollout, or finds the one with the same id.
+   * Starts the rollout, or finds the one with the same id. That one takes this input's members if
+   * some have been added or removed and nothing else differs.
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another input;
    *   `rollout.illegal-action` when another rollout of the cluster runs; `agent.duplicate`
    */
@@ -85,8 +90,17 @@ export class ClusterClient {
     });
     const rollout = { kind: 'given', input } as const;
     await this.#untilEnded(cluster);
+    const change = await this.#membersChange(input);
+    if (change?.isOpen === true) {
+      const extra = { members: input.members };
+      if (change.differs) await this.#update(cluster, 'amend', { options: undefined, extra });
+      return { cluster, rolloutId, workflowId, fresh: false, ...(change.differs && { amended: true }) };
+    }
     const fresh = await this.#calls.startOnce(workflowId, {
-      isSame: (run) => this.#isSame(run, input),
+      isSame: async (run) =>
+        run.runId === change?.runId
+          ? !change.differs && change.outcome === 'finalized'
+          : this.#isSame(run, input),
       start: async () => {
         await this.#requireOneAgent('start', input);
         await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
@@ -115,6 +129,32 @@ export class ClusterClient {
     if (status === null || status.actions.length > 0) return;
     const atMs = Date.now() + endsWithinMs;
     await this.#client.withDeadline(atMs, () => this.result(cluster)).catch(() => {});
+  }
+
+  /**
+   * Null unless the newest run has this id, and differs from `input` at most in who its members
+   * are. Its memo has only the digest of its first input, so the run itself is asked.
+   */
+  async #membersChange(input: ClusterRollout) {
+    const workflowId = clusterWorkflowId(input.cluster);
+    const { memo = {} } = (await this.#calls.describe(workflowId)) ?? {};
+    if (memo['rolloutId'] !== input.rolloutId) return null;
+    if (memo['inputDigest'] === rolloutDigest(input)) return null;
+    const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
+    if (seen === null) return null;
+    const { status, run, outcome } = seen.report;
+    if (status === null) throw controlUnreachable('change', `cluster ${input.cluster}`);
+    const present = status.rollout;
+    const among = ({ members }: ClusterRollout, others: ClusterRollout) =>
+      members
+        .filter(({ member }) => others.members.some((other) => other.member === member))
+        .map((member) => canonicalJson(member))
+        .toSorted();
+    const [kept, given] = [among(present, input), among(input, present)];
+    const isSame = canonicalJson([kept, present.policy]) === canonicalJson([given, input.policy]);
+    if (!isSame || kept.length === 0 || present.rolloutId !== input.rolloutId) return null;
+    const differs = kept.length < Math.max(present.members.length, input.members.length);
+    return { runId: seen.description.runId, isOpen: run === 'running', outcome, differs };
   }
 
   /** Whether a run, open or finished for good, is this same rollout. */

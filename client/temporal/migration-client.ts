@@ -11,7 +11,7 @@ import {
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 
 import type { ProofName, StepProgress } from '../../activities/contract.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import {
   controlTaskQueue,
   replicaText,
@@ -33,6 +33,7 @@ import type {
 } from '../migrations.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { attemptReport } from './attempt-report.ts';
+import { missingAgent } from './connected-machines.ts';
 import { MachineClient } from './machine-client.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
@@ -55,9 +56,11 @@ export class MigrationClient implements Migrations {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
   readonly #searchAttributes: SearchAttributes;
+  readonly #knownHosts: ClientOptions['knownHosts'];
 
   constructor(options: ClientOptions) {
     this.#client = options.client;
+    this.#knownHosts = options.knownHosts;
     this.#calls = new WorkflowCalls(options);
     this.#searchAttributes = new SearchAttributes(options.client);
   }
@@ -139,12 +142,19 @@ export class MigrationClient implements Migrations {
     const { replica, host } = input;
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
     await this.#requireOneAgent('plan', input);
-    return runPlan<typeof planReplica>(this.#client, {
-      workflow: 'planReplica',
-      input,
-      subject,
-      host,
-    });
+    try {
+      const plan = { workflow: 'planReplica', input, subject, host };
+      return await runPlan<typeof planReplica>(this.#client, plan);
+    } catch (cause) {
+      const reason = hasCode(cause, 'agent.unreachable') ? await this.missingAgent(host) : null;
+      throw reason === null ? cause : fail('agent.unreachable', { host, reason }, { cause });
+    }
+  }
+
+  /** Says that no agent serves the machine, and which machines have one; null if one does. */
+  missingAgent(host: string): Promise<string | null> {
+    // This only adds to a message, so it must not turn a start into a failure.
+    return missingAgent(this.#client, host, this.#knownHosts).catch(() => null);
   }
 
   #requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {

@@ -41,6 +41,8 @@ export interface ClientOptions {
   readonly client: Client;
   /** Recorded with every operation; unverified. Defaults to `<user>@<machine>`. */
   readonly identity?: string;
+  /** Machines that a message may suggest in place of a mistyped one. */
+  readonly knownHosts?: () => Promise<readonly string[]>;
 }
 
 /** An operation is counted once by its id; give one to repeat a call safely. */

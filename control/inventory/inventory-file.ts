@@ -11,7 +11,8 @@ import {
   type FileProblem,
   type YamlFile,
 } from '../../schemas/parsing/yaml-file.ts';
-import { rolloutPolicySchema, type RolloutPolicy } from '../../schemas/rollout-policy.ts';
+import { policyFileSchema } from '../../schemas/policy-file.ts';
+import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
@@ -105,7 +106,7 @@ export function readInventoryText(path: string): Promise<TextFile> {
 
 /** Never throws for invalid content. */
 export function checkPolicy(families: FamilyRegistry, text: string): CheckedPolicy {
-  const checked = checkYaml(text, rolloutPolicySchema);
+  const checked = checkYaml(text, policyFileSchema);
   if (!checked.ok) return checked;
   const { value: policy, file } = checked;
   const message = targetFault(families, policy);

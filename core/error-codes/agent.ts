@@ -36,7 +36,7 @@ export const agentErrors = {
   'agent.unreachable': {
     ...away,
     message: 'Cannot reach the agent of machine {host}: {reason}',
-    remedy: 'Start the agent on that machine. The migration then continues automatically.',
+    remedy: 'Compare the name with "host" in the agent’s configuration, and start that agent. A migration that has already started then continues automatically.',
   },
   'control.unreachable': {
     ...away,

@@ -82,8 +82,8 @@ export const migrationErrors = {
   'hook.still-running': {
     ...busy,
     message:
-      'Cannot run the {hook} hook of {replica}: process group {group} of the previous hook is still running',
-    remedy: 'Wait, or stop that process group.',
+      'Cannot run the {hook} hook of {replica}: the previous hook, or a process that it left behind, is still running in session {group}',
+    remedy: '"ps -s <session>" lists these processes. Wait for them, then resume. Only the start hook may leave a process behind, so change any other hook to wait for its processes or to start them with setsid.',
   },
   'preflight.failed': {
     ...refused,
@@ -176,7 +176,7 @@ export const migrationErrors = {
     ...refused,
     message: 'Rollout {rollout} already exists: {actual}',
     remedy:
-      'Use a new id for a new rollout. To continue this one, use the same inventory and policy.',
+      'Use a new id for a new rollout. To continue this one, use the same inventory and policy. Only "cluster start" accepts added or removed members.',
   },
   'proof.stale': {
     ...refused,

@@ -31,6 +31,7 @@ interface ReplicaStatus extends ReportedStatus {
       readonly soakSeconds: number;
       readonly finalize: string;
       readonly deleteSource: boolean;
+      readonly compact?: boolean;
     };
   };
   readonly coordinator?: string | null;
@@ -95,6 +96,7 @@ function stepsOf(report: ReplicaReport, status: ReplicaStatus): StepView[] {
 function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] {
   const decided = (own: string) => (coordinator == null ? own : 'by its rollout');
   return [
+    ...(policy.compact === true ? [{ name: 'compact', value: 'in place' }] : []),
     { name: 'approval', value: decided(policy.approval) },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: decided(policy.finalize) },

@@ -6,6 +6,7 @@ import { soakSetting, type Setting } from './run-view.ts';
 export interface ReportedPolicy {
   readonly shape: string;
   readonly target: string | Places | null;
+  readonly compact?: boolean;
   readonly approval: string;
   readonly soakSeconds: number;
   readonly finalize: string;
@@ -25,6 +26,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
   const { shape, deadlineSeconds, windows, replica } = policy;
   return [
     ...(shape === 'storage' ? [] : [{ name: 'shape', value: shape }]),
+    ...(policy.compact === true ? [{ name: 'compact', value: 'in place' }] : []),
     { name: 'approval', value: policy.approval },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: policy.finalize },
@@ -41,8 +43,9 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
 }
 
 /** With its placeholders, such as `{member}`. */
-export function targetText({ target }: ReportedPolicy): string | null {
-  return target === null || typeof target === 'string' ? target : instanceText(target);
+export function targetText({ target, compact }: ReportedPolicy): string | null {
+  if (target === null) return compact === true ? 'the same storage' : null;
+  return typeof target === 'string' ? target : instanceText(target);
 }
 
 /** The schemes of these instances, such as `local, sqlite`; null if there are none. */

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { instanceUrisSchema } from '../migration.ts';
 import { operationOf } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
+import { selectionSchema } from './rollout.ts';
 
 const revision = z.number().int().min(1);
 
@@ -93,6 +94,27 @@ export const compareInventoryOperationSchema = operationOf(
         }),
       )
       .describe('at most 1,000, with those that contradict the inventory first'),
+  }),
+);
+
+export const updateInventorySchema = z.strictObject({ selection: selectionSchema.prefault({}) });
+
+const memberFields = { replica: z.string(), host: z.string() };
+
+export const updateInventoryOperationSchema = operationOf(
+  'UpdateInventoryOperation',
+  z.object({
+    /** Null for a dry run, and if no member has moved. */
+    revision: revisionSchema.nullable(),
+    moved: z.array(z.object({ ...memberFields, from: instanceUrisSchema, to: instanceUrisSchema })),
+    /** Members whose location is uncertain. They are left unchanged. */
+    unsettled: z.array(
+      z.object({
+        ...memberFields,
+        kind: z.enum(['away', 'in-transition', 'unclear']),
+        note: z.string(),
+      }),
+    ),
   }),
 );
 

@@ -230,7 +230,7 @@ const clusterPlanSchema = z
 
 export const startClusterOperationSchema = operationOf(
   'StartClusterOperation',
-  z.union([z.object({ cluster: z.string(), ...startedFields }), clusterPlanSchema]),
+  z.union([z.object({ cluster: z.string(), ...startedFields, amended: z.boolean().exactOptional().describe('the running rollout has taken the current members') }), clusterPlanSchema]),
 );
 
 const fleetRunFields = { fleet: z.string(), rolloutId: z.string().nullable(), ...runFields };

@@ -44,6 +44,7 @@ export const gateAndAll: readonly string[] = [
   // The wiring to Temporal.
   'e2e/cluster/cluster.test.ts',
   'e2e/failures/recover.test.ts',
+  'e2e/fleet/changed-members.test.ts',
   'e2e/fleet/cloned-machine.test.ts',
   'e2e/replica/happy-path.test.ts',
   'e2e/replica/live.test.ts',
@@ -90,6 +91,7 @@ export const onlyAll: readonly string[] = [
   'control/windows.test.ts',
   'docs/hashicorp-tutorials.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
+  'e2e/dev-status.test.ts',
   'e2e/dev.test.ts',
   'e2e/failures/interrupted-copy.test.ts',
   'e2e/failures/interrupted-start.test.ts',

@@ -1,5 +1,6 @@
 /** The actions of a cluster rollout. next-action.ts chooses one, and actions.ts carries it out. */
 import type { ProofName } from '../../activities/contract.ts';
+import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
 import type { Member, Rollback } from './members.ts';
@@ -10,6 +11,7 @@ export interface ClusterActions {
   wait: { readonly waiting: Reason; readonly untilMs?: number };
   'wait-for-agents': { readonly waiting: Reason; readonly hosts: readonly string[] };
   'read-rollout': object;
+  amend: { readonly members: readonly RolloutMember[] };
   /** Finds out in which state an earlier run left the members. */
   'find-members': object;
   /** The state in which an earlier run left the members is now known. */

@@ -12,6 +12,7 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import type { ClusterActions } from './action.ts';
+import { amend } from './amendment.ts';
 import {
   beginLine,
   clusterLine,
@@ -85,6 +86,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     obeyEarly(state, log);
   },
 
+  amend: ({ state }, { members }) => amend(state, members),
   'go-on': ({ state }) => allFound(state),
 
   /** Records name the migrations that have begun; others may be waiting to begin. */

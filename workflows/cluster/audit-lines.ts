@@ -65,6 +65,9 @@ function reasonOf(request: Parameters<typeof requestLine>[1]): string {
   if (request.name === 'throttle') return `${request.given.bytesPerSecond ?? 'no limit'}`;
   if (request.name === 'skip') return request.given.member;
   if (request.name === 'abandon') return request.given.reason;
+  if (request.name === 'amend') {
+    return request.given.members.map(({ member, host }) => `${member} on ${host}`).join(', ');
+  }
   if (request.name !== 'rollback') return '';
   const { member, reason } = request.given;
   return member === null ? reason : `${member}: ${reason}`;

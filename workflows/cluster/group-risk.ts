@@ -70,7 +70,11 @@ export function untilHealthy(
   const reason = refusals
     .map(({ member, reason: why }) => (member ? `${member}: ${why}` : why))
     .join('; ');
-  const remedy = 'wait for the next check; if this persists, repair the group';
+  const hasChanged = refusals.some(({ kind, member }) => kind === 'not-as-declared' && !member);
+  const { cluster, rolloutId } = rolloutOf(state);
+  const remedy = hasChanged
+    ? `if the group's members have changed, correct the inventory and run "quorumshift cluster start ${cluster} --id ${rolloutId}" with it and the same policy`
+    : 'wait for the next check; if this persists, repair the group';
   const waiting = { kind: 'health', reason, remedy } as const;
   return waitFor(waiting, checkAgainMs(state, waiting, nowMs));
 }

@@ -51,6 +51,7 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   if (state.abandon !== null) return { do: 'end', outcome: 'abandoned' };
   if (state.rollout === null) return { do: 'read-rollout' };
+  if (state.amendment !== undefined) return { do: 'amend', members: state.amendment };
   return (
     toReach(state, nowMs) ??
     toFind(state, nowMs) ??
@@ -271,6 +272,6 @@ function untilApproved({ rollout, fleet }: ClusterState): ClusterAction {
   const byWave = rollout?.policy.approval === 'per-wave' && fleet.coordinator !== null;
   const reason = 'the first cutover waits for approval';
   return byWave
-    ? waitFor({ kind: 'wave-approval', reason, remedy: 'approve the wave' })
+    ? waitFor({ kind: 'wave-approval', reason, remedy: 'approve the wave, or this cluster' })
     : waitFor({ kind: 'approval', reason, remedy: 'approve' });
 }

@@ -16,6 +16,7 @@ import {
   type PendingRequest,
   type RequestTable,
 } from '../shared/requests.ts';
+import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
 import {
   canBeSkipped,
@@ -122,6 +123,17 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, { member, by, reason }) => {
       rollBack(state, member, { by, reason });
       state.problem = null;
+    },
+  },
+  amend: {
+    check: (state, { members }) => {
+      const [open] = unfinishedBesides(state, members);
+      if (open === undefined) return;
+      const required = 'its migration must be finalized or rolled back';
+      refuseIn(state, `remove ${open.spec.member} from`, required, `it is ${open.stage}`);
+    },
+    apply: (state, { members }) => {
+      state.amendment = members;
     },
   },
   complete: {

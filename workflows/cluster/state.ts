@@ -3,7 +3,7 @@
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type {
   ClusterOrder,
   ClusterStage,
@@ -47,6 +47,8 @@ export interface ClusterRequests {
   skip: { readonly member: string };
   /** One member, or (null) all that have moved, the newest first. */
   rollback: { readonly member: string | null; readonly reason: string };
+  /** Replaces the list of members, after the group's membership has changed. */
+  amend: { readonly members: readonly RolloutMember[] };
   /** Finalizes all members in their soak. */
   complete: object;
   /** Ends the workflow; the members' migrations continue independently. */
@@ -115,6 +117,8 @@ export class ClusterState {
   /** That rollback is of all members, not of one. */
   rollsBackAll?: boolean;
   abandon: Decision | null = null;
+  /** The members that replace the present ones before the next action. */
+  amendment?: readonly RolloutMember[];
   /** Its second step begins when its fleet has a slot. */
   needsSlot = false;
 

@@ -107,14 +107,13 @@ export function askForBulk<Result>(
     onProgress: (progress: Progress) => void,
   ) => Promise<Result>,
 ): Promise<Result> {
-  const totals = { bytesTotal: 0 };
-  return underControl(step, totals, ({ onProgress }) =>
+  // The storage host counts the entries, and their bytes do not follow from those moved so far.
+  return underControl(step, { bytesTotal: 0 }, ({ onProgress }) =>
     askHost(step, (client, asked) =>
       work(client, asked, ({ phase, ...counts }) => {
         const entriesDone = Number(counts.entriesDone);
         const entriesTotal = Number(counts.entriesTotal);
         const bytesDone = Number(counts.bytesDone);
-        totals.bytesTotal = entriesDone > 0 ? (bytesDone * entriesTotal) / entriesDone : 0;
         const known = phase === 'log' || phase === 'snapshot' ? phase : 'done';
         onProgress?.({ phase: known, entriesDone, entriesTotal, bytesDone });
       }),

@@ -177,6 +177,14 @@ describe('a hook', () => {
     expect([await exists('second'), await exists('third')]).toEqual([false, true]);
   });
 
+  it('that starts the node in the background holds up nothing, and keeps its output [OPS-7]', async () => {
+    const node = `(while [ -d ${directory} ]; do echo node; sleep 0.01; done) &`;
+    await runHook(shell(`${node} echo $! > ${directory}/pid`, { hook: 'start' }));
+    expect(await waitForPreviousHook({ files, ledgerPath, timeoutMs: 0 })).toBe(true);
+    expect((await runHook(shell('sleep 0.1; echo probe'))).stdoutTail).toBe('probe\n');
+    expect(isAlive(await marker('pid'))).toBe(true);
+  });
+
   it('that hands over to a session of its own does not hold up the next one', async () => {
     await runHook(shell(`setsid sh -c 'echo $$ > ${directory}/pid; exec sleep 60' &`));
     const pid = await marker('pid');

@@ -73,7 +73,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
       ]);
     const text = await plan(environment.uri('sqlite', 'p'), 'text');
     expect(text).toMatchObject({ code: 0, stderr: '' });
-    expect(text.stdout.toString()).toMatch(/free space: \d+ bytes \(needs: .*cut over.*rollback/s);
+    expect(text.stdout.toString()).toMatch(/^(\d+) of \1 checks passed$.*cut over.*rollback/ms);
     const json = await plan(environment.uri('sqlite', 'p'), 'json');
     expect(JSON.parse(json.stdout.toString())).toMatchObject({
       t: 'plan',

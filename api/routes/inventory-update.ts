@@ -1,0 +1,71 @@
+/** Writes the members' current locations into the current inventory. */
+import { presentSources } from '../../client/current-sources.ts';
+import { inventoryDigest, revisionTag } from '../../control/inventory/inventory-table.ts';
+import { selectClusters, type Selection } from '../../control/rollouts/rollout-input.ts';
+import { fail } from '../../core/errors.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import {
+  updateInventoryOperationSchema,
+  updateInventorySchema,
+} from '../../schemas/http/inventory.ts';
+import { dryRunSchema } from '../../schemas/http/paging.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import type { ApiApp, ApiContext } from '../context.ts';
+import { limits } from '../limits.ts';
+
+export function addInventoryUpdate(app: ApiApp, context: ApiContext): void {
+  app.post(
+    '/v1/inventory/updates',
+    {
+      config: { role: 'admin' },
+      bodyLimit: limits.selectionBytes,
+      schema: {
+        tags: ['inventory'],
+        summary: 'Write the locations that the machines report into the current inventory',
+        description: 'With dryRun=true, the response only lists the members that have moved.',
+        operationId: 'updateInventory',
+        querystring: dryRunSchema,
+        body: updateInventorySchema,
+        response: { 202: updateInventoryOperationSchema },
+      },
+    },
+    async (request, reply) => {
+      const dryRun = request.query.dryRun === 'true';
+      const { selection } = request.body;
+      return context.changes.take(request, reply, ({ by }) => ({
+        action: 'inventory.update',
+        subject: 'inventory',
+        audited: !dryRun,
+        does: { digests: [], run: () => update(context, { selection, by, dryRun }) },
+      }));
+    },
+  );
+}
+
+/** @throws `inventory.changed` if it was replaced while the machines were asked */
+async function update(
+  { store, clients }: ApiContext,
+  given: { readonly selection: Selection; readonly by: string; readonly dryRun: boolean },
+) {
+  const { selection, by, dryRun } = given;
+  const before = await store.inventories.current();
+  if (before === null) throw fail('request.not-found', { path: 'the current inventory' });
+  const selected = selectClusters(before.inventory, selection);
+  const hosts = new Set(selected.clusters.flatMap(({ members }) => members.map(({ host }) => host)));
+  const asked = await clients(by).machines.replicas([...hosts].toSorted());
+  const present = presentSources(families, selected, asked);
+  if (dryRun || present.moved.length === 0) return { revision: null, ...present };
+  const sources = new Map(present.moved.map(({ replica, to }) => [replica, to]));
+  const clusters = before.inventory.clusters.map((one) => ({
+    ...one,
+    members: one.members.map((member) => ({
+      ...member,
+      source: sources.get(`${one.cluster}/${member.member}`) ?? member.source,
+    })),
+  }));
+  const content = canonicalJson({ ...before.inventory, clusters });
+  const replacement = { content, digest: inventoryDigest(content), by, dryRun };
+  const expected = [revisionTag(before)];
+  const { revision } = await store.inventories.replace({ ...replacement, expected });
+  return { revision, ...present };
+}

@@ -1,0 +1,83 @@
+/**
+ * A rollout policy as a file has it. It also accepts the values of the options of `start`, such as
+ * `1h`, `50MiB` and `manual`, and yields the one form that is stored and digested.
+ */
+import { z } from 'zod';
+
+import { bytesOf, secondsOf, sizePattern, timePattern } from '../core/text/written-amounts.ts';
+import { rolloutPolicySchema } from './rollout-policy.ts';
+
+const { shape } = rolloutPolicySchema;
+const replica = shape.replica.unwrap().shape;
+
+type Amount = z.ZodType<number | null, number | null | undefined>;
+
+const time = z.string().regex(timePattern).transform(secondsOf);
+const size = z.string().regex(sizePattern).transform(bytesOf);
+const zero = z.literal(0).transform(() => null);
+const none = z.literal('none').transform(() => null);
+
+/** A problem is reported in the words of `stored`, unless the value is text of another form. */
+function written<Stored extends z.ZodType>(
+  stored: Stored,
+  others: readonly z.ZodType<unknown, string | number>[],
+  example?: string,
+) {
+  const convert = (given: unknown, context: z.RefinementCtx): unknown => {
+    const parsed = others.map((other) => other.safeParse(given)).find(({ success }) => success);
+    if (parsed !== undefined) return parsed.data;
+    if (typeof given === 'string' && example !== undefined) {
+      context.addIssue({ code: 'custom', message: `must be a number, or ${example}` });
+    }
+    return given;
+  };
+  return { read: z.preprocess(convert, stored), described: z.union([stored, ...others]) };
+}
+
+const seconds = <Stored extends Amount>(stored: Stored, ...more: (typeof zero)[]) =>
+  written(stored, [time, ...more], 'a time such as 90s, 30m, 12h or 7d');
+
+const perCluster = (word: string) => [z.literal(word).transform(() => 'per-cluster')];
+
+const ofRollout = {
+  soakSeconds: seconds(shape.soakSeconds),
+  deadlineSeconds: seconds(shape.deadlineSeconds),
+  approval: written(shape.approval, perCluster('manual')),
+  finalize: written(shape.finalize, perCluster('auto')),
+};
+
+const ofReplica = {
+  probeEverySeconds: seconds(replica.probeEverySeconds, zero),
+  validateEverySeconds: seconds(replica.validateEverySeconds, zero),
+  proofMaxAgeSeconds: seconds(replica.proofMaxAgeSeconds),
+  probeFailures: written(replica.probeFailures, [zero]),
+  bytesPerSecond: written(replica.bytesPerSecond, [size, none], 'a size such as 50MiB'),
+};
+
+type Form = 'read' | 'described';
+
+function inForm<Fields extends Record<string, Record<Form, z.ZodType>>, Wanted extends Form>(
+  fields: Fields,
+  form: Wanted,
+) {
+  const entries = Object.entries(fields).map(([name, field]) => [name, field[form]]);
+  return Object.fromEntries(entries) as { [Name in keyof Fields]: Fields[Name][Wanted] };
+}
+
+export const policyFileSchema = z
+  .strictObject({
+    ...shape,
+    ...inForm(ofRollout, 'read'),
+    replica: z.preprocess(
+      (given) => (given === undefined ? {} : given),
+      z.strictObject({ ...replica, ...inForm(ofReplica, 'read') }),
+    ),
+  })
+  .pipe(rolloutPolicySchema);
+
+/** The same for editors, with every form of a value. */
+export const describedPolicySchema = z.strictObject({
+  ...shape,
+  ...inForm(ofRollout, 'described'),
+  replica: z.strictObject({ ...replica, ...inForm(ofReplica, 'described') }).prefault({}),
+});

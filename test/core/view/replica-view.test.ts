@@ -1,0 +1,156 @@
+import { describe, expect, test } from 'vitest';
+
+import type { BindingView } from '../../../activities/contract.ts';
+import { firstPhase, nextPhase, phaseNames, type Phase } from '../../../core/phases.ts';
+import { progressView } from '../../../core/view/progress-view.ts';
+import { replicaView, type ReplicaReport } from '../../../core/view/replica-view.ts';
+import type { Waiting } from '../../../workflows/messages.ts';
+import { afterStep, takeView } from '../../../workflows/replica/results.ts';
+import { ReplicaState } from '../../../workflows/replica/state.ts';
+import { replicaStatus } from '../../../workflows/replica/status.ts';
+import { noteBeginning } from '../../../workflows/replica/timeline.ts';
+import { migration, nowMs, view } from '../../workflows/situations.ts';
+
+const copying = {
+  entriesDone: 10,
+  entriesTotal: 100,
+  bytesDone: 1024,
+  bytesTotal: 4096,
+  bytesPerSecond: 1024,
+  paused: false,
+};
+
+function at(phase: Phase, more: Partial<ReplicaState> = {}, record: Partial<BindingView> = {}) {
+  const state = new ReplicaState({ input: migration({ soakSeconds: 60 }), inputDigest: '' }, nowMs);
+  state.stage = 'running';
+  takeView(state, view(phase, record), nowMs);
+  return Object.assign(state, more);
+}
+
+function seen(state: ReplicaState | null, more: Partial<ReplicaReport> = {}) {
+  const replica = { cluster: 'kv', member: 'n1' };
+  const status = state && replicaStatus(state);
+  return replicaView({ replica, run: 'running', status, progress: null, ...more });
+}
+
+const waits = (kind: Waiting['kind']) => ({
+  waiting: { kind, reason: 'why', remedy: 'how', sinceMs: nowMs },
+});
+const asked = { by: 'test', reason: 'a test' };
+const back = { rollingBack: true };
+
+function member(state: ReplicaState): ReplicaState {
+  state.rollout.coordinator = 'cluster/kv';
+  return state;
+}
+
+describe('the view of a migration', () => {
+  const usual = 'pause rollback throttle abandon';
+  const stands = 'pause resume rollback throttle abandon';
+  const held = 'resume rollback throttle abandon';
+  const soaks = 'pause rollback complete throttle abandon';
+  test.each<readonly [ReplicaState, string, string, string | null]>([
+    [at('stop', { view: null }), 'preflight', 'pause throttle abandon', null],
+    [at('copy'), 'running', usual, null],
+    [at('copy', { paused: true }), 'pausing', held, 'resume kv/n1'],
+    [at('swap', { paused: true, ...waits('paused') }), 'waiting-paused', held, 'resume kv/n1'],
+    [
+      at('swap', waits('approval')),
+      'waiting-approval',
+      'pause approve rollback throttle abandon',
+      'approve kv/n1 --proof d',
+    ],
+    [member(at('swap', waits('approval'))), 'waiting-rollout', usual, 'cluster status kv'],
+    [at('start', waits('failed')), 'waiting-failed', stands, 'resume kv/n1'],
+    [at('copy', waits('host-unreachable')), 'waiting-host-unreachable', usual, 'doctor --host m1'],
+    [at('soak', waits('soak')), 'waiting-soak', soaks, null],
+    [at('soak-validate'), 'soaking', soaks, null],
+    [at('soak', waits('finalize')), 'waiting-finalize', soaks, 'finalize kv/n1'],
+    [at('soak', { rollback: asked }), 'rolling-back', 'pause throttle abandon', null],
+    [at('discard', { rollback: asked }, back), 'rolling-back', 'pause throttle abandon', null],
+    [at('finalize'), 'finalizing', 'abandon', null],
+    [at('ended', { stage: 'ended', outcome: 'finalized' }), 'finalized', '', null],
+    [at('ended', { stage: 'ended', outcome: 'rolled-back' }, back), 'rolled-back', '', null],
+    [at('copy', { stage: 'ended', outcome: 'abandoned' }), 'abandoned', '', null],
+  ])('in state %# has its headline, actions and next command', (state, headline, actions, next) => {
+    const shown = seen(state);
+    expect([shown.headline.state, shown.actions.join(' '), shown.next]).toEqual([
+      headline,
+      actions,
+      next && `quorumshift ${next}`,
+    ]);
+  });
+
+  test('of a paused copy is headed as paused, and predicts no end', () => {
+    const shown = seen(at('copy', { paused: true }), { progress: { ...copying, paused: true } });
+    expect(shown).toMatchObject({ headline: { text: 'Paused' }, progress: { leftMs: null } });
+  });
+
+  test('of a terminated run offers nothing, whatever its last status was', () => {
+    expect(seen(at('swap', waits('approval')), { run: 'terminated' })).toMatchObject({
+      headline: { state: 'terminated' },
+      ...{ waiting: null, actions: [], next: null },
+    });
+  });
+
+  test('without a status has the reason, and the outcome of an ended run', () => {
+    const unanswered = { kind: 'timed-out', reason: 'it timed out' } as const;
+    expect(seen(null, { unanswered })).toMatchObject({
+      headline: { state: 'unknown' },
+      unanswered: 'it timed out',
+    });
+    const ended = seen(null, { unanswered, run: 'completed', outcome: 'rolled-back' });
+    expect(ended.headline.text).toBe('Rolled back');
+  });
+
+  test('of a finished live migration has its own steps, with their times', () => {
+    const state = at(firstPhase.live, {}, { mode: 'live' });
+    let ms = nowMs;
+    for (const did of ['mirror', 'validate', 'swap', 'probe', 'finalize'] as const) {
+      if (did === 'finalize') expect(seen(state).soakEndsMs).toBe(ms + 60_000);
+      noteBeginning(state, did, ms);
+      expect(seen(state).steps.filter((step) => step.phase === did)).toHaveLength(1);
+      const next = nextPhase({ phase: did, direction: 'forward', mode: 'live' }, 'done');
+      // The record of an ended migration names no mode, and agents then send the default.
+      const record = view(next, { mode: next === 'ended' ? 'stopped' : 'live' });
+      const result = { step: 1, did, next, outcome: 'done', info: {} } as const;
+      ms += 10;
+      afterStep(state, { result, view: record }, ms);
+    }
+    Object.assign(state, { stage: 'ended', outcome: 'finalized' });
+    const { mode, steps } = seen(state, { run: 'completed' });
+    expect(mode).toBe('live');
+    expect(steps.map((one) => `${one.phase} ${(one.endedMs ?? 0) - (one.startedMs ?? 0)}`)).toEqual(
+      ['mirror 10', 'validate 10', 'swap 10', 'probe 10', 'soak 0', 'finalize 10'],
+    );
+  });
+
+  test('of a rollback shows no step that will not run', () => {
+    const state = at('mirror', {}, { mode: 'live' });
+    noteBeginning(state, 'mirror', nowMs);
+    takeView(state, view('discard', { mode: 'live', ...back }), nowMs);
+    expect(seen(state).steps.map((step) => `${step.phase} ${step.state}`)).toEqual([
+      'mirror interrupted',
+      'discard current',
+      'probe-back pending',
+    ]);
+  });
+
+  const notStopped = ['mirror', 'replace', 'replace-back', 'rollback-validate', 'ended'];
+  test.each(phaseNames.filter((phase) => !notStopped.includes(phase)))(
+    'in %s has one current step',
+    (phase) => {
+      expect(seen(at(phase)).steps.filter(({ state }) => state === 'current')).toHaveLength(1);
+    },
+  );
+});
+
+test.each([
+  [{}, '25 % of 4.0 KiB, 1.0 KiB/s, 3 s left'],
+  [{ paused: true }, '25 % of 4.0 KiB, paused'],
+  [{ bytesTotal: 0 }, '10 % of 100 entries, 1.0 KiB so far, 1.0 KiB/s'],
+  [{ bytesTotal: 512 }, '10 % of 100 entries, 1.0 KiB so far, 1.0 KiB/s'],
+  [{ bytesTotal: 0, entriesTotal: 0 }, '1.0 KiB so far, 1.0 KiB/s'],
+])('progress with %o claims only what is known', (more, text) => {
+  expect(progressView({ ...copying, ...more }).text).toBe(text);
+});

@@ -1,0 +1,211 @@
+import { describe, expect, test } from 'vitest';
+
+import { clusterView } from '../../../core/view/cluster-view.ts';
+import { fleetView } from '../../../core/view/fleet-view.ts';
+import { tallyText } from '../../../core/view/wave-view.ts';
+import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
+import { nextAction } from '../../../workflows/cluster/next-action.ts';
+import { rollBack, type ClusterState } from '../../../workflows/cluster/state.ts';
+import { clusterStatus } from '../../../workflows/cluster/status.ts';
+import { FleetCluster, type Standing } from '../../../workflows/fleet/clusters.ts';
+import { countEnded, endCluster } from '../../../workflows/fleet/results.ts';
+import { FleetState, leaveOut, passPosition, shownWave } from '../../../workflows/fleet/state.ts';
+import { fleetStatus } from '../../../workflows/fleet/status.ts';
+import { asked, asksToCutOver, reports, soaks, waiting } from '../../workflows/cluster-rows.ts';
+import { cluster, names, nowMs, uris } from '../../workflows/situations.ts';
+
+describe('the view of a cluster', () => {
+  const allSoak = (state: ClusterState) => names.map((name) => reports(state, name, soaks));
+  const rows: readonly (readonly [string, (state: ClusterState) => void, string, string | null])[] = [
+    ['moving', (state) => reports(state, 'n2'), 'pause approve skip rollback throttle abandon', null],
+    [
+      'waiting-paused',
+      (state) => Object.assign(state, { paused: true }, reports(state, 'n2') && {}),
+      'resume approve skip rollback throttle abandon',
+      'resume',
+    ],
+    [
+      'waiting-approval',
+      (state) => reports(state, 'n2', asksToCutOver),
+      'pause approve skip rollback throttle abandon',
+      'approve',
+    ],
+    [
+      'waiting-stopped',
+      (state) => (reports(state, 'n2', { waiting: waiting('failed') }).isHandled = true),
+      'pause resume approve skip rollback throttle abandon',
+      'resume',
+    ],
+    ['waiting-finalize', allSoak, 'pause rollback complete abandon', 'finalize'],
+    [
+      'finalizing',
+      (state) => allSoak(state).map((one) => (one.final = { by: 'test', sentMs: nowMs })),
+      'abandon',
+      null,
+    ],
+    [
+      'rolling-back',
+      (state) => [allSoak(state), rollBack(state, null, asked)],
+      'pause abandon',
+      null,
+    ],
+    ['partly', (state) => Object.assign(state, { outcome: 'partly', isOver: true }), '', null],
+  ];
+
+  test.each(rows)('that is %s', (headline, prepare, actions, next) => {
+    const state = cluster({ approval: 'per-cluster' }, prepare);
+    const action = nextAction(state, nowMs);
+    if ('waiting' in action) state.waiting = { ...action.waiting, sinceMs: nowMs };
+    const view = clusterView({ run: 'running', status: clusterStatus(state, nowMs), migrations: [] });
+    expect([view.headline.state, view.actions.join(' '), view.next]).toEqual([
+      headline,
+      actions,
+      next && `quorumshift cluster ${next} kv`,
+    ]);
+    expect(view).toMatchObject({ from: 'local', to: 'rocksdb:///{member}' });
+  });
+});
+
+describe('the view of a fleet', () => {
+  type Step = (state: FleetState) => void;
+  const listed = [0, 1, 2].map((position) => ({ cluster: `c${position}`, hosts: [], position }));
+
+  const begin =
+    (position: number, standing: Standing): Step =>
+    (state) => {
+      passPosition(state, position);
+      const given = { cluster: `c${position}`, hosts: [], position, begun: position };
+      const others = state.clusters.filter((one) => one.position !== position);
+      state.clusters = [...others, Object.assign(new FleetCluster(given, nowMs), { standing })];
+    };
+  const end =
+    (outcome: 'finalized' | 'rolled-back' | 'partly'): Step =>
+    (state) => {
+      for (const member of state.clusters) {
+        endCluster(state, member, { outcome, reason: null });
+        countEnded(state, outcome);
+      }
+      state.clusters = [];
+    };
+  const set =
+    (changes: Partial<FleetState>): Step =>
+    (state) =>
+      void Object.assign(state, changes);
+  const skipRest: Step = (state) => leaveOut(Object.assign(state, { skip: ['c1', 'c2'] }));
+  const second = [begin(0, 'soaked'), set({ approvedWaves: 2 }), begin(1, 'under-way')];
+  // A paused cluster reports that it soaks, although it had soaked.
+  const canaryPauses = begin(0, 'soaking');
+
+  /** A canary and a wave of two, after these steps of its workflow. */
+  function statusAfter(steps: readonly Step[]) {
+    const waves = [{ clusters: 1 }, { clusters: '100%' }];
+    const given = { target: 'rocksdb:///{member}', waves, approval: 'per-wave' };
+    const policy = rolloutPolicySchema.parse(given);
+    const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: 'test' };
+    const state = Object.assign(new FleetState(request, nowMs), { total: 3, candidates: listed });
+    for (const step of steps) {
+      step(state);
+      state.reachedWave = shownWave(state);
+    }
+    return fleetStatus(state, nowMs);
+  }
+
+  test.each<readonly [string, readonly Step[], string, string, string | null]>([
+    ['running', [begin(0, 'under-way')], '*running pending', '1 in progress, 2 not started', null],
+    [
+      'waiting-wave-approval',
+      [begin(0, 'soaked')],
+      'soaking *waiting-approval',
+      '1 soaking, 2 not started',
+      'approve',
+    ],
+    [
+      'waiting-paused',
+      [...second, set({ paused: true }), canaryPauses],
+      'soaking *waiting-paused',
+      '1 soaking, 1 in progress, 1 not started',
+      'resume',
+    ],
+    [
+      'waiting-stopped',
+      [...second, set({ stopped: asked }), canaryPauses],
+      'soaking *stopped',
+      '1 soaking, 1 in progress, 1 not started',
+      'resume',
+    ],
+    [
+      'waiting-finalize',
+      [begin(0, 'soaked'), skipRest],
+      'soaking skipped',
+      '1 soaking, 2 skipped',
+      'finalize',
+    ],
+    [
+      'rolling-back',
+      [begin(0, 'under-way'), set({ rollback: asked })],
+      '*rolling-back pending',
+      '1 in progress, 2 not started',
+      null,
+    ],
+    [
+      'rolled-back',
+      [...second, set({ rollback: asked }), end('rolled-back'), set({ outcome: 'rolled-back' })],
+      'rolled-back rolled-back',
+      '2 rolled back, 1 not started',
+      null,
+    ],
+    [
+      'partly',
+      [begin(0, 'soaked'), end('partly'), skipRest, set({ outcome: 'partly' })],
+      'partly skipped',
+      '1 partly migrated, 2 skipped',
+      null,
+    ],
+    [
+      'finalized',
+      [...second, begin(2, 'soaked'), end('finalized'), set({ outcome: 'finalized' })],
+      'finalized finalized',
+      '3 finalized',
+      null,
+    ],
+  ])('that is %s', (headline, steps, waves, counts, next) => {
+    const view = fleetView({ run: 'running', status: statusAfter(steps) });
+    const shown = view.waves.map((wave) => `${wave.isCurrent ? '*' : ''}${wave.headline.state}`);
+    expect([
+      view.headline.state,
+      shown.join(' '),
+      view.counts && tallyText(view.total, view.counts),
+      view.next,
+    ]).toEqual([headline, waves, `3 clusters: ${counts}`, next && `quorumshift fleet ${next} f`]);
+  });
+
+  test('that rolls back offers neither approve nor finalize', () => {
+    const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
+    expect(fleetView({ run: 'running', status }).actions).toEqual(['pause', 'stop', 'throttle']);
+  });
+
+  test('names the clusters of each wave, with the states of their members', () => {
+    const members = [{ member: 'n1', host: 'm1', source: uris }];
+    const result = { outcome: 'finalized', reason: null };
+    const pinned = listed.map(({ cluster }) => ({ cluster, members, result: null }));
+    const steps = [begin(0, 'soaked'), end('finalized'), begin(1, 'under-way')];
+    const status = clusterStatus(cluster({}, (state) => reports(state, 'n2')), nowMs);
+    const { waves } = fleetView(
+      { run: 'running', status: statusAfter(steps) },
+      {
+        pinned: [{ cluster: 'c0', members, result }, ...pinned.slice(1)],
+        reports: [{ cluster: 'c1', run: 'running', status, migrations: [] }],
+      },
+    );
+    const states = waves.map(({ clusters }) =>
+      clusters.map((one) => [one.canSkip, ...one.members.map(({ headline }) => headline?.state)]),
+    );
+    expect(states).toEqual([
+      [[false, 'finalized']],
+      [
+        [false, 'moving', 'pending', 'pending'],
+        [true, 'pending'],
+      ],
+    ]);
+  });
+});

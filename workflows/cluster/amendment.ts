@@ -1,0 +1,39 @@
+/**
+ * Replaces the members of a running rollout after the group's membership has changed. Until then
+ * the checks of the group refuse every step, including a rollback. Pure.
+ */
+import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
+import { canBeSkipped, Member } from './members.ts';
+import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
+
+/** The members that are not among `specs`, and whose migrations have not ended. */
+export function unfinishedBesides(state: ClusterState, specs: readonly RolloutMember[]): Member[] {
+  return state.members.filter(
+    (member) =>
+      specs.every((spec) => spec.member !== member.spec.member) &&
+      !['finalized', 'skipped'].includes(member.stage) &&
+      !canBeSkipped(member),
+  );
+}
+
+/** Runs between two actions, because an action relies on the members that it began with. */
+export function amend(state: ClusterState, specs: readonly RolloutMember[]): void {
+  const rollout = rolloutOf(state);
+  const hasJoined = specs.some(({ member }) => memberNamed(state, member) === undefined);
+  const members = specs.map((spec) => memberNamed(state, spec.member) ?? joined(state, spec));
+  // One of them may have begun since the request was accepted.
+  state.members = [...members, ...unfinishedBesides(state, specs)];
+  state.rollout = { ...rollout, members: state.members.map(({ spec }) => spec) };
+  Object.assign(state, { group: null, problem: null, refusals: [] });
+  delete state.amendment;
+  if (!hasJoined || state.rollsBackAll === true) return;
+  state.isChecked = false;
+  // The approval was given for other members.
+  if (rollout.policy.approval !== 'none') state.approvedBy = null;
+}
+
+function joined(state: ClusterState, spec: RolloutMember): Member {
+  const member = new Member(spec, rolloutOf(state).policy.shape === 'binary' ? 'binary' : 'storage');
+  if (state.rollsBackAll !== true) return member;
+  return Object.assign(member, { stage: 'skipped', reason: 'it joined during the rollback' });
+}
