@@ -73,6 +73,7 @@ export const policyFileSchema = z
       z.strictObject({ ...replica, ...inForm(ofReplica, 'read') }),
     ),
   })
+  .transform((policy): z.input<typeof rolloutPolicySchema> => policy)
   .pipe(rolloutPolicySchema);
 
 /** The same for editors, with every form of a value. */

@@ -42,7 +42,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List cluster rollouts, running ones first, then the last to end; the list can lag by a moment',
+        summary:
+          'List cluster rollouts, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listClusters',
         querystring: rolloutFilterSchema,
         response: { 200: clusterPageSchema },

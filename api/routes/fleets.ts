@@ -46,7 +46,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List fleet rollouts, running ones first, then the last to end; the list can lag by a moment',
+        summary:
+          'List fleet rollouts, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listFleets',
         querystring: rolloutFilterSchema,
         response: { 200: fleetPageSchema },

@@ -51,7 +51,9 @@ async function update(
   const before = await store.inventories.current();
   if (before === null) throw fail('request.not-found', { path: 'the current inventory' });
   const selected = selectClusters(before.inventory, selection);
-  const hosts = new Set(selected.clusters.flatMap(({ members }) => members.map(({ host }) => host)));
+  const hosts = new Set(
+    selected.clusters.flatMap(({ members }) => members.map(({ host }) => host)),
+  );
   const asked = await clients(by).machines.replicas([...hosts].toSorted());
   const present = presentSources(families, selected, asked);
   if (dryRun || present.moved.length === 0) return { revision: null, ...present };

@@ -50,7 +50,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
       config: { role: 'view' },
       schema: {
         tags,
-        summary: 'List migrations of replicas, running ones first, then the last to end; the list can lag by a moment',
+        summary:
+          'List migrations of replicas, running ones first, then the last to end; the list can lag by a moment',
         operationId: 'listMigrations',
         querystring: migrationFilterSchema,
         response: { 200: migrationPageSchema },

@@ -45,10 +45,14 @@ function withRollout<T>(
   work: (clusters: Clusters, rollout: ClusterRollout) => Promise<T>,
   isStart = false,
 ): Promise<T> {
-  return withRollouts({ ...options, isStart }, { clusters: [cluster] }, ({ clusters }, [rollout]) => {
-    assert(rollout !== undefined, 'a selection that is not refused has a cluster');
-    return work(clusters, rollout);
-  });
+  return withRollouts(
+    { ...options, isStart },
+    { clusters: [cluster] },
+    ({ clusters }, [rollout]) => {
+      assert(rollout !== undefined, 'a selection that is not refused has a cluster');
+      return work(clusters, rollout);
+    },
+  );
 }
 
 export async function plan(cluster: string, options: InputOptions): Promise<void> {
@@ -68,7 +72,12 @@ export async function start(
   cluster: string,
   options: InputOptions & WatchOptions & { readonly wait?: boolean },
 ): Promise<void> {
-  const started = await withRollout(cluster, options, (clusters, input) => clusters.start(input), true);
+  const started = await withRollout(
+    cluster,
+    options,
+    (clusters, input) => clusters.start(input),
+    true,
+  );
   const found = started.amended === true ? 'updated the members' : 'already started';
   const did = started.fresh ? 'started' : found;
   print(options.output, { t: 'started', ...started }, () =>
@@ -142,8 +151,9 @@ function steer(
 export const pause = steer((client, name) => client.pause(name));
 export const resume = steer((client, name) => client.resume(name), goals.resume);
 export const approve = steer((client, name) => client.approve(name));
-export const rollback = steer((client, name, { member = null, reason }) =>
-  client.rollback(name, { member, reason }), goals.rollback,
+export const rollback = steer(
+  (client, name, { member = null, reason }) => client.rollback(name, { member, reason }),
+  goals.rollback,
 );
 export const abandon = steer((client, name, { reason }) => client.abandon(name, reason));
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {

@@ -33,7 +33,9 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   );
   const ok = checks.every((check) => check.ok);
   const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };
-  print(options.output, answer, () => forOutput([...checks.map(checkText), answer.bulkWork].join('\n')));
+  print(options.output, answer, () =>
+    forOutput([...checks.map(checkText), answer.bulkWork].join('\n')),
+  );
   if (!ok) process.exitCode = exitCodes.needsOperator;
 }
 

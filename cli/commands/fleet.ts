@@ -132,7 +132,10 @@ export async function finalize(fleet: string, options: SteerOptions): Promise<vo
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-function steer(call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>, goal?: Goal) {
+function steer(
+  call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>,
+  goal?: Goal,
+) {
   return async (fleet: string, options: SteerOptions): Promise<void> => {
     const accepted = await withControlPlane(options, ({ fleets }) => call(fleets, fleet, options));
     print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
@@ -148,7 +151,10 @@ export const pause = steer((client, name) => client.pause(name));
 export const resume = steer((client, name) => client.resume(name), goals.resume);
 export const approve = steer((client, name) => client.approve(name));
 export const stop = steer((client, name, { reason }) => client.stop(name, reason));
-export const rollback = steer((client, name, { reason }) => client.rollback(name, reason), goals.rollback);
+export const rollback = steer(
+  (client, name, { reason }) => client.rollback(name, reason),
+  goals.rollback,
+);
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {
   return steer((client, of) => client.throttle(of, bytes))(name, options);
 }

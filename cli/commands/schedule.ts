@@ -36,10 +36,14 @@ function withSchedules<T>(
 
 export async function create(schedule: string, options: CreateOptions): Promise<void> {
   const given = scheduleOf(schedule, options);
-  const report = await withRollouts({ ...options, isStart: true }, selectionOf(options), async (plane, rollouts) => {
-    await plane.createSchedule(given, rollouts);
-    return plane.schedules.describe(schedule);
-  });
+  const report = await withRollouts(
+    { ...options, isStart: true },
+    selectionOf(options),
+    async (plane, rollouts) => {
+      await plane.createSchedule(given, rollouts);
+      return plane.schedules.describe(schedule);
+    },
+  );
   print(options.output, { t: 'created', ...report }, () => scheduleText(report));
 }
 

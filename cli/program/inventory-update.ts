@@ -27,7 +27,10 @@ export function addInventoryUpdate(inventory: Command): void {
   );
   addConnectionOptions(addSelection(inventory.command('update')))
     .description('write the members’ current locations into the file, for example after a rollout')
-    .argument('[file]', 'inventory file in YAML or JSON; omit it with --api to update the current inventory')
+    .argument(
+      '[file]',
+      'inventory file in YAML or JSON; omit it with --api to update the current inventory',
+    )
     .option('--dry-run', 'only show what would change')
     .addOption(output.default({ format: 'text', file: null }, 'text').argParser(parseOutput))
     .addHelpText('after', help)

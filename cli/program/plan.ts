@@ -14,5 +14,7 @@ export function addCommands(program: Command): void {
       'after',
       '\nExample:\n  quorumshift plan kv/n1 --host m1 --source local:///data/a --target rocksdb:///data/b',
     );
-  addStartOptions(command).option('-v, --verbose', 'also list the checks that passed').action(run(({ plan }) => plan));
+  addStartOptions(command)
+    .option('-v, --verbose', 'also list the checks that passed')
+    .action(run(({ plan }) => plan));
 }

@@ -12,7 +12,17 @@ import { bytesText, durationText, oneLine } from './output.ts';
 import { planEstimateText } from './plan-text.ts';
 import { attemptLines, isAgentAway } from './status-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
-import { aimLines, closingLines, headLine, headlineText, soakLines, treeLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
+import {
+  aimLines,
+  closingLines,
+  headLine,
+  headlineText,
+  soakLines,
+  treeLines,
+  unansweredLines,
+  waitingLines,
+  type TextOptions,
+} from './view-text.ts';
 
 export function clusterText(report: ClusterReportSeen, options: TextOptions = {}): string {
   const { cluster, rolloutId, run, status, failure, unanswered } = report;

@@ -7,13 +7,27 @@ import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
-import { fleetView, type FleetClusterView, type FleetView, type WaveView } from '../../core/view/fleet-view.ts';
+import {
+  fleetView,
+  type FleetClusterView,
+  type FleetView,
+  type WaveView,
+} from '../../core/view/fleet-view.ts';
 import { tallyText } from '../../core/view/wave-view.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { memberTree } from './cluster-text.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
-import { aimLines, closingLines, headLine, headlineText, treeLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
+import {
+  aimLines,
+  closingLines,
+  headLine,
+  headlineText,
+  treeLines,
+  unansweredLines,
+  waitingLines,
+  type TextOptions,
+} from './view-text.ts';
 
 /** With the clusters that are shown member by member. */
 export interface FleetTree extends FleetReport {

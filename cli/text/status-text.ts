@@ -16,7 +16,15 @@ import type { MigrationStatus } from '../../workflows/messages.ts';
 import type { MachineLook } from '../connection/machine-record.ts';
 import { durationText, oneLine } from './output.ts';
 import { recoverCommand } from './request-text.ts';
-import { aimLines, closingLines, headLine, soakLines, unansweredLines, waitingLines, type TextOptions } from './view-text.ts';
+import {
+  aimLines,
+  closingLines,
+  headLine,
+  soakLines,
+  unansweredLines,
+  waitingLines,
+  type TextOptions,
+} from './view-text.ts';
 
 /** Temporal's report, and the machine's record if it is readable from here. */
 export interface MergedReport extends MigrationReport {
@@ -138,7 +146,9 @@ function servedLines(served: ReplicaStatus | null): string[] {
 function pauseLines(results: readonly StepResult[]): string[] {
   const pauses = results.flatMap(({ did, info }) => {
     const ms = info['pauseMs'];
-    return typeof ms === 'number' ? [`${msText(ms)} at the ${did === 'swap' ? 'cutover' : `step ${did}`}`] : [];
+    return typeof ms === 'number'
+      ? [`${msText(ms)} at the ${did === 'swap' ? 'cutover' : `step ${did}`}`]
+      : [];
   });
   return pauses.length === 0 ? [] : [`pause    writers waited ${pauses.join(', ')}`];
 }

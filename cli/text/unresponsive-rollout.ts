@@ -9,7 +9,12 @@ export function silentRollout(run: RunState, member: string, why?: Unanswered | 
   if (run !== 'running') return [];
   const local = `${pc.bold('see:')}  quorumshift status --local ${member}  (on its machine)`;
   if (why?.kind !== 'no-worker') {
-    return [`${pc.bold('safe:')} leave it as it is, and ask again`, `${pc.bold('see:')}  quorumshift doctor`, local, never()];
+    return [
+      `${pc.bold('safe:')} leave it as it is, and ask again`,
+      `${pc.bold('see:')}  quorumshift doctor`,
+      local,
+      never(),
+    ];
   }
   return [
     'No step starts without it. Steps in progress finish on their machines. No write is lost.',

@@ -65,7 +65,9 @@ export function waitingText({ kind, reason, remedy }: Wait): string {
 
 /** Why it waits, and the command that lets it continue. */
 export function waitingNews({ waiting, next }: RunView): string[] {
-  return waiting === null ? [] : [`${waitingText(waiting)}${next === null ? '' : `; next: ${next}`}`];
+  return waiting === null
+    ? []
+    : [`${waitingText(waiting)}${next === null ? '' : `; next: ${next}`}`];
 }
 
 /** A rollout whose workflow did not answer. Its outcome is known all the same. */

@@ -20,7 +20,14 @@ import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
-import { allOf, listedPage, type ListedRun, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import {
+  allOf,
+  listedPage,
+  type ListedRun,
+  type Page,
+  type Run,
+  type RunPageRequest,
+} from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
@@ -94,7 +101,13 @@ export class ClusterClient {
     if (change?.isOpen === true) {
       const extra = { members: input.members };
       if (change.differs) await this.#update(cluster, 'amend', { options: undefined, extra });
-      return { cluster, rolloutId, workflowId, fresh: false, ...(change.differs && { amended: true }) };
+      return {
+        cluster,
+        rolloutId,
+        workflowId,
+        fresh: false,
+        ...(change.differs && { amended: true }),
+      };
     }
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: async (run) =>
@@ -137,12 +150,13 @@ export class ClusterClient {
    */
   async #membersChange(input: ClusterRollout) {
     const workflowId = clusterWorkflowId(input.cluster);
-    const { memo = {} } = (await this.#calls.describe(workflowId)) ?? {};
-    if (memo['rolloutId'] !== input.rolloutId) return null;
-    if (memo['inputDigest'] === rolloutDigest(input)) return null;
+    const { memo = {}, closeTime } = (await this.#calls.describe(workflowId)) ?? {};
+    const isFirstInput = memo['inputDigest'] === rolloutDigest(input);
+    if (memo['rolloutId'] !== input.rolloutId || (isFirstInput && closeTime)) return null;
     const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
     if (seen === null) return null;
     const { status, run, outcome } = seen.report;
+    if (status === null && isFirstInput) return null;
     if (status === null) throw controlUnreachable('change', `cluster ${input.cluster}`);
     const present = status.rollout;
     const among = ({ members }: ClusterRollout, others: ClusterRollout) =>

@@ -26,7 +26,9 @@ export async function missingAgent(
   const connected = await inParallel(others, mostMachines, (name) => isConnected(client, name));
   const names = others.filter((_name, i) => connected[i] === true).toSorted();
   const missing = `no agent named ${host} is connected to Temporal`;
-  return names.length === 0 ? missing : `${missing}; connected machines include ${names.join(', ')}`;
+  return names.length === 0
+    ? missing
+    : `${missing}; connected machines include ${names.join(', ')}`;
 }
 
 function isConnected(client: Client, host: string): Promise<boolean | null> {

@@ -13,7 +13,14 @@ import type { FleetStart } from '../rollout-request.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
-import { allOf, listedPage, type ListedRun, type Page, type Run, type RunPageRequest } from './run-page.ts';
+import {
+  allOf,
+  listedPage,
+  type ListedRun,
+  type Page,
+  type Run,
+  type RunPageRequest,
+} from './run-page.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
   WorkflowCalls,

@@ -36,7 +36,8 @@ export const agentErrors = {
   'agent.unreachable': {
     ...away,
     message: 'Cannot reach the agent of machine {host}: {reason}',
-    remedy: 'Compare the name with "host" in the agent’s configuration, and start that agent. A migration that has already started then continues automatically.',
+    remedy:
+      'Compare the name with "host" in the agent’s configuration, and start that agent. A migration that has already started then continues automatically.',
   },
   'control.unreachable': {
     ...away,

@@ -83,7 +83,8 @@ export const migrationErrors = {
     ...busy,
     message:
       'Cannot run the {hook} hook of {replica}: the previous hook, or a process that it left behind, is still running in session {group}',
-    remedy: '"ps -s <session>" lists these processes. Wait for them, then resume. Only the start hook may leave a process behind, so change any other hook to wait for its processes or to start them with setsid.',
+    remedy:
+      '"ps -s <session>" lists these processes. Wait for them, then resume. Only the start hook may leave a process behind, so change any other hook to wait for its processes or to start them with setsid.',
   },
   'preflight.failed': {
     ...refused,

@@ -109,7 +109,9 @@ const migrationRunFields = {
   ...runFields,
 };
 
-export const listedMigrationSchema = z.object({ ...migrationRunFields, ...listedFields, phase: z.string().nullable().exactOptional() }).meta({ id: 'ListedMigration' });
+export const listedMigrationSchema = z
+  .object({ ...migrationRunFields, ...listedFields, phase: z.string().nullable().exactOptional() })
+  .meta({ id: 'ListedMigration' });
 
 export const migrationPageSchema = pageOf(listedMigrationSchema).meta({ id: 'MigrationPage' });
 

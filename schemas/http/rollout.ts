@@ -207,7 +207,9 @@ export const clusterSchema = z
   })
   .meta({ id: 'ClusterRollout' });
 
-export const clusterPageSchema = pageOf(z.object({ ...clusterRunFields, ...listedFields })).meta({ id: 'ClusterPage' });
+export const clusterPageSchema = pageOf(z.object({ ...clusterRunFields, ...listedFields })).meta({
+  id: 'ClusterPage',
+});
 
 const startedFields = { rolloutId: z.string(), workflowId: z.string(), fresh: z.boolean() };
 
@@ -230,7 +232,17 @@ const clusterPlanSchema = z
 
 export const startClusterOperationSchema = operationOf(
   'StartClusterOperation',
-  z.union([z.object({ cluster: z.string(), ...startedFields, amended: z.boolean().exactOptional().describe('the running rollout has taken the current members') }), clusterPlanSchema]),
+  z.union([
+    z.object({
+      cluster: z.string(),
+      ...startedFields,
+      amended: z
+        .boolean()
+        .exactOptional()
+        .describe('the running rollout has taken the current members'),
+    }),
+    clusterPlanSchema,
+  ]),
 );
 
 const fleetRunFields = { fleet: z.string(), rolloutId: z.string().nullable(), ...runFields };
@@ -299,7 +311,9 @@ export const fleetSchema = z
   })
   .meta({ id: 'FleetRollout' });
 
-export const fleetPageSchema = pageOf(z.object({ ...fleetRunFields, ...listedFields })).meta({ id: 'FleetPage' });
+export const fleetPageSchema = pageOf(z.object({ ...fleetRunFields, ...listedFields })).meta({
+  id: 'FleetPage',
+});
 
 export const fleetPlanSchema = z
   .object({

@@ -23,7 +23,10 @@ test.skipIf(missing('temporal'))(
       probe: shell('true'),
     };
     const config = { host: 'm1', stateDir, roots: [root], reserveBytes: 0, hooks };
-    await writeFile(join(root, 'agent.json'), JSON.stringify({ ...config, mayNotLook: 'pass-over' }));
+    await writeFile(
+      join(root, 'agent.json'),
+      JSON.stringify({ ...config, mayNotLook: 'pass-over' }),
+    );
     const dev = await startDev(place);
     await mkdir(join(root, 'a'));
     const unpack = ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(root, 'a')];
@@ -42,9 +45,13 @@ test.skipIf(missing('temporal'))(
     );
     await writeFile(join(root, 'go'), '');
     await said('status', 'kv/n1', '--until', 'finalize');
-    expect(await mistyped).toContain('no agent named m11 is connected to Temporal; connected machines include m1\n');
+    expect(await mistyped).toContain(
+      'no agent named m11 is connected to Temporal; connected machines include m1\n',
+    );
     expect(await said('finalize', 'kv/n1', '--yes', '--wait')).toMatch(/outcome finalized\n$/);
-    await expect.poll(() => said('list')).toMatch(/^replica +id +state .*\nkv\/n1 +\S+ +finalized /);
+    await expect
+      .poll(() => said('list'))
+      .toMatch(/^replica +id +state .*\nkv\/n1 +\S+ +finalized /);
 
     const file = join(root, 'inventory.json');
     const declared = { version: 1, clusters: { kv: { members: { n1: { host: 'm1', source } } } } };

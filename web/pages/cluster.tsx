@@ -24,11 +24,7 @@ export function Cluster({ name }: { readonly name: string }) {
   const { status, summary, rolloutId } = state;
   return (
     <>
-      <RunHead
-        name={`Cluster ${name}`}
-        summary={summary}
-        report={state}
-      />
+      <RunHead name={`Cluster ${name}`} summary={summary} report={state} />
       {status === null ? <Silent summary={summary} /> : <Status cluster={state} status={status} />}
       <p class="soft">Rollout {rolloutId}</p>
     </>

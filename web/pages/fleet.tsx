@@ -25,12 +25,12 @@ export function Fleet({ name }: { readonly name: string }) {
   const { status, summary, rolloutId } = state;
   return (
     <>
-      <RunHead
-        name={`Fleet ${name}`}
-        summary={summary}
-        report={state}
-      />
-      {status === null ? <Silent summary={summary} /> : <Status summary={summary} status={status} />}
+      <RunHead name={`Fleet ${name}`} summary={summary} report={state} />
+      {status === null ? (
+        <Silent summary={summary} />
+      ) : (
+        <Status summary={summary} status={status} />
+      )}
       <p class="soft">Rollout {rolloutId}</p>
     </>
   );

@@ -33,13 +33,12 @@ export function Replica({
   const part = coordinator === undefined ? null : ({ kind: 'cluster', name: coordinator } as const);
   return (
     <>
-      <RunHead
-        name={`Replica ${cluster}/${member}`}
-        part={part}
-        summary={summary}
-        report={state}
-      />
-      {status === null ? <Silent summary={summary} /> : <Status migration={state} status={status} />}
+      <RunHead name={`Replica ${cluster}/${member}`} part={part} summary={summary} report={state} />
+      {status === null ? (
+        <Silent summary={summary} />
+      ) : (
+        <Status migration={state} status={status} />
+      )}
       <p class="soft">Migration {migrationId}</p>
     </>
   );
@@ -89,7 +88,9 @@ function Status({
           Proof: view?.proof == null ? null : <code>{view.proof.digest}</code>,
         }}
       />
-      {summary.mode === 'live' && isRunning && <ReplicaLatency replica={replica} results={status.results} />}
+      {summary.mode === 'live' && isRunning && (
+        <ReplicaLatency replica={replica} results={status.results} />
+      )}
       <Proofs replica={replica} step={view?.step ?? 0} />
       <Journal replica={replica} step={view?.step ?? 0} />
     </>

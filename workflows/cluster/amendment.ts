@@ -33,7 +33,10 @@ export function amend(state: ClusterState, specs: readonly RolloutMember[]): voi
 }
 
 function joined(state: ClusterState, spec: RolloutMember): Member {
-  const member = new Member(spec, rolloutOf(state).policy.shape === 'binary' ? 'binary' : 'storage');
+  const member = new Member(
+    spec,
+    rolloutOf(state).policy.shape === 'binary' ? 'binary' : 'storage',
+  );
   if (state.rollsBackAll !== true) return member;
   return Object.assign(member, { stage: 'skipped', reason: 'it joined during the rollback' });
 }

@@ -3,7 +3,13 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and continues.
  */
-import { CancellationScope, condition, continueAsNew, patched, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  continueAsNew,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import {
   type MigrateClusterRequest,

@@ -3,7 +3,13 @@
  * workflow asks for it step by step, and waits where operators, the policy or the Raft group
  * require it. Nothing depends on this run, because a new run reads the record and continues.
  */
-import { CancellationScope, condition, continueAsNew, patched, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  continueAsNew,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';

@@ -108,6 +108,7 @@ describe('the view of a migration', () => {
     let ms = nowMs;
     for (const did of ['mirror', 'validate', 'swap', 'probe', 'finalize'] as const) {
       if (did === 'finalize') expect(seen(state).soakEndsMs).toBe(ms + 60_000);
+      takeView(state, view(did, { mode: 'live' }), ms);
       noteBeginning(state, did, ms);
       expect(seen(state).steps.filter((step) => step.phase === did)).toHaveLength(1);
       const next = nextPhase({ phase: did, direction: 'forward', mode: 'live' }, 'done');

@@ -16,47 +16,57 @@ import { cluster, names, nowMs, uris } from '../../workflows/situations.ts';
 
 describe('the view of a cluster', () => {
   const allSoak = (state: ClusterState) => names.map((name) => reports(state, name, soaks));
-  const rows: readonly (readonly [string, (state: ClusterState) => void, string, string | null])[] = [
-    ['moving', (state) => reports(state, 'n2'), 'pause approve skip rollback throttle abandon', null],
+  const rows: readonly (readonly [string, (state: ClusterState) => void, string, string | null])[] =
     [
-      'waiting-paused',
-      (state) => Object.assign(state, { paused: true }, reports(state, 'n2') && {}),
-      'resume approve skip rollback throttle abandon',
-      'resume',
-    ],
-    [
-      'waiting-approval',
-      (state) => reports(state, 'n2', asksToCutOver),
-      'pause approve skip rollback throttle abandon',
-      'approve',
-    ],
-    [
-      'waiting-stopped',
-      (state) => (reports(state, 'n2', { waiting: waiting('failed') }).isHandled = true),
-      'pause resume approve skip rollback throttle abandon',
-      'resume',
-    ],
-    ['waiting-finalize', allSoak, 'pause rollback complete abandon', 'finalize'],
-    [
-      'finalizing',
-      (state) => allSoak(state).map((one) => (one.final = { by: 'test', sentMs: nowMs })),
-      'abandon',
-      null,
-    ],
-    [
-      'rolling-back',
-      (state) => [allSoak(state), rollBack(state, null, asked)],
-      'pause abandon',
-      null,
-    ],
-    ['partly', (state) => Object.assign(state, { outcome: 'partly', isOver: true }), '', null],
-  ];
+      [
+        'moving',
+        (state) => reports(state, 'n2'),
+        'pause approve skip rollback throttle abandon',
+        null,
+      ],
+      [
+        'waiting-paused',
+        (state) => Object.assign(state, { paused: true }, reports(state, 'n2') && {}),
+        'resume approve skip rollback throttle abandon',
+        'resume',
+      ],
+      [
+        'waiting-approval',
+        (state) => reports(state, 'n2', asksToCutOver),
+        'pause approve skip rollback throttle abandon',
+        'approve',
+      ],
+      [
+        'waiting-stopped',
+        (state) => (reports(state, 'n2', { waiting: waiting('failed') }).isHandled = true),
+        'pause resume approve skip rollback throttle abandon',
+        'resume',
+      ],
+      ['waiting-finalize', allSoak, 'pause rollback complete abandon', 'finalize'],
+      [
+        'finalizing',
+        (state) => allSoak(state).map((one) => (one.final = { by: 'test', sentMs: nowMs })),
+        'abandon',
+        null,
+      ],
+      [
+        'rolling-back',
+        (state) => [allSoak(state), rollBack(state, null, asked)],
+        'pause abandon',
+        null,
+      ],
+      ['partly', (state) => Object.assign(state, { outcome: 'partly', isOver: true }), '', null],
+    ];
 
   test.each(rows)('that is %s', (headline, prepare, actions, next) => {
     const state = cluster({ approval: 'per-cluster' }, prepare);
     const action = nextAction(state, nowMs);
     if ('waiting' in action) state.waiting = { ...action.waiting, sinceMs: nowMs };
-    const view = clusterView({ run: 'running', status: clusterStatus(state, nowMs), migrations: [] });
+    const view = clusterView({
+      run: 'running',
+      status: clusterStatus(state, nowMs),
+      migrations: [],
+    });
     expect([view.headline.state, view.actions.join(' '), view.next]).toEqual([
       headline,
       actions,
@@ -189,7 +199,10 @@ describe('the view of a fleet', () => {
     const result = { outcome: 'finalized', reason: null };
     const pinned = listed.map(({ cluster }) => ({ cluster, members, result: null }));
     const steps = [begin(0, 'soaked'), end('finalized'), begin(1, 'under-way')];
-    const status = clusterStatus(cluster({}, (state) => reports(state, 'n2')), nowMs);
+    const status = clusterStatus(
+      cluster({}, (state) => reports(state, 'n2')),
+      nowMs,
+    );
     const { waves } = fleetView(
       { run: 'running', status: statusAfter(steps) },
       {

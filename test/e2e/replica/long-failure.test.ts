@@ -20,7 +20,8 @@ test.skipIf(missing('temporal'))(
     const activities = {
       ping: async () => ({ agentId: randomUUID() }),
       readBinding: async () => null,
-      preflight: () => Promise.reject(new Error('the disk', { cause: new Error('x'.repeat(5_000)) })),
+      preflight: () =>
+        Promise.reject(new Error('the disk', { cause: new Error('x'.repeat(5_000)) })),
     };
     const connection = await NativeConnection.connect({ address: server.address });
     const [control, work] = await Promise.all(
