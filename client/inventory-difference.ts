@@ -8,7 +8,7 @@ import type { HostedReplica } from '../activities/contract.ts';
 import type { DeclaredInventory, DeclaredMember } from '../control/inventory/inventory-file.ts';
 import { replicaText } from '../core/ids.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
-import { parseUri } from '../storage/uris/instance-uris.ts';
+import { parseUri, withoutOptions } from '../storage/uris/instance-uris.ts';
 import type { Asked } from '../workflows/questions/read-machines.ts';
 
 export interface InventoryDifference {
@@ -150,7 +150,7 @@ class Comparison {
  * Whether family and path are equal. For families without paths, the URIs are compared as written.
  */
 export function samePlace({ families }: FamilyRegistry, a: string, b: string): boolean {
-  const [left, right] = [parseUri(a), parseUri(b)];
+  const [left, right] = [parseUri(withoutOptions(a)), parseUri(withoutOptions(b))];
   const family = ({ scheme }: { readonly scheme: string }) =>
     families.find(({ schemes }) => schemes.includes(scheme)) ?? scheme;
   if (family(left) !== family(right)) return false;

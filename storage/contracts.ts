@@ -297,6 +297,15 @@ export interface FamilyLimits {
   readonly keepsListing?: boolean;
   votedFor(bytes: Uint8Array): string | null;
   path(path: string): string | null;
+  /** Present if the family holds the state of one Raft library only. */
+  readonly form?: StateForm;
+}
+
+/** Each check throws `limit.exceeded`, or an error that names the missing option of the URI. */
+export interface StateForm {
+  entries(batch: EntryBatch): void;
+  meta(meta: RaftMeta): void;
+  snapshot(meta: SnapshotMeta): void;
 }
 
 /**
@@ -322,6 +331,10 @@ export interface StateOnDisk extends DurableState {
   readonly lastTerm: bigint;
 }
 
+export interface PeekedState extends Pick<Instance, 'warnings' | 'hazards'> {
+  readonly state: DurableState;
+}
+
 /** One way to keep durable Raft state. Added by one module and one registration (FAM-6). */
 export interface Family {
   readonly name: string;
@@ -329,6 +342,10 @@ export interface Family {
   readonly schemes: readonly string[];
   readonly formatVersion: string;
   readonly limits: FamilyLimits;
+  /** The limits of one instance, if they depend on the options of its URI. */
+  limitsAt?(uris: InstanceUris): FamilyLimits;
+  /** Whether {@link expand} is given the options at the end of a URI. Otherwise they are dropped. */
+  readonly readsOptions?: boolean;
   /** The three URIs of the short form. */
   expand(uri: string): InstanceUris;
   /** Directories of the instance; empty for a family without any. No I/O, except for `..`. */
@@ -380,6 +397,11 @@ export interface Family {
     uris: InstanceUris,
     context: OpenContext,
   ): Promise<Pick<DurableState, 'firstIndex' | 'lastIndex'>>;
+  /**
+   * What an opening would find, while a program has the instance locked. Takes no lock, and may
+   * fail if the files change meanwhile. Absent if no other program locks the family's files.
+   */
+  peek?(uris: InstanceUris, context: OpenContext): Promise<PeekedState>;
   /**
    * The path of a snapshot that is newer than the one that the instance's opener knows: another
    * program has put it there. Null if there is none; absent if only Quorumshift writes the family.

@@ -2,13 +2,14 @@
 import { fail } from '../core/errors.ts';
 import type {
   Family,
+  FamilyLimits,
   Instance,
   InstanceUris,
   OpenContext,
   OpenMode,
   StagingInstance,
 } from './contracts.ts';
-import { parseUri } from './uris/instance-uris.ts';
+import { parseUri, withoutOptions } from './uris/instance-uris.ts';
 
 export interface RegistryOptions {
   /** The modules that its families were loaded from, for child processes to load too. */
@@ -51,7 +52,13 @@ export class FamilyRegistry {
 
   /** The instance that a short form such as `local:///data/a` names. */
   expand(uri: string): InstanceUris {
-    return this.#familyOfUri(uri).expand(uri);
+    const family = this.#familyOfUri(uri);
+    return family.expand(family.readsOptions === true ? uri : withoutOptions(uri));
+  }
+
+  limitsOf(uris: InstanceUris): FamilyLimits {
+    const family = this.familyOf(uris);
+    return family.limitsAt?.(uris) ?? family.limits;
   }
 
   async open(uris: InstanceUris, mode: OpenMode, context: OpenContext): Promise<Instance> {

@@ -94,6 +94,7 @@ export class ManagedInstance implements Instance {
       },
       begin: async (meta) => {
         this.requireWritable('write snapshot of');
+        this.#limits.form?.snapshot(meta);
         return this.#watched(await engine.snapshots.begin(meta));
       },
       found: async () => {

@@ -16,6 +16,12 @@ export const rawVoteKeys = {
   lastVoteCandidate: 'LastVoteCand',
 } as const;
 
+/**
+ * The auxiliary key of a state whose program keeps its snapshot elsewhere, so that the log may begin
+ * anywhere. Being part of the state, it travels through every family and image.
+ */
+export const externalSnapshotsKey = 'quorumshift/snapshots';
+
 /** What an instance holds before its first save; braft's answer when `raft_meta` is absent. */
 export const initialMeta: RaftMeta = { term: 1n, votedFor: null, auxiliary: new Map() };
 

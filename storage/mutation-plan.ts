@@ -79,6 +79,7 @@ export async function planMutation(
   const meta = mutation.meta && nextMeta(instance, state.meta, mutation.meta);
   if (meta !== undefined) checkVote(context, meta);
   if (meta !== undefined) checkTerm(context, meta);
+  if (meta !== undefined) context.limits.form?.meta(meta);
   const early = meta && append.length > 0 ? earlyMeta(state.meta, meta) : undefined;
   const appended = append.at(-1);
   const lastIndex = appended === undefined ? range.last : lastIndexOf(appended);
@@ -173,6 +174,7 @@ export function checkLimits(
   const { limits } = context;
   checkIndex(context, batch.firstIndex);
   checkIndex(context, lastIndexOf(batch));
+  limits.form?.entries(batch);
   const isSmall = batchBytes(batch) <= limits.maxPayloadBytes;
   if (isSmall && (limits.noOpPayload || batch.plainNoOps === true)) return;
   for (let i = 0; i < batch.count; i += 1) {
@@ -241,7 +243,8 @@ async function checkTerms(
   }
 }
 
-function checkIndex(context: Pick<PlanContext, 'family' | 'limits'>, index: bigint): void {
+/** FAM-10 for indexes. @throws `limit.exceeded` */
+export function checkIndex(context: Pick<PlanContext, 'family' | 'limits'>, index: bigint): void {
   const { minIndex, maxIndex } = context.limits;
   if (index < minIndex || index > maxIndex) {
     const limit = `within ${minIndex}..${maxIndex}`;

@@ -6,6 +6,7 @@
 import { fail } from '../core/errors.ts';
 import type { DurableState, Instance, SnapshotMeta } from './contracts.ts';
 import { termAt, type EntryBatch } from './entry-batch.ts';
+import { externalSnapshotsKey } from './meta-rules.ts';
 
 /** What is known of a state before its log has been read. */
 export interface JudgedCut {
@@ -13,6 +14,8 @@ export interface JudgedCut {
   /** Current term. */
   readonly term: bigint;
   readonly snapshotIndex: bigint | null;
+  /** Whether the program keeps its snapshot elsewhere. */
+  readonly hasExternalSnapshots?: boolean;
 }
 
 /** Entries of one term; both indexes are inclusive. */
@@ -137,13 +140,16 @@ export async function requireStartable(instance: Instance, action: string): Prom
 }
 
 export function cutOf({ firstIndex, meta, snapshot }: DurableState): JudgedCut {
-  return { firstIndex, term: meta.term, snapshotIndex: snapshot?.lastIncludedIndex ?? null };
+  const snapshotIndex = snapshot?.lastIncludedIndex ?? null;
+  const hasExternalSnapshots = meta.auxiliary.has(externalSnapshotsKey);
+  return { firstIndex, term: meta.term, snapshotIndex, hasExternalSnapshots };
 }
 
 /** Describes the missing entries; null if there are none. */
-export function missingEntries({ firstIndex, snapshotIndex }: JudgedCut): [string] | null {
+export function missingEntries(cut: JudgedCut): [string] | null {
+  const { firstIndex, snapshotIndex, hasExternalSnapshots = false } = cut;
   const covered = snapshotIndex ?? 0n;
-  if (firstIndex <= covered + 1n) return null;
+  if (firstIndex <= covered + 1n || hasExternalSnapshots) return null;
   const missing = `${covered + 1n}..${firstIndex - 1n}`;
   return [`entries ${missing} are missing: the log begins at ${firstIndex}`];
 }

@@ -14,6 +14,20 @@ export const storageErrors = {
     remedy:
       'If you mean the directory without white space, write the URI without it. If you mean the other one, rename it or reach it by a path without white space.',
   },
+  'uri.undeclared-key': {
+    ...refused,
+    message:
+      'Cannot use "{instance}": the stable key "{key}" has 8 bytes, and raft-wal stores numbers in another byte order',
+    remedy:
+      'Add "?numbers={key}" to the URI if the program saves the key with SetUint64, or "?bytes={key}" otherwise. Separate keys by "," and options by "&".',
+  },
+  'uri.snapshots-differ': {
+    ...refused,
+    message:
+      'Cannot write to "{instance}": {has} has the option snapshots=external, and {lacks} does not',
+    remedy:
+      'Add "?snapshots=external" to both URIs if the program keeps its snapshot elsewhere, as Vault does, and to neither otherwise.',
+  },
   'uri.group-missing': {
     ...invalid,
     message: 'Cannot use storage URI "{uri}" without a group id, because several groups share it',
@@ -56,6 +70,12 @@ export const storageErrors = {
     ...refused,
     message: 'Cannot open "{instance}": the URI of the instance at that path is {actual}',
     remedy: 'Use that URI. Nothing is damaged.',
+  },
+  'instance.stray-file': {
+    ...refused,
+    message: 'Cannot use "{instance}", because "{path}" {reason}',
+    remedy:
+      'Move it out of the Raft directory. Of raft.db and wal/, keep the one that the program has been using. To complete a recovery by peers.json instead, start the node once.',
   },
   'instance.not-empty': {
     ...refused,

@@ -267,7 +267,7 @@ export class MirrorBootstrap {
         if (!(await bringForward(base.instance, primary, most))) return;
         await joined();
         engine.attach(base.instance);
-        const limitsOf = (of: InstanceUris) => families.familyOf(of).limits;
+        const limitsOf = (of: InstanceUris) => families.limitsOf(of);
         instance.changeLimits(pairLimits(limitsOf(primary.uris), limitsOf(uris)));
         hasJoined = true;
       });

@@ -46,7 +46,7 @@ export async function openStore(
 ): Promise<OpenStore> {
   const { files, families, policy } = options;
   const window = record.mirror?.window ?? defaultWindow;
-  const limitsOf = (ref: InstanceRef) => families.familyOf(ref.uris).limits;
+  const limitsOf = (ref: InstanceRef) => families.limitsOf(ref.uris);
   const primary = await openRef(options, record.primary);
   let mirror: Instance | null = null;
   try {

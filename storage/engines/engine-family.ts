@@ -21,18 +21,10 @@ import type {
   OpenMode,
   StagingInstance,
 } from '../contracts.ts';
-import { isErrno, makeDirectories, readWhole, removeTree } from '../files/durable-files.ts';
-import { readFence, refuseFenced } from '../files/fence-text.ts';
+import { makeDirectories, readWhole, removeTree } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { refuseNewerFormat } from '../files/format-name.ts';
-import { lockInstance } from '../files/instance-lock.ts';
-import {
-  readStagingMarker,
-  refuseStaging,
-  removeStagingMarker,
-  stagingMarkerName,
-  writeStagingMarker,
-} from '../files/staging-marker.ts';
+import { InstanceDirectory, occupiedDirectory } from '../files/instance-directory.ts';
 import { manageInstance } from '../managed-instance.ts';
 import { initialMeta } from '../meta-rules.ts';
 import { snapshotPathFault } from '../snapshots/snapshot-path.ts';
@@ -104,7 +96,7 @@ export function engineFamily(definition: EngineDefinition): Family {
     },
     open: (uris, mode, context) => new EnginePlace(definition, uris, context).open(mode),
     stage: (uris, context) => new EnginePlace(definition, uris, context).stage(),
-    occupied: (uris, { files }) => occupiedPlace(files, directoryOf(uris)),
+    occupied: (uris, { files }) => occupiedDirectory(files, directoryOf(uris)),
   };
 }
 
@@ -116,20 +108,6 @@ function directoryOf(uris: InstanceUris): string {
   return absolutePath(parseUri(uris.log).parameter);
 }
 
-async function occupiedPlace(files: FileLayer, path: string): Promise<string | null> {
-  const stat = await files.stat(path);
-  if (stat === null) return null;
-  if (stat.kind === 'file') return (await readFence(files, path)) ? null : 'the path is a file';
-  const names = await files.list(path).catch((error: unknown) => {
-    if (isErrno(error, 'ENOTDIR') || isErrno(error, 'ENOENT')) return null;
-    throw error;
-  });
-  if (names === null) return 'the path is not a directory';
-  if (names.includes(stagingMarkerName)) return 'it contains an unfinished import';
-  const [name] = names.filter((found) => found !== `${stagingMarkerName}.tmp`);
-  return name === undefined ? null : `it contains "${name}"`;
-}
-
 /** One opening of one directory. If anything fails, its parts are closed in reverse order. */
 class EnginePlace {
   readonly #definition: EngineDefinition;
@@ -138,7 +116,7 @@ class EnginePlace {
   readonly #directory: string;
   readonly #database: string;
   readonly #trees: SnapshotTrees;
-  readonly #held: (() => Promise<void>)[] = [];
+  readonly #held: InstanceDirectory;
 
   constructor(definition: EngineDefinition, uris: InstanceUris, context: OpenContext) {
     this.#definition = definition;
@@ -146,6 +124,8 @@ class EnginePlace {
     this.#files = context.files;
     this.#directory = directoryOf(uris);
     this.#database = join(this.#directory, 'db');
+    const named = { instance: uris.log, family: definition.name };
+    this.#held = new InstanceDirectory({ files: context.files, path: this.#directory, ...named });
     this.#trees = new SnapshotTrees({
       files: context.files,
       directory: join(this.#directory, 'snapshots'),
@@ -154,15 +134,15 @@ class EnginePlace {
   }
 
   open(mode: OpenMode): Promise<Instance> {
-    return this.#lettingGoOnFailure(async () =>
+    return this.#held.lettingGoOnFailure(async () =>
       mode === 'create' ? this.#create() : this.#openPresent(mode),
     );
   }
 
   stage(): Promise<StagingInstance> {
-    return this.#lettingGoOnFailure(async () => {
-      const marker = await this.#holdEmptyOrStaging('import into');
-      const checkpoint = marker?.progress ? await this.#resume() : null;
+    return this.#held.lettingGoOnFailure(async () => {
+      const progress = await this.#held.holdEmptyOrStaging('import into');
+      const checkpoint = progress ? await this.#resume() : null;
       const store = checkpoint?.store ?? (await this.#openEmpty({ bulk: true }));
       await this.#trees.recover(checkpoint?.state.snapshot ?? null);
       return new EngineStaging({
@@ -178,38 +158,26 @@ class EnginePlace {
         state: { ...emptyState, ...checkpoint?.state },
         piecesFormat: this.#piecesFormat,
         listingFormat: this.#listingFormat,
-        release: () => this.#letGo(),
+        release: () => this.#held.letGo(),
       });
     });
   }
 
   async #create(): Promise<Instance> {
-    const instance = this.#uris.log;
-    const actual = await occupiedPlace(this.#files, this.#directory);
-    if (actual !== null) throw fail('instance.not-empty', { action: 'create', instance, actual });
-    await this.#holdEmptyOrStaging('create');
+    await this.#held.holdEmpty();
     const store = await this.#openEmpty({ bulk: false });
     await store.write({ chunks: [], records: this.#recordsOf(emptyState), durable: true });
     await this.#files.syncDirectory(this.#database);
     const votes = new VoteFile(this.#files, this.#database);
     await votes.save(emptyState);
     await this.#trees.recover(null);
-    await removeStagingMarker(this.#files, this.#directory);
+    await this.#held.publish();
     return this.#manage(store, { state: emptyState, votes });
   }
 
   async #openPresent(mode: 'read-only' | 'read-write'): Promise<Instance> {
     const instance = this.#uris.log;
-    const directory = await this.#files.stat(this.#directory);
-    if (directory?.kind === 'file') {
-      await refuseFenced(this.#files, { instance, path: this.#directory });
-    }
-    if (directory === null || directory.kind === 'file') {
-      const actual = directory === null ? 'no such directory' : 'the path is a file';
-      throw fail('instance.missing', { instance, actual });
-    }
-    await this.#lock({ kind: mode === 'read-only' ? 'shared' : 'exclusive', action: 'open' });
-    await refuseStaging(this.#files, { instance, directory: this.#directory });
+    await this.#held.holdPresent(mode);
     if ((await this.#files.stat(this.#database)) === null) {
       throw fail('instance.missing', { instance, actual: 'the directory holds no database' });
     }
@@ -246,7 +214,7 @@ class EnginePlace {
       listingFormat: this.#listingFormat,
       instance: this.#uris.log,
       file: this.#database,
-      close: () => this.#letGo(),
+      close: () => this.#held.letGo(),
     });
     return manageInstance(engine, {
       uris: this.#uris,
@@ -255,29 +223,6 @@ class EnginePlace {
       readOnly: votes === null,
       state: durableState(state),
     });
-  }
-
-  /**
-   * Locks the directory and marks it as staging. Returns its previous marker, or undefined if it
-   * was empty.
-   */
-  async #holdEmptyOrStaging(
-    action: string,
-  ): Promise<Awaited<ReturnType<typeof readStagingMarker>>> {
-    const stat = await this.#files.stat(this.#directory);
-    if (stat === null) await makeDirectories(this.#files, this.#directory);
-    const instance = this.#uris.log;
-    if (stat?.kind === 'file') {
-      throw fail('instance.not-empty', { action, instance, actual: 'the path is a file' });
-    }
-    await this.#lock({ kind: 'exclusive', action });
-    const marker = await readStagingMarker(this.#files, this.#directory);
-    if (marker !== undefined) return marker;
-    const actual = await occupiedPlace(this.#files, this.#directory);
-    if (actual !== null) throw fail('instance.not-empty', { action, instance, actual });
-    const { name } = this.#definition;
-    await writeStagingMarker(this.#files, this.#directory, { family: name, progress: null });
-    return undefined;
   }
 
   /** A new database in place of whatever an interrupted beginning left. */
@@ -308,7 +253,7 @@ class EnginePlace {
 
   async #openStore(options: Pick<StoreOpenOptions, 'mode' | 'bulk'>): Promise<ChunkStore> {
     const store = await this.#definition.openStore({ path: this.#database, ...options });
-    this.#held.push(() => store.close());
+    this.#held.add(() => store.close());
     return store;
   }
 
@@ -326,6 +271,11 @@ class EnginePlace {
       listingVersion,
     ];
     if (!known.some((version) => format === this.#formatNamed(version))) {
+      const [, other] = /^quorumshift-([a-z][a-z0-9+.-]*)\/\w+$/.exec(format) ?? [];
+      if (other !== undefined && other !== this.#definition.name) {
+        const actual = `${other}://${this.#directory}`;
+        throw fail('instance.misnamed', { instance: this.#uris.log, actual });
+      }
       const reason = `its format is ${format} instead of ${this.#format}`;
       throw fail('data.corrupt', { file: this.#database, offset: 0, reason });
     }
@@ -372,33 +322,5 @@ class EnginePlace {
 
   #formatNamed(version: string): string {
     return `quorumshift-${this.#definition.name}/${version}`;
-  }
-
-  async #lock(options: { kind: 'exclusive' | 'shared'; action: string }): Promise<void> {
-    const path = this.#directory;
-    const lock = await lockInstance(this.#files, { instance: this.#uris.log, path, ...options });
-    this.#held.push(() => lock.release());
-  }
-
-  async #lettingGoOnFailure<Result>(open: () => Promise<Result>): Promise<Result> {
-    try {
-      return await open();
-    } catch (error) {
-      try {
-        await this.#letGo();
-      } catch (cause) {
-        throw new AggregateError([error, cause], String(error), { cause });
-      }
-      throw error;
-    }
-  }
-
-  /** Releases everything, the lock last, and then throws the failure, if there was one. */
-  async #letGo(): Promise<void> {
-    const failures: unknown[] = [];
-    for (const release of this.#held.splice(0).toReversed()) {
-      await release().catch((error: unknown) => failures.push(error));
-    }
-    if (failures.length > 0) throw failures[0];
   }
 }

@@ -1,6 +1,7 @@
 /** The families that ship: the one place that names them all (FAM-6). */
 import { FamilyRegistry } from '../family-registry.ts';
 import { withFamilyModules } from './family-modules.ts';
+import { boltdbFamily, walFamily } from './hashicorp/family.ts';
 import { localFamily } from './local/family.ts';
 import { memoryFamily } from './memory/family.ts';
 import { rocksdbFamily } from './rocksdb/family.ts';
@@ -8,7 +9,8 @@ import { sqliteFamily } from './sqlite/family.ts';
 import { withUnloadedFamilies } from './unloaded-family.ts';
 
 export function defaultFamilies(): FamilyRegistry {
-  return new FamilyRegistry([localFamily, rocksdbFamily, sqliteFamily, memoryFamily]);
+  const databases = [rocksdbFamily, sqliteFamily];
+  return new FamilyRegistry([localFamily, ...databases, boltdbFamily, walFamily, memoryFamily]);
 }
 
 /**

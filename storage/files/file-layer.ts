@@ -109,6 +109,8 @@ export interface FileLayer {
   stat(path: string): Promise<FileStat | null>;
   /** One directory; its parent must exist; EEXIST when something is there. */
   makeDirectory(path: string): Promise<void>;
+  /** A symbolic link to `target`. Absent where there are none. */
+  readonly makeLink?: (path: string, target: string) => Promise<void>;
   removeFile(path: string): Promise<void>;
   /** Must be empty. */
   removeDirectory(path: string): Promise<void>;

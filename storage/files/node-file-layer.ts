@@ -22,6 +22,7 @@ import {
   realpath,
   rename,
   rmdir,
+  symlink,
   unlink,
   write,
 } from 'node:fs';
@@ -211,6 +212,13 @@ async function makeDirectory(path: string): Promise<void> {
   if (owner !== null) await lchownAsync(path, owner.uid, owner.gid);
 }
 
+/** With `fs.protected_symlinks`, a program may follow only the links of some owners. */
+async function makeLink(path: string, target: string): Promise<void> {
+  const { owner } = inheritedAccess(path, fileMode);
+  await promisify(symlink)(target, path);
+  if (owner !== null) await lchownAsync(path, owner.uid, owner.gid);
+}
+
 async function stat(path: string): Promise<FileStat | null> {
   try {
     const found = await lstatAsync(path, { bigint: true });
@@ -306,6 +314,7 @@ export const nodeFileLayer: FileLayer = {
   list: promisify(readdir) as (path: string) => Promise<string[]>,
   stat,
   makeDirectory,
+  makeLink,
   removeFile: promisify(unlink),
   removeDirectory: promisify(rmdir) as (path: string) => Promise<void>,
   rename: promisify(rename),

@@ -1,10 +1,14 @@
 /** Decides, while an image is read, whether a node could start on its state (FAM-10). */
-import { StateJudge } from '../state-judge.ts';
+import { externalSnapshotsKey } from '../meta-rules.ts';
+import { StateJudge, type JudgedCut } from '../state-judge.ts';
 import type { ImageSection } from './image-reader.ts';
 
 export class JudgedImage {
   readonly #sections: AsyncIterable<ImageSection>;
   readonly #requireSound: boolean;
+  #cut: JudgedCut | null = null;
+  #leftOut: readonly string[] = [];
+  /** Null until the metadata has said where the snapshots are. */
   #judge: StateJudge | null = null;
 
   constructor(sections: AsyncIterable<ImageSection>, requireSound: boolean) {
@@ -21,17 +25,19 @@ export class JudgedImage {
   async *sections(): AsyncGenerator<ImageSection> {
     for await (const section of this.#sections) {
       this.#see(section);
-      // The section that lists what was left out follows the header.
-      if (this.#requireSound && section.kind !== 'header') {
-        this.#judge?.require('import', 'the image');
-      }
+      if (this.#requireSound) this.#judge?.require('import', 'the image');
       yield section;
     }
   }
 
   #see(section: ImageSection): void {
-    if (section.kind === 'header') this.#judge = new StateJudge(section.header.cut);
-    if (section.kind === 'leftOut') this.#judge?.found(section.texts);
+    if (section.kind === 'header') this.#cut = section.header.cut;
+    if (section.kind === 'leftOut') this.#leftOut = section.texts;
+    if (section.kind === 'meta' && this.#cut !== null) {
+      const hasExternalSnapshots = section.meta.auxiliary.has(externalSnapshotsKey);
+      this.#judge = new StateJudge({ ...this.#cut, hasExternalSnapshots });
+      this.#judge.found(this.#leftOut);
+    }
     if (section.kind === 'entries') this.#judge?.entries(section.batch);
     if (section.kind === 'snapshot') this.#judge?.end(section.meta);
   }

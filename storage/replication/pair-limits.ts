@@ -10,5 +10,12 @@ export function pairLimits(a: FamilyLimits, b: FamilyLimits): FamilyLimits {
     keepsListing: a.keepsListing === true && b.keepsListing === true,
     votedFor: (bytes) => a.votedFor(bytes) ?? b.votedFor(bytes),
     path: (path) => a.path(path) ?? b.path(path),
+    ...((a.form ?? b.form) && {
+      form: {
+        entries: (batch) => void [a, b].map(({ form }) => form?.entries(batch)),
+        meta: (meta) => void [a, b].map(({ form }) => form?.meta(meta)),
+        snapshot: (meta) => void [a, b].map(({ form }) => form?.snapshot(meta)),
+      },
+    }),
   };
 }

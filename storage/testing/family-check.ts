@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import type { Family, InstanceUris } from '../contracts.ts';
 import type { FileLayer } from '../files/file-layer.ts';
+import { anyStateFamily } from './any-state-family.ts';
 import type { ConformanceEnv } from './conformance-env.ts';
 import { moveCases } from './conformance-moves.ts';
 import { conformanceCases, storeCases } from './conformance.ts';
@@ -25,7 +26,8 @@ export interface FamilyCheckOptions {
 }
 
 export function familyCheck(options: FamilyCheckOptions): CheckGroup[] {
-  const { family, partners, files, scratch } = options;
+  const { files, scratch } = options;
+  const [family, partners] = [anyStateFamily(options.family), options.partners.map(anyStateFamily)];
   const context = { files };
   let count = 0;
   const envOf = (of: Family): ConformanceEnv => ({

@@ -34,9 +34,17 @@ export function isScheme(scheme: string): boolean {
   return /^[a-z][a-z0-9+.-]{0,63}$/.test(scheme);
 }
 
+/**
+ * The URI without the options at its end. They say how a family reads a directory, and are not part
+ * of an instance's path or identity.
+ */
+export function withoutOptions(uri: string): string {
+  return uri.replace(/\?(?:snapshots|numbers|bytes)=.*$/s, '');
+}
+
 /** The paths in a URI, as typed: one, or those of braft's `merged_path=DIR&&single_path=DIR`. */
 export function pathsIn(uri: string): readonly string[] {
-  const { parameter } = parseUri(uri);
+  const parameter = withoutOptions(parseUri(uri).parameter);
   const [, merged, single] = /merged_path=(.+?)&&single_path=(.+)$/s.exec(parameter) ?? [];
   return merged === undefined || single === undefined ? [parameter] : [merged, single];
 }

@@ -6,10 +6,11 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 import type { Family } from '../../storage/contracts.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { anyStateFamily } from '../../storage/testing/any-state-family.ts';
 import { conformanceCases } from '../../storage/testing/conformance.ts';
 import { makeMemoryDirectory } from '../setup/memory-directory.ts';
 
-const families: readonly Family[] = defaultFamilies().families;
+const families: readonly Family[] = defaultFamilies().families.map(anyStateFamily);
 
 let root = '';
 let places = 0;

@@ -10,6 +10,7 @@ import type { InstanceRef } from '../../../schemas/binding-record.ts';
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { withoutOptions } from '../../uris/instance-uris.ts';
 import { resolveExisting } from './fence-obstacles.ts';
 import { parkedName } from './path-fence.ts';
 import { enclosingDirectory, innerPaths } from './in-place.ts';
@@ -44,7 +45,11 @@ export function isSame(a: InstanceRef, b: InstanceRef): boolean {
 }
 
 export function sameUris(a: InstanceUris, b: InstanceUris): boolean {
-  return isDeepStrictEqual(a, b);
+  return isDeepStrictEqual(identityOf(a), identityOf(b));
+}
+
+function identityOf({ log, meta, snapshot, ...rest }: InstanceUris): unknown {
+  return { ...rest, uris: [log, meta, snapshot].map(withoutOptions) };
 }
 
 /** Whether both name one instance, however they are written and by whichever links. */

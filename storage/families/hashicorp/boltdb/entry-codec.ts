@@ -1,0 +1,166 @@
+/**
+ * A value of raft-boltdb's bucket `logs`: a msgpack map of AppendedAt, Data, Extensions, Index, Term
+ * and Type. Older programs leave out AppendedAt and Extensions.
+ *
+ * AppendedAt is a string whose length tells its form, and one file may mix the forms. Only Go's
+ * binary form is written, because every version of the library reads it.
+ */
+import type { EntryBatch } from '../../../entry-batch.ts';
+import type { Items } from '../bbolt/page-writer.ts';
+import { copyBytes, goTimeBytes, LogFields } from '../log-payload.ts';
+import {
+  MsgpackError,
+  MsgpackReader,
+  nil,
+  pack,
+  stringHeaderBytes,
+  unsignedBytes,
+  writeStringHeader,
+  writeUnsigned,
+} from '../msgpack.ts';
+
+export const indexKeyBytes = 8;
+
+const names = ['AppendedAt', 'Data', 'Extensions', 'Index', 'Term', 'Type'] as const;
+const nameBytes = names.map((name) => Buffer.from(name));
+const packed = {
+  start: Buffer.concat([
+    Buffer.of(0x80 + names.length),
+    pack('AppendedAt'),
+    Buffer.of(0xa0 + goTimeBytes),
+  ]),
+  data: pack('Data'),
+  extensions: pack('Extensions'),
+  index: pack('Index'),
+  term: pack('Term'),
+  type: pack('Type'),
+};
+const fixedBytes = Object.values(packed).reduce((sum, part) => sum + part.length, goTimeBytes);
+
+export function indexKey(index: bigint): string {
+  const bytes = Buffer.alloc(indexKeyBytes);
+  bytes.writeBigUInt64BE(index);
+  return bytes.toString('latin1');
+}
+
+const reader = new MsgpackReader();
+
+/** Fills `fields` from the value at `at..end`. @throws MsgpackError */
+export function decodeEntry(bytes: Buffer, at: number, end: number, fields: LogFields): void {
+  reader.open(bytes, at, end);
+  fields.clearTime();
+  fields.dataBytes = fields.extensionsBytes = 0;
+  let seen = 0;
+  for (let left = reader.mapLength(), field = 0; left > 0; left -= 1, field += 1) {
+    field = nextField(field);
+    seen |= 1 << field;
+    readField(names[field], fields);
+  }
+  // Data, Index, Term and Type are as old as the library.
+  if ((seen & 0b111010) !== 0b111010) throw new MsgpackError('a field is missing');
+  if (reader.at !== end) throw new MsgpackError('bytes follow its end');
+}
+
+/** The position in {@link names} of the next key, which is usually the expected one. */
+function nextField(expected: number): number {
+  const length = reader.skipBytes();
+  const { bytes } = reader;
+  const start = reader.at - length;
+  for (let tried = 0; tried < names.length; tried += 1) {
+    const field = (expected + tried) % names.length;
+    const name = nameBytes[field] as Buffer;
+    let same = name.length === length ? 0 : -1;
+    while (same >= 0 && same < length && name[same] === bytes[start + same]) same += 1;
+    if (same === length) return field;
+  }
+  throw new MsgpackError('it has an unknown field');
+}
+
+function readField(name: (typeof names)[number] | undefined, fields: LogFields): void {
+  if (name === 'AppendedAt') {
+    const length = reader.skipBytes();
+    if (!readTime(reader.at - length, length, fields))
+      throw new MsgpackError('its time is invalid');
+  } else if (name === 'Data') {
+    fields.dataBytes = reader.skipBytes();
+    fields.dataAt = reader.at - fields.dataBytes;
+  } else if (name === 'Extensions') {
+    fields.extensionsBytes = reader.skipBytes();
+    fields.extensionsAt = reader.at - fields.extensionsBytes;
+  } else if (name === 'Index') {
+    fields.indexLow = reader.unsigned();
+    fields.indexHigh = reader.high;
+  } else if (name === 'Term') {
+    fields.termLow = reader.unsigned();
+    fields.termHigh = reader.high;
+  } else {
+    fields.type = reader.unsigned();
+    if (fields.type > 255 || reader.high > 0) throw new MsgpackError('its type is invalid');
+  }
+}
+
+/** Besides Go's binary form, the three forms of msgpack's timestamp. */
+function readTime(at: number, length: number, fields: LogFields): boolean {
+  const { bytes } = reader;
+  if (length === 0) return true;
+  if (length === 4) return fields.setTime(0, bytes.readUInt32BE(at), 0);
+  if (length !== 8 && length !== 12) return fields.readGoTime(bytes, at, length);
+  const [first, second] = [bytes.readUInt32BE(at), bytes.readUInt32BE(at + 4)];
+  if (length === 8) return fields.setTime(first & 3, second, first >>> 2);
+  return fields.setTime(second, bytes.readUInt32BE(at + 8), first);
+}
+
+/** The entries of a batch as items of the bucket. */
+export function entryItems(batch: EntryBatch): Items {
+  const fields = new LogFields();
+  const sizes = new Uint32Array(batch.count);
+  for (let i = 0; i < batch.count; i += 1) {
+    fields.readCanonical(batch, i);
+    sizes[i] = encodedBytes(fields);
+  }
+  return {
+    count: batch.count,
+    key: (i) => indexKey(batch.firstIndex + BigInt(i)),
+    keyBytes: () => indexKeyBytes,
+    valueBytes: (i) => sizes[i] as number,
+    isBucket: () => false,
+    write: (i, target, at) => {
+      fields.readCanonical(batch, i);
+      target.writeUInt32BE(fields.indexLow, target.writeUInt32BE(fields.indexHigh, at));
+      encodeEntry(fields, batch.bytes, target, at + indexKeyBytes);
+    },
+  };
+}
+
+function encodedBytes(fields: LogFields): number {
+  const { dataBytes, extensionsBytes } = fields;
+  const strings = stringHeaderBytes(dataBytes) + stringHeaderBytes(extensionsBytes);
+  const numbers =
+    unsignedBytes(fields.indexHigh, fields.indexLow) +
+    unsignedBytes(fields.termHigh, fields.termLow) +
+    unsignedBytes(0, fields.type);
+  return fixedBytes + strings + dataBytes + extensionsBytes + numbers;
+}
+
+function encodeEntry(fields: LogFields, source: Buffer, target: Buffer, start: number): void {
+  let at = put(packed.start, target, start);
+  fields.writeGoTime(target, at);
+  at = put(packed.data, target, at + goTimeBytes);
+  at = putLength(fields.dataBytes, target, at);
+  at = copyBytes(source, fields.dataAt, fields.dataBytes, target, at);
+  at = putLength(fields.extensionsBytes, target, put(packed.extensions, target, at));
+  at = copyBytes(source, fields.extensionsAt, fields.extensionsBytes, target, at);
+  at = writeUnsigned(target, put(packed.index, target, at), fields.indexHigh, fields.indexLow);
+  at = writeUnsigned(target, put(packed.term, target, at), fields.termHigh, fields.termLow);
+  writeUnsigned(target, put(packed.type, target, at), 0, fields.type);
+}
+
+/** For a few bytes, a loop is faster than a call. */
+function put(part: Buffer, target: Buffer, at: number): number {
+  for (let i = 0; i < part.length; i += 1) target[at + i] = part[i] as number;
+  return at + part.length;
+}
+
+function putLength(length: number, target: Buffer, at: number): number {
+  return length === 0 ? target.writeUInt8(nil, at) : writeStringHeader(target, at, length);
+}

@@ -1,0 +1,152 @@
+/**
+ * The state in a Raft directory: a store, `snapshots/` and side files.
+ *
+ * The libraries leave logs that the contract has no words for. They are read as a node uses them:
+ *
+ * - Of a log with gaps, the entries behind the last gap count. The snapshot must cover the gap.
+ * - A log that ends below its snapshot is empty. raft-wal would refuse the next entry otherwise.
+ * - An empty log begins after its snapshot.
+ */
+import { join } from 'node:path';
+
+import { fail } from '../../../core/errors.ts';
+import type { DurableState, RaftMeta } from '../../contracts.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import type { LogRange, RaftStore, StoreMode } from './raft-store.ts';
+import { readSideFiles, snapshotsName, writeSideFiles, type SideFiles } from './side-files.ts';
+import { FileSnapshots } from './snapshots/file-snapshots.ts';
+import { metaOf, storedMetaOf, type MetaPlace } from './stable-keys.ts';
+import { vaultIndex } from './vault-index.ts';
+
+export interface RaftPlace extends MetaPlace {
+  readonly files: FileLayer;
+}
+
+export class RaftDirectory {
+  readonly store: RaftStore;
+  readonly snapshots: FileSnapshots;
+  readonly warnings: string[];
+  readonly hazards: string[];
+  /** As of the opening. */
+  readonly state: DurableState;
+  readonly #place: RaftPlace;
+  #sideFiles: SideFiles;
+  #wantedFiles: SideFiles;
+
+  private constructor(
+    place: RaftPlace,
+    found: { sideFiles: SideFiles; store: RaftStore; snapshots: FileSnapshots },
+  ) {
+    const { store, snapshots, sideFiles } = found;
+    this.#place = place;
+    this.store = store;
+    this.snapshots = snapshots;
+    this.#sideFiles = this.#wantedFiles = sideFiles;
+    this.warnings = [...store.warnings, ...snapshots.warnings];
+    this.hazards = [...store.hazards];
+    const { keys, note } = store.stable;
+    const meta = metaOf(place, { keys, sideFiles, voteIsOpen: note?.voteIsOpen ?? false });
+    const { first, last } =
+      note === null ? this.#asNodeReads(store.range) : (store.range ?? emptyAt(note.firstIndex));
+    this.state = { firstIndex: first, lastIndex: last, meta, snapshot: snapshots.meta };
+  }
+
+  /** The caller holds the locks. Changes nothing. */
+  static async open(place: RaftPlace, mode: StoreMode): Promise<RaftDirectory> {
+    const { files, format, uri } = place;
+    const { directory, instance } = uri;
+    const snapshots = await FileSnapshots.open({
+      files,
+      directory: join(directory, snapshotsName),
+      family: format.name,
+      instance,
+    });
+    const sideFiles = await readSideFiles(files, place);
+    const covered = snapshots.meta?.lastIncludedIndex ?? 0n;
+    // A writer removes what lies before a gap, so it must know them all.
+    const gapsUpTo = uri.hasExternalSnapshots || mode === 'write' ? null : covered;
+    const store = await format.open({ files, directory, instance, mode, gapsUpTo });
+    try {
+      const opened = new RaftDirectory(place, { sideFiles, store, snapshots });
+      await opened.#judgeMissing(covered);
+      return opened;
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+  }
+
+  #asNodeReads(stored: LogRange | null): LogRange {
+    const covered = this.snapshots.meta?.lastIncludedIndex ?? 0n;
+    return stored === null || stored.last < covered ? emptyAt(covered + 1n) : stored;
+  }
+
+  /** Says which stored entries do not count, and checks that nothing needs them. */
+  async #judgeMissing(covered: bigint): Promise<void> {
+    const { files, format, uri } = this.#place;
+    const { gap, range } = this.store;
+    const file = join(uri.directory, format.lockedFile);
+    if (range !== null && range.last !== this.state.lastIndex) {
+      this.warnings.push(
+        `entries up to ${range.last} are left out, because the snapshot is at ${covered}`,
+      );
+      return;
+    }
+    const applied = uri.hasExternalSnapshots ? await vaultIndex(files, uri.directory) : null;
+    if (
+      applied !== null &&
+      range !== null &&
+      applied + 1n < range.first &&
+      covered + 1n < range.first
+    ) {
+      this.hazards.push(`vault.db is at entry ${applied}, but the log begins at ${range.first}`);
+    }
+    if (gap === null) return;
+    const lacks = `entries ${gap.first}..${gap.last} are missing`;
+    if (gap.last > covered && !uri.hasExternalSnapshots) {
+      throw fail('data.corrupt', {
+        file,
+        offset: 0,
+        reason: `${lacks}, and no snapshot covers them`,
+      });
+    }
+    const by = gap.last <= covered || applied !== null ? 'covers' : 'is trusted to cover';
+    this.warnings.push(`${lacks}, which the snapshot ${by}, so earlier entries are left out`);
+  }
+
+  /** Sets the metadata for the next {@link commit}, with a note that the log begins at `first`. */
+  setMeta(meta: RaftMeta, first: bigint): void {
+    const { keys, sideFiles, voteIsOpen } = storedMetaOf(this.#place, meta);
+    this.store.stable.setKeys(keys);
+    this.store.stable.setNote({ firstIndex: first, voteIsOpen });
+    this.#wantedFiles = sideFiles;
+  }
+
+  /** Removes the note at the next {@link commit}, if the files say the same without it. */
+  dropNeedlessNote(): void {
+    const { stable, range } = this.store;
+    if (stable.note === null || stable.note.voteIsOpen) return;
+    const [read, meant] = [this.#asNodeReads(range), range ?? emptyAt(stable.note.firstIndex)];
+    if (read.first === meant.first && read.last === meant.last) stable.setNote(null);
+  }
+
+  async commit(): Promise<void> {
+    const { files, uri } = this.#place;
+    await this.store.commit();
+    const [stored, wanted] = [this.#sideFiles, this.#wantedFiles];
+    if (stored !== wanted) await writeSideFiles(files, uri.directory, { stored, wanted });
+    this.#sideFiles = wanted;
+  }
+
+  /** Prepares for writing, and makes the files hold exactly `range`. */
+  async adopt(range: LogRange): Promise<void> {
+    await this.snapshots.recover();
+    await this.store.keep(range);
+    this.setMeta(this.state.meta, range.first);
+    await this.commit();
+  }
+}
+
+export function emptyAt(first: bigint): LogRange {
+  return { first, last: first - 1n };
+}

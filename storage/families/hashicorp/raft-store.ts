@@ -1,0 +1,81 @@
+/** What the two formats have in common: a log, and stable keys in a bbolt file. */
+import { fail } from '../../../core/errors.ts';
+import type { ReadOptions } from '../../contracts.ts';
+import type { EntryBatch } from '../../entry-batch.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import type { StableFile } from './stable-file.ts';
+
+/** Both inclusive. An empty range has `last === first - 1n`. */
+export interface LogRange {
+  readonly first: bigint;
+  readonly last: bigint;
+}
+
+/** Changes take effect in the order of the calls, and are durable after {@link commit}. */
+export interface RaftStore {
+  readonly stable: StableFile;
+  /** The durable entries behind the last gap; null if there are none. */
+  readonly range: LogRange | null;
+  /** The indexes of the last gap that the opening has found. */
+  readonly gap: LogRange | null;
+  readonly warnings: readonly string[];
+  readonly hazards: readonly string[];
+  /** @throws `log.out-of-range`, `data.corrupt` */
+  read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
+  /** Removes all entries outside `range`. If it is empty, the next entry will be its `first`. */
+  keep(range: LogRange): Promise<void>;
+  /** The caller may reuse the batch's bytes when this resolves. */
+  append(batch: EntryBatch): Promise<void>;
+  /** Also commits what has been set in {@link stable}. */
+  commit(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * `peek` reads a store that a program is writing. `import` writes many entries between two commits.
+ */
+export type StoreMode = 'peek' | 'read' | 'write' | 'import';
+
+export interface StoreOptions {
+  readonly files: FileLayer;
+  readonly directory: string;
+  /** For messages. */
+  readonly instance: string;
+  readonly mode: StoreMode;
+  /**
+   * Gaps are looked for up to this index, or everywhere if it is null. A later gap is damage, and
+   * is found when it is read.
+   */
+  readonly gapsUpTo: bigint | null;
+}
+
+export interface StoreFormat {
+  /** Name and URI scheme of the family. */
+  readonly name: string;
+  /** The bbolt file, relative to the directory. A program locks it. */
+  readonly lockedFile: string;
+  /** Whether the library stores numbers among the stable keys little-endian. */
+  readonly isLittleEndian: boolean;
+  readonly maxPayloadBytes: number;
+  /** About how many more bytes an entry takes on disk than in canonical form. */
+  readonly entryOverhead: number;
+  /** The name in the directory that belongs to this format, and the one of the other format. */
+  readonly ownName: string;
+  readonly rivalName: string;
+  /** An empty store. Only the names in `directory` itself are not yet durable. */
+  create(files: FileLayer, directory: string): Promise<void>;
+  /** Explains why a directory without {@link lockedFile} is damaged; null if it is just empty. */
+  lostIndex?(files: FileLayer, directory: string): Promise<string | null>;
+  open(options: StoreOptions): Promise<RaftStore>;
+}
+
+export function isWriting(mode: StoreMode): boolean {
+  return mode === 'write' || mode === 'import';
+}
+
+/** @throws `log.out-of-range` for an entry that has been removed since its read began */
+export function requireStored(instance: string, range: LogRange | null, index: bigint): LogRange {
+  if (range !== null && index >= range.first && index <= range.last) return range;
+  const { first, last } = range ?? { first: 1n, last: 0n };
+  throw fail('log.out-of-range', { instance, index, first, last });
+}

@@ -1,0 +1,44 @@
+/**
+ * Vault's snapshot is its database, `vault.db`, beside the Raft directory. It records the last entry
+ * that it has applied, which shows whether the entries that the log lacks are covered.
+ */
+import { dirname, join } from 'node:path';
+
+import { hasCode } from '../../../core/errors.ts';
+import type { FileLayer } from '../../files/file-layer.ts';
+import { BoltFile } from './bbolt/bolt-file.ts';
+
+/** Null if there is no such file, or it does not say. Takes no lock. */
+export async function vaultIndex(files: FileLayer, directory: string): Promise<bigint | null> {
+  const path = join(dirname(directory), 'vault.db');
+  if ((await files.stat(path))?.kind !== 'file') return null;
+  const handle = await files.open(path, 'read');
+  try {
+    const file = await BoltFile.of(handle, path);
+    const bucket = (await file.buckets()).get('config');
+    const items = bucket === undefined ? [] : await file.items(bucket);
+    const found = items.find(({ key }) => key === 'latest_indexes');
+    return found === undefined ? null : indexIn(found.value);
+  } catch (error) {
+    // A running Vault reuses the pages meanwhile.
+    if (hasCode(error, 'data.corrupt')) return null;
+    throw error;
+  } finally {
+    await handle.close();
+  }
+}
+
+/** The protobuf message `IndexValue { uint64 term = 1; uint64 index = 2; }`. */
+function indexIn(message: Buffer): bigint | null {
+  const numbers: bigint[] = [];
+  let [value, shift] = [0n, 0n];
+  for (const byte of message.subarray(0, 22)) {
+    value |= BigInt(byte & 0x7f) << shift;
+    shift += 7n;
+    if (byte >= 0x80) continue;
+    numbers.push(value);
+    [value, shift] = [0n, 0n];
+  }
+  const [termTag, , indexTag, index = null] = numbers;
+  return termTag === 0x08n && indexTag === 0x10n ? index : null;
+}
