@@ -114,6 +114,6 @@ export const contractVersion = 1;
 
 /**
  * The version in the record and the steps of a migration in place. Agents of earlier releases would
- * confuse its source and target, and refuse this version. Their storage hosts still read the record.
+ * confuse its source and target, and refuse this version. Their storage hosts read the record.
  */
 export const inPlaceContractVersion = 2;

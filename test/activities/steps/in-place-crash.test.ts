@@ -104,7 +104,8 @@ async function endOf(files: CrashFileLayer) {
   const { primary, lastEnded } = (await recordStoreOf(files).read()) ?? {};
   if (primary === undefined) throw new Error('there is no record');
   const instance = await families.open(primary.uris, 'read-only', { files });
-  const state = await dumpState(instance).finally(() => instance.close());
+  const state = await dumpState(instance);
+  await instance.close();
   const paths = innerPaths(families, primary.uris);
   return { paths, result: lastEnded?.result, state, names: await namesOf(files) };
 }

@@ -26,7 +26,9 @@ const families = defaultFamilies();
 
 async function stateAt(uris: InstanceUris) {
   const instance = await families.open(uris, 'read-only', { files });
-  return dumpState(instance).finally(() => instance.close());
+  const state = await dumpState(instance);
+  await instance.close();
+  return state;
 }
 
 /** A replica of the family `from` in the directory `data/a`. */
@@ -103,7 +105,8 @@ describe.each(pairs)('a migration in place from %s to %s [CUT-15]', (from, to) =
     const { at, inputOf, driver, left, record } = await machineWith(from);
     const duringSoak = async () => {
       const instance = await families.open(at(to), 'read-write', { files });
-      await applyToInstance(instance, laterWrite).finally(() => instance.close());
+      await applyToInstance(instance, laterWrite);
+      await instance.close();
     };
     await driver({ input: inputOf('m1', [from, to]), rollbackAt: 'soak', duringSoak }).drive();
     expect(await stateAt(at(from))).toMatchObject({ lastIndex: 12n });
