@@ -1,4 +1,4 @@
-import { chmod, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, lstat, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -21,6 +21,7 @@ import {
 } from './machine-driver.ts';
 import { recordStoreOf } from './machine-invariants.ts';
 import { firstWrites, laterWrite } from './two-disks.ts';
+import { EntryType } from '../../../storage/entry-batch.ts';
 
 const families = defaultFamilies();
 
@@ -32,14 +33,14 @@ async function stateAt(uris: InstanceUris) {
 }
 
 /** A replica of the family `from` in the directory `data/a`. */
-async function machineWith(from: string) {
+async function machineWith(from: string, writes = firstWrites) {
   const root = await mkdtemp(join(tmpdir(), 'quorumshift-in-place-'));
   onTestFinished(() => rm(root, { recursive: true }));
   const directory = join(root, 'data', 'a');
   await mkdir(directory, { recursive: true });
   const at = (scheme: string) => families.expand(`${scheme}://${directory}`);
   const instance = await families.open(at(from), 'create', { files });
-  for (const mutation of firstWrites) await applyToInstance(instance, mutation);
+  for (const mutation of writes) await applyToInstance(instance, mutation);
   await instance.close();
   const context = machineContext(files, { root, families });
   const inputOf = (id: string, [source, target]: Pair, deleteSource = false): MigrationInput => {
@@ -155,4 +156,34 @@ it('the record of a compaction has no new field, and a version that earlier agen
   // As `recover` and `resume --from-record` do.
   if (input !== undefined) await driver({ input }).drive('claim-2');
   expect((await record())?.lastEnded?.result).toBe('finalized');
+});
+
+it('a rollback from wal copies the later writes back to a raft.db, past the guard [CUT-15]', async () => {
+  const command = (index: bigint) => {
+    // As docs/integrate/go-integration.md has it: version 1, a command, one byte of Data.
+    const payload = Buffer.concat([Buffer.of(1, 0, 4), Buffer.alloc(17), Buffer.of(7)]);
+    const list = [{ index, term: 1n, type: EntryType.DATA, payload }];
+    return { entries: { after: index - 1n, list }, meta: { term: 1n } };
+  };
+  const { at, inputOf, driver, refusals, directory } = await machineWith('boltdb', [command(1n)]);
+  const duringSoak = async () => {
+    expect((await lstat(join(directory, 'raft.db'))).isSymbolicLink()).toBe(true);
+    const instance = await families.open(at('wal'), 'read-write', { files });
+    await applyToInstance(instance, command(2n));
+    await instance.close();
+  };
+  await driver({ input: inputOf('m1', ['boltdb', 'wal']), rollbackAt: 'soak', duringSoak }).drive();
+  const state = await stateAt(at('boltdb'));
+  expect(state).toMatchObject({ lastIndex: 2n });
+  const later: Pair[] = [
+    ['boltdb', 'boltdb'],
+    ['boltdb', 'wal'],
+    ['wal', 'boltdb'],
+  ];
+  for (const [i, pair] of later.entries()) {
+    const input = inputOf(`m${i + 2}`, pair, true);
+    expect(await refusals(input)).toEqual([]);
+    await driver({ input }).drive();
+    expect(await stateAt(input.target)).toEqual(state);
+  }
 });
