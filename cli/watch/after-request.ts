@@ -17,7 +17,7 @@ export const goals = {
 
 export type Goal = (typeof goals)[keyof typeof goals];
 
-/** A rollout carries a request out once its audit line is durable, and its members have reported. */
+/** A rollout carries a request out only once its line in the audit log is durable. */
 const takenUpWithinMs = 10_000;
 const lookEveryMs = 250;
 

@@ -44,7 +44,6 @@ export const gateAndAll: readonly string[] = [
   // The wiring to Temporal.
   'e2e/cluster/cluster.test.ts',
   'e2e/failures/recover.test.ts',
-  'e2e/fleet/changed-members.test.ts',
   'e2e/fleet/cloned-machine.test.ts',
   'e2e/replica/happy-path.test.ts',
   'e2e/replica/live.test.ts',
@@ -100,6 +99,7 @@ export const onlyAll: readonly string[] = [
   'e2e/failures/machine-down.test.ts',
   'e2e/failures/process-start.test.ts',
   'e2e/fleet/audit-trail.test.ts',
+  'e2e/fleet/changed-members.test.ts',
   'e2e/fleet/commands-through-api.test.ts',
   'e2e/fleet/fleet-simulation.test.ts',
   'e2e/fleet/fleet.test.ts',
@@ -117,6 +117,7 @@ export const onlyAll: readonly string[] = [
   'e2e/replica/group-lease.test.ts',
   'e2e/replica/hooks.test.ts',
   'e2e/replica/late-requests.test.ts',
+  'e2e/replica/long-failure.test.ts',
   'e2e/replica/operator.test.ts',
   'e2e/replica/refused-fence.test.ts',
   'e2e/replica/replacement.test.ts',

@@ -191,6 +191,12 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const tree = await as('view', 'fleet', 'status', 'f');
       expect(tree.text).toMatch(/1 cluster: 1 in progress/);
       expect(tree.text).toMatch(/n1 on m\d: /);
+      const members = ['waiting-rollout', 'pending', 'pending'].map((state) => ({
+        headline: { state },
+      }));
+      expect(await json('view', 'fleet', 'status', 'f')).toMatchObject({
+        summary: { from: 'rocksdb', waves: [{ clusters: [{ cluster: 'b', members }] }] },
+      });
       expect(await json('operate', 'fleet', 'stop', 'f', '--reason', 'page')).toMatchObject({
         t: 'accepted',
       });

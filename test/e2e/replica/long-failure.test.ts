@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 
-import { NativeConnection, Worker } from '@temporalio/worker';
+import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { quickStatus } from '../../../client/temporal/quick-status/quick-status.ts';
@@ -23,6 +23,7 @@ test.skipIf(missing('temporal'))(
       preflight: () =>
         Promise.reject(new Error('the disk', { cause: new Error('x'.repeat(5_000)) })),
     };
+    Runtime.install({ logger: new DefaultLogger('ERROR') });
     const connection = await NativeConnection.connect({ address: server.address });
     const [control, work] = await Promise.all(
       [hostControlTaskQueue(host), hostTaskQueue(host)].map((taskQueue) =>
