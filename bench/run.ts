@@ -5,6 +5,7 @@
  *     npm run bench -- --only "import into" --kinds text
  *     npm run bench -- --bytes 64MiB --pairs 1 --only export --print
  *     npm run bench -- --only fleet --pairs 3
+ *     npm run bench -- --only hashicorp
  *     npm run bench -- --only memory
  *
  * A run of some cases replaces theirs in docs/internals/benchmarks.md and keeps the others.
@@ -24,6 +25,7 @@ import { writeBraftDirectory } from './braft-directory.ts';
 import { parseByteSize } from './byte-size.ts';
 import { benchmarkCases, quorumshift, type BenchmarkCase, type Workplace } from './cases.ts';
 import { measureFleet, type FleetResult } from './fleet.ts';
+import { measureHashicorp } from './hashicorp.ts';
 import { bash, machineText, measure, type Measurement } from './measure.ts';
 import { measureMemory, type MemoryResult } from './memory.ts';
 import type { PayloadKind } from './payload-source.ts';
@@ -46,6 +48,7 @@ const { values } = parseArgs({
   },
 });
 
+const docs = fileURLToPath(new URL('../../docs/internals/', import.meta.url));
 const pairs = Number(values.pairs);
 const seed = Number(values.seed);
 const entryBytes = parseByteSize(values['entry-bytes']);
@@ -71,6 +74,11 @@ try {
   for (const kind of wanted.includes('memory') ? kindsOf(values.kinds) : []) {
     memory.push(...(await measureMemory({ ...workload, kind, work })));
   }
+  if (isWanted('hashicorp') && hasGo) {
+    const page = await measureHashicorp({ work, pairs });
+    if (values.print) console.log(page);
+    else writeFileSync(join(docs, 'benchmarks-hashicorp.md'), page);
+  }
   const fleet = isWanted('fleet') ? await runFleet() : null;
   if (!values.print) save([], fleet);
   else console.log(benchmarkDocument(reported(results), { ...measured, fleet }));
@@ -80,7 +88,6 @@ try {
 
 /** After each case: a run that is stopped leaves those that it has measured. */
 function save(results: readonly CaseResult[], fleet: FleetResult | null): void {
-  const docs = fileURLToPath(new URL('../../docs/internals/', import.meta.url));
   const stored = join(docs, 'benchmarks.json');
   const merged = mergedResults(stored, { ...measured, results, fleet });
   writeResults(stored, merged);

@@ -38,7 +38,7 @@ const remedies: Readonly<Record<string, string>> = {
   root: 'create or mount it, or correct "roots" in the agent’s configuration',
   'families loaded':
     'check the spelling of the scheme, or add the family’s module to "familyModules" in the configuration of the agent and the storage host, and restart them',
-  'places durable': 'use a durable family: local, rocksdb or sqlite',
+  'places durable': 'use a family that is stored on disk',
   'target empty':
     'choose an empty path; "import --discard" and "discard" remove what an import or a rolled-back migration left there',
   'owner kept': 'run the agent as that user, or as root',

@@ -32,8 +32,9 @@ import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes } from './hook-checks.ts';
 import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkReplacement } from './replacement-checks.ts';
+import { checkLockedState } from './running-checks.ts';
 import { checkSnapshotTree } from './snapshot-checks.ts';
-import { checkState } from './state-checks.ts';
+import { checkState, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 import { checkInPlace, compactedBytes, reportCompaction } from './in-place-checks.ts';
@@ -197,7 +198,7 @@ async function checkSource(
     const isSound = await check(
       'state consistent',
       `a state that a node can start on and that ${target.name} can store`,
-      () => checkState(instance, [families.familyOf(input.source), target]),
+      () => checkState(instance, limitedAt(families, [input.source, input.target])),
     );
     // A state that a node would refuse may not be readable.
     const bytes = isSound
@@ -217,6 +218,7 @@ async function checkRunning(
   check: Check,
 ): Promise<{ entries: string; bytes: number }> {
   const { files, families } = context;
+  await checkLockedState(context, input, check);
   const bytes =
     (await compactedBytes(context, input)) ??
     (await fileBytes(files, ownPaths(families, input.source)));

@@ -2,13 +2,22 @@
  * Checks in one pass over the log whether a node could start on a state, and whether it fits the
  * limits of the families.
  */
-import type { Family, Instance, SnapshotFile } from '../../storage/contracts.ts';
+import type { Family, Instance, InstanceUris, SnapshotFile } from '../../storage/contracts.ts';
 import type { EntryBatch } from '../../storage/entry-batch.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { checkLimits } from '../../storage/mutation-plan.ts';
 import { requireKept, requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 
 type Limited = Pick<Family, 'name' | 'limits'>;
+
+/** The families of the instances, with the limits that hold for them. */
+export function limitedAt(families: FamilyRegistry, all: readonly InstanceUris[]): Limited[] {
+  return all.map((uris) => ({
+    name: families.familyOf(uris).name,
+    limits: families.limitsOf(uris),
+  }));
+}
 
 /**
  * Returns what the pass found. Rejects with the first state that a node would refuse or silently
@@ -69,13 +78,16 @@ export function requireFilesFit({ name, limits }: Limited, files: readonly Snaps
 }
 
 async function checkNames(instance: Instance, families: readonly Limited[]): Promise<void> {
-  const { votedFor } = instance.state().meta;
+  const { meta } = instance.state();
+  const { votedFor } = meta;
   const snapshot = await instance.snapshots.latest();
   try {
     requireSupported(snapshot);
     for (const { name, limits } of families) {
       const vote = votedFor && limits.votedFor(votedFor);
       if (vote !== null) throw new Error(`${name} cannot hold the vote: ${vote}`);
+      limits.form?.meta(meta);
+      if (snapshot !== null) limits.form?.snapshot(snapshot.meta);
       requireFilesFit({ name, limits }, snapshot?.files ?? []);
     }
   } finally {

@@ -18,6 +18,11 @@ export const gateAndAll: readonly string[] = [
   'soak/live-soak.test.ts',
   'storage/engines/power-loss.test.ts',
   'storage/families/damage/damaged-files.test.ts',
+  'storage/families/hashicorp/crash.test.ts',
+  'storage/families/hashicorp/damage.test.ts',
+  'storage/families/hashicorp/differential.test.ts',
+  'storage/families/hashicorp/fixtures.test.ts',
+  'storage/families/hashicorp/live.test.ts',
   'storage/families/local/crash.test.ts',
   'storage/replication/crash.test.ts',
   // Data safety: the storage contract, and the steps that copy, hand over or delete.

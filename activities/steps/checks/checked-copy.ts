@@ -6,7 +6,7 @@ import { fail, messageOf, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { Instance } from '../../../storage/contracts.ts';
 import type { EntryBatch } from '../../../storage/entry-batch.ts';
-import { beginCheck, checkState } from '../../preflight/state-checks.ts';
+import { beginCheck, checkState, limitedAt } from '../../preflight/state-checks.ts';
 import type { Step } from '../../step-runner/step.ts';
 
 /** Each throws `preflight.failed` or `limit.exceeded`: an operator decides, and may roll back. */
@@ -20,7 +20,7 @@ export interface CopyCheck {
 /** Checks everything but the entries at once. */
 export async function checkOf({ context, guard }: Step, source: Instance): Promise<CopyCheck> {
   const { input, target } = guard.migration;
-  const families = [source.uris, target.uris].map((uris) => context.families.familyOf(uris));
+  const families = limitedAt(context.families, [source.uris, target.uris]);
   const refuse = (cause: unknown): never => {
     if (cause instanceof QuorumshiftError) throw cause;
     const summary = messageOf(cause);

@@ -75,6 +75,8 @@ export async function readAll(step: Step, copy: TaggedCopy): Promise<Reading<Dig
 export function asDamage(thrown: unknown): Damaged {
   const error = systemFailure(thrown) ?? thrown;
   if (error instanceof InvariantError || hasCode(error, 'io.too-many-open-files')) throw thrown;
+  // The copy is intact, and reads again as soon as the file is moved.
+  if (hasCode(error, 'instance.stray-file')) throw thrown;
   return { damage: messageOf(error), isInUse: hasCode(error, 'instance.locked') };
 }
 

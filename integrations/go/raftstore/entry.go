@@ -20,6 +20,9 @@ import (
 //	 8  i64  AppendedAt: seconds since 1970 UTC
 //	16  u32  AppendedAt: nanoseconds
 //	20       Extensions, then Data
+//
+// Empty bytes are written as nil, because raft-wal cannot tell them apart. Earlier clients set their
+// flags, and such entries are still read as they were written.
 const (
 	canonicalHeaderBytes = 24
 	canonicalData        = 2
@@ -52,10 +55,10 @@ func appendPayload(to []byte, log *raft.Log) []byte {
 		seconds = uint64(log.AppendedAt.Unix())
 		nanoseconds = uint32(log.AppendedAt.Nanosecond())
 	}
-	if log.Extensions != nil {
+	if len(log.Extensions) > 0 {
 		flags |= flagExtensions
 	}
-	if log.Data != nil {
+	if len(log.Data) > 0 {
 		flags |= flagData
 	}
 	to = append(to, payloadVersion, byte(log.Type), flags, 0)

@@ -108,5 +108,5 @@ func requireEntry(t *testing.T, store raft.LogStore, want *raft.Log) {
 	}
 }
 
-// sameBytes tells nil from empty.
-func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && string(a) == string(b) }
+// sameBytes requires empty bytes to be read as nil.
+func sameBytes(got, want []byte) bool { return (got == nil) == (len(want) == 0) && string(got) == string(want) }

@@ -85,6 +85,7 @@ export class RaftDirectory {
   async #judgeMissing(covered: bigint): Promise<void> {
     const { files, format, uri } = this.#place;
     const { gap, range } = this.store;
+    const isNoted = this.store.stable.note !== null;
     const file = join(uri.directory, format.lockedFile);
     if (range !== null && range.last !== this.state.lastIndex) {
       this.warnings.push(
@@ -100,6 +101,10 @@ export class RaftDirectory {
       covered + 1n < range.first
     ) {
       this.hazards.push(`vault.db is at entry ${applied}, but the log begins at ${range.first}`);
+    }
+    if (this.state.firstIndex > 1n && covered === 0n && !uri.hasExternalSnapshots && !isNoted) {
+      const option = 'if the program keeps it elsewhere, add "?snapshots=external" to the URIs';
+      this.hazards.push(`there is no snapshot (${option})`);
     }
     if (gap === null) return;
     const lacks = `entries ${gap.first}..${gap.last} are missing`;

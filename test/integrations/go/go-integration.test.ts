@@ -12,6 +12,7 @@ describe.skipIf(missing('go'))('the Go modules', () => {
     'examples/hashicorp-raft',
     'test/integrations/go/kv-history',
     'bench/load',
+    'test/storage/families/hashicorp/oracle',
   ])(
     '%s: go vet finds nothing',
     async (module) => {

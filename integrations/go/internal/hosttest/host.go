@@ -19,7 +19,7 @@ import (
 )
 
 // Families that a replica's state may be kept in.
-var Families = []string{"local", "rocksdb", "sqlite"}
+var Families = []string{"local", "rocksdb", "sqlite", "boltdb", "wal"}
 
 // Cluster is the one that every host here serves.
 const Cluster = "kv"

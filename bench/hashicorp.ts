@@ -1,0 +1,87 @@
+/**
+ * Compares `quorumshift copy`, which validates, with raft-wal's `migrate`, which does not. Both copy
+ * the same log, which raft-boltdb has written, to raft-wal and back. Needs Go.
+ */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+import { quorumshift } from './cases.ts';
+import { bash, machineText, measure, median, type Measurement } from './measure.ts';
+
+const logs = [
+  { name: '200 MB', entries: 200_000, entryBytes: 1000 },
+  { name: '1 GiB', entries: 2 ** 20, entryBytes: 1024 },
+];
+
+const directions = [
+  ['boltdb', 'wal'],
+  ['wal', 'boltdb'],
+] as const;
+
+type Pair = Readonly<Record<'ours' | 'theirs', Measurement>>;
+
+/** Returns the page of the manual. */
+export async function measureHashicorp(options: { work: string; pairs: number }): Promise<string> {
+  const { work, pairs } = options;
+  const [oracle, output] = [join(work, 'oracle'), join(work, 'output')];
+  const module = fileURLToPath(
+    new URL('../../test/storage/families/hashicorp/oracle', import.meta.url),
+  );
+  await bash(`cd "${module}" && go build -buildvcs=false -o "${oracle}" .`);
+  const run = async (script: string) => {
+    rmSync(output, { recursive: true, force: true });
+    await bash('sync');
+    return measure({ script, scratch: work });
+  };
+  const rows: string[] = [];
+  for (const { name, entries, entryBytes } of logs) {
+    const at = { boltdb: join(work, 'boltdb'), wal: join(work, 'wal') };
+    await bash(`"${oracle}" fill boltdb "${at.boltdb}" ${entries} ${entryBytes}`);
+    await bash(`"${oracle}" migrate boltdb "${at.boltdb}" "${at.wal}"`);
+    for (const [from, to] of directions) {
+      const ours = quorumshift(
+        `copy "${from}://${at[from]}" "${to}://${output}" --state-dir "${work}/state"`,
+      );
+      const theirs = `"${oracle}" migrate ${from} "${at[from]}" "${output}"`;
+      const done: Pair[] = [];
+      for (let round = 0; round < pairs; round += 1) {
+        if (round % 2 === 0) done.push({ ours: await run(ours), theirs: await run(theirs) });
+        else done.push({ theirs: await run(theirs), ours: await run(ours) });
+      }
+      rows.push(rowOf(`${name} | \`${from}\` to \`${to}\``, done));
+      console.log(rows.at(-1));
+    }
+    for (const path of [at.boltdb, at.wal, output]) rmSync(path, { recursive: true });
+  }
+  return pageOf(rows, pairs);
+}
+
+function rowOf(task: string, pairs: readonly Pair[]): string {
+  const of = (figure: (pair: Pair) => number) => median(pairs.map(figure)).toFixed(2);
+  const cells = [
+    of(({ ours, theirs }) => ours.wallSeconds / theirs.wallSeconds),
+    of(({ ours, theirs }) => ours.cpuSeconds / theirs.cpuSeconds),
+    Math.max(...pairs.map(({ ours }) => ours.probe?.peakMegabytes ?? 0)).toFixed(0),
+    `${of(({ ours }) => ours.wallSeconds)} / ${of(({ theirs }) => theirs.wallSeconds)}`,
+    `${of(({ ours }) => ours.cpuSeconds)} / ${of(({ theirs }) => theirs.cpuSeconds)}`,
+  ];
+  return `| ${task} | ${cells.join(' | ')} |`;
+}
+
+function pageOf(rows: readonly string[], pairs: number): string {
+  return `# Benchmarks of BoltDB and WAL
+
+\`npm run bench -- --only hashicorp\` generates this page. Do not edit it by hand.
+
+\`quorumshift copy\` copies a log, reads both sides back and compares them. The reference is raft-wal's own \`migrate\` package, with Nomad's batch size, which only copies. raft-boltdb has written the source, with random entries of about 1 KiB. The figures are medians of ${pairs} pairs, in alternating order and with a warm page cache, on ${machineText()}.
+
+The goals are ratios of at most 0.60, and less than 150 MB of memory.
+
+| log | direction | time ratio | CPU ratio | peak MB | seconds, ours / reference | CPU seconds, ours / reference |
+| --- | --- | ---: | ---: | ---: | ---: | ---: |
+${rows.join('\n')}
+
+A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into the kernel's copying of pages and into converting each entry in JavaScript. raft-boltdb leaves its pages half empty, so its file is twice as large as its log.
+`;
+}
