@@ -8,7 +8,7 @@ export const probeSeconds = 600;
 
 export function hookScript(setup: ClusterSetup, machine: Machine): string {
   return `#!/bin/sh
-# Quorumshift's hooks for the server ${machine.member} (${setup.release}): stop, repoint, start and probe.
+# Quorumshift's hooks for the server ${machine.member} (${setup.release}).
 set -eu
 
 unit=${quoted(machine.unit)}

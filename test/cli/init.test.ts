@@ -1,4 +1,4 @@
-/** `init` for versions and mistakes that test/e2e/hashicorp, with the real programs, cannot show. */
+/** `init` for versions and mistakes that the real programs of test/e2e/hashicorp cannot show. */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
