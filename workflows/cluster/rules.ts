@@ -31,5 +31,8 @@ export function withRules<Check extends GroupHealth>(check: Check): Check {
 function withoutProgram(seen: SeenMember): SeenMember {
   if (seen.raft === null) return seen;
   const { program: _program, members, ...raft } = seen.raft;
-  return { ...seen, raft: { ...raft, members: members.map(({ healthy: _, ...peer }) => peer) } };
+  return {
+    ...seen,
+    raft: { ...raft, members: members.map(({ healthy: _healthy, ...peer }) => peer) },
+  };
 }
