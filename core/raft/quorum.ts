@@ -220,7 +220,11 @@ function quorumWithout({ group, leader, candidate }: Risk): string | null {
   // A group of one or two never tolerates a loss, so it is enough that no member stops.
   const counted = candidate.staysUp && voters.size <= 2 ? healthy : rest;
   if (counted.length >= majority) return null;
-  return `without ${candidate.member} there are ${rest.length} healthy voters of ${voters.size}, and ${majority} are needed`;
+  const reason = `without ${candidate.member} there are ${rest.length} healthy voters of ${voters.size}, and ${majority} are needed`;
+  const unpromoted = group.members
+    .filter(({ raft, raftId }) => hasTrait(raft, 'removesStopped') && !voters.has(raftId))
+    .map(({ member }) => `; autopilot has not made ${member} a voter`);
+  return reason + unpromoted.join('');
 }
 
 /** Why only witnesses would have the newest entries; null when a data member has them too. */

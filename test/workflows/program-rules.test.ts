@@ -118,6 +118,15 @@ const rows: readonly Row[] = [
     },
     { do: 'end-soak' },
   ],
+  [
+    'a server that autopilot has added again must vote before the next one stops',
+    {},
+    (one) => {
+      const members = [...peers('n1', 'n2'), { raftId: 'n3', voter: false }];
+      runs(one, 'consul', { n1: { members }, n2: { members }, n3: { members, role: 'learner' } });
+    },
+    waits('health', 'autopilot has not made n3 a voter'),
+  ],
 ];
 
 test.each(rows)('%s [ROLL-3]', (_situation, policy, more, expected) => {
