@@ -13,6 +13,8 @@ import { printError, type OutputFormat } from './text/output.ts';
 
 const firstSteps = `${purpose}
 
+To see a rollout without any setup: quorumshift demo
+
 To migrate node n1 of cluster kv on machine m1:
 
   1. Start a Temporal server and this machine's agent, and leave them running:

@@ -21,6 +21,12 @@ export const controlPlaneErrors = {
     remedy:
       'Start it ("quorumshift dev"), or set TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE. "quorumshift status --local <replica>" works without Temporal.',
   },
+  'demo.failed': {
+    ...refused,
+    message: 'The demo cannot continue: {reason}',
+    remedy:
+      'Check that the temporary directory (TMPDIR) has a short path and 1 GB of free space, and that the machine has 2 GB of free memory. Then start the demo again.',
+  },
   'dev.running': {
     ...busy,
     message: 'Cannot start dev on {stateDir}: it is already running there as {holder}',

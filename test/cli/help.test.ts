@@ -13,6 +13,7 @@ const commands = [
     'rollback',
     'finalize',
     'abandon',
+    'demo',
     'dev',
     'discard',
     'journal',

@@ -12,9 +12,9 @@ const notCommands = ['text', 'json', 'yaml'];
 
 /**
  * The gate itself runs these (.ci/run), and a test must not: they would replace `node_modules` and
- * `dist` under the other tests.
+ * `dist` under the other tests. test/e2e/demo.test.ts runs the command behind `npm run demo`.
  */
-const runByTheGate = ['npm ci && npm run build', 'npm run quickstart', 'npm test'];
+const runByTheGate = ['npm ci && npm run build', 'npm run demo', 'npm run quickstart', 'npm test'];
 
 const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
 const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;

@@ -95,6 +95,7 @@ export const onlyAll: readonly string[] = [
   'control/windows.test.ts',
   'docs/hashicorp-tutorials.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
+  'e2e/demo.test.ts',
   'e2e/dev-status.test.ts',
   'e2e/dev.test.ts',
   'e2e/failures/interrupted-copy.test.ts',

@@ -1,0 +1,60 @@
+import { readdir, stat, truncate } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { describe, expect, test } from 'vitest';
+
+import { missing } from '../setup/toolchain.ts';
+import { pidsNaming } from './support/dev-process.ts';
+import { eventually } from './support/eventually.ts';
+import { spawnDemo, startDemo } from './support/running-demo.ts';
+
+describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
+  const leftIn = async (parent: string) => [
+    ...(await readdir(parent)),
+    ...(await pidsNaming(parent)),
+  ];
+
+  test('waits for approval, survives its faults, and after Ctrl-C has lost and left nothing', async () => {
+    // The visitor's own server is not used.
+    const demo = await startDemo({ TEMPORAL_ADDRESS: 'unused.invalid:7233' });
+    await demo.said(/not a Raft implementation.*docs\/tutorials\/fleet\.md/s);
+    await demo.until('a member has moved', ({ waves }) =>
+      Boolean(waves[0]?.clusters[0]?.moved?.members),
+    );
+    for (const line of ['agent m9', 'agent', 'host', 'control']) demo.type(line);
+    await demo.said(/There is no machine m9/);
+    await demo.said(/(Restarted the .*){3}/s);
+    await demo.said(/Next wave needs approval/);
+    await demo.approve();
+    await demo.until('the second wave moves', ({ waves }) =>
+      Boolean(waves[1]?.clusters[0]?.moved?.members),
+    );
+    demo.child.kill('SIGINT');
+    expect(await demo.ended, demo.output()).toBe(0);
+    expect(demo.output()).toMatch(/Read back all [\d,]+ acknowledged writes of 18 replicas/);
+    expect(await leftIn(demo.parent)).toEqual([]);
+  });
+
+  test('reports writes that are gone from the disk', async () => {
+    const demo = await startDemo();
+    demo.type('host m2');
+    await demo.said(/Killed the storage host of m2/);
+    const [root = ''] = await readdir(demo.parent);
+    const log = join(demo.parent, root, 'm2', 'data', 'sandbox', 'local', 'log');
+    const segment = (await readdir(log)).find((name) => name.startsWith('log_inprogress')) ?? '';
+    expect((await stat(join(log, segment))).size).toBeGreaterThan(1024 * 1024);
+    await truncate(join(log, segment), 1024 * 1024);
+    demo.type('quit');
+    expect(await demo.ended).toBe(1);
+    expect(demo.output().match(/\S+: read back only/g)).toEqual(['sandbox/n2: read back only']);
+  });
+
+  test('leaves nothing after Ctrl-C during its start', async () => {
+    const demo = await spawnDemo();
+    const hasBegun = async () => (await pidsNaming(demo.parent)).length > 2;
+    await eventually('some processes', async () => demo.child.exitCode !== null || hasBegun());
+    demo.child.kill('SIGINT');
+    expect(await demo.ended, demo.output()).toBe(130);
+    expect(await leftIn(demo.parent)).toEqual([]);
+  });
+});
