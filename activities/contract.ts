@@ -51,6 +51,8 @@ export interface PreflightAnswer {
   readonly bytes: number;
   /** How the replica would be migrated. */
   readonly mode: MigrationMode;
+  /** As in the agent's configuration. Absent from earlier releases. */
+  readonly plannedStopSeconds?: number;
 }
 
 export interface OwnActivityRequest {
@@ -353,7 +355,7 @@ export interface AuditEntry {
 }
 
 export interface Notice {
-  readonly kind: 'waiting' | 'failed' | 'ended';
+  readonly kind: 'waiting' | 'failed' | 'overdue' | 'ended';
   readonly subject: string;
   readonly text: string;
 }

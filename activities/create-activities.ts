@@ -76,7 +76,11 @@ export function createHostActivities(context: AgentContext): HostActivities {
       logged(
         context.log,
         { ...request.input, what: 'preflight', attempt },
-        () => preflight(context, request),
+        async () => {
+          const { plannedStopSeconds } = context.config;
+          const answer = await preflight(context, request);
+          return plannedStopSeconds === undefined ? answer : { ...answer, plannedStopSeconds };
+        },
         ({ findings }) => {
           const failed = findings.filter(({ ok }) => !ok).map(({ check }) => check);
           return failed.length === 0

@@ -1,4 +1,6 @@
 /** The API's own metrics, in Prometheus' text format. */
+import { setTimeout as delay } from 'node:timers/promises';
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import {
   collectDefaultMetrics,
@@ -11,6 +13,8 @@ import {
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
 
 const msPerSecond = 1000;
+/** Prometheus gives up a scrape after 10 s by default. */
+const readMs = 7_000;
 /** In seconds, from a memory read to a request that no control worker picks up. */
 const requestBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 15];
 
@@ -51,14 +55,7 @@ export class ApiMetrics {
    */
   showRuns(read: () => Promise<Overview>): void {
     const registers = [this.#registry];
-    // The registry collects all gauges at once, so they share one read.
-    let reading: Promise<Overview | null> | null = null;
-    const overview = async () => {
-      reading ??= read()
-        .catch(() => null)
-        .finally(() => (reading = null));
-      return reading;
-    };
+    const overview = inTime(read);
     addGauge({
       name: 'quorumshift_temporal_up',
       help: 'Whether Temporal reports the runs in progress',
@@ -93,6 +90,22 @@ export class ApiMetrics {
     });
   }
 
+  /** Reports the runs that each schedule has missed. */
+  showSchedules(read: () => Promise<readonly { schedule: string; missed: number }[]>): void {
+    const schedules = inTime(read);
+    addGauge({
+      name: 'quorumshift_schedule_missed_runs',
+      help: 'Runs that the schedule has missed since it was created',
+      labelNames: ['schedule'],
+      registers: [this.#registry],
+      async collect() {
+        const seen = await schedules();
+        this.reset();
+        for (const { schedule, missed } of seen ?? []) this.set({ schedule }, missed);
+      },
+    });
+  }
+
   readonly observe = async (request: FastifyRequest, reply: FastifyReply): Promise<void> => {
     const route = request.routeOptions.url ?? 'none';
     const status = String(reply.statusCode);
@@ -107,6 +120,20 @@ export class ApiMetrics {
   text(): Promise<string> {
     return this.#registry.metrics();
   }
+}
+
+/**
+ * Gives null if the read fails or is late. Gauges and scrapes share the read in progress, so a
+ * server that is away gets only one at a time.
+ */
+function inTime<Answer>(read: () => Promise<Answer>): () => Promise<Answer | null> {
+  let reading: Promise<Answer | null> | null = null;
+  return () => {
+    reading ??= read()
+      .catch(() => null)
+      .finally(() => (reading = null));
+    return Promise.race([reading, delay(readMs, null, { ref: false })]);
+  };
 }
 
 /** The gauge registers itself with the registry in its options. */

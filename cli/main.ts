@@ -9,7 +9,7 @@ import { CommanderError } from 'commander';
 import { exitCodes } from '../core/error-registry.ts';
 import { fail } from '../core/errors.ts';
 import { buildProgram, purpose } from './program/build-program.ts';
-import { printError, type OutputFormat } from './text/output.ts';
+import { logError, printError, type OutputFormat } from './text/output.ts';
 
 const firstSteps = `${purpose}
 
@@ -61,9 +61,18 @@ if (given.length === 0) {
  * error.
  */
 function endOf(error: unknown): number {
-  if (!(error instanceof CommanderError)) return printError(outputFormat(), error);
+  if (!(error instanceof CommanderError)) return report(error);
   if (error.exitCode === 0) return exitCodes.ok;
   if (error.code === 'commander.help') return exitCodes.usage;
   const reason = error.message.replace(/^error: /, '');
-  return printError(outputFormat(), fail('usage.invalid', { reason }));
+  return report(fail('usage.invalid', { reason }));
+}
+
+/** The error that ends a long-running process is the last line of its log. */
+function report(error: unknown): number {
+  const [name = ''] = given;
+  const [, format = process.env['QUORUMSHIFT_LOG_FORMAT']] =
+    /--log-format[ =](\w+)/.exec(given.join(' ')) ?? [];
+  const isLogged = format === 'json' && ['agent', 'control', 'host', 'api', 'dev'].includes(name);
+  return isLogged ? logError(name, error) : printError(outputFormat(), error);
 }

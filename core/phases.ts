@@ -312,6 +312,11 @@ export function isInTransition(phase: Phase | null): boolean {
   return phase !== null && !['soak', 'soak-validate', 'finalize', 'ended'].includes(phase);
 }
 
+/** Whether the node is down, or is being stopped or started. */
+export function isNodeStopped(mode: MigrationMode, phase: Phase | null): boolean {
+  return mode !== 'live' && isInTransition(phase);
+}
+
 export function isStepPhase(phase: Phase): phase is StepPhase {
   return phase !== 'soak' && phase !== 'ended';
 }

@@ -4,13 +4,22 @@ groups:
   - name: quorumshift
     rules:
       - alert: QuorumshiftFailed
-        expr: sum by (kind, waits) (quorumshift_waiting{waits=~"failed|budget|held|host-unreachable"}) > 0
+        expr: sum by (kind, waits) (quorumshift_waiting{waits=~"failed|stopped|budget|held|host-unreachable"}) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: '{{ $value }} {{ $labels.kind }} migration(s) cannot continue ({{ $labels.waits }})'
           description: The Quorumshift web page shows the reason and the remedy.
+      - alert: QuorumshiftNodeStoppedTooLong
+        expr: quorumshift_agent_replica_stopped == 1
+        # The agents' "plannedStopSeconds".
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A migration has kept {{ $labels.replica }} stopped for longer than planned'
+          description: '"quorumshift status {{ $labels.replica }}" shows why.'
       - alert: QuorumshiftWaitsForApproval
         expr: sum by (kind) (quorumshift_waiting{waits=~"approval|wave-approval"}) > 0
         for: 15m
@@ -25,6 +34,50 @@ groups:
           severity: info
         annotations:
           summary: '{{ $value }} {{ $labels.kind }} migration(s) soaked but not finalized'
+      - alert: QuorumshiftScheduleMissed
+        expr: delta(quorumshift_schedule_missed_runs[6h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The schedule {{ $labels.schedule }} has missed a run'
+          description: '"quorumshift schedule trigger {{ $labels.schedule }}" starts one now.'
+      - alert: QuorumshiftApiDown
+        expr: up{job="quorumshift-api"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The API {{ $labels.instance }} cannot be scraped, so its alerts cannot fire'
+          description: It is down, or the scrape token has expired or was revoked.
+      - alert: QuorumshiftControlWorkerDown
+        expr: up{job="quorumshift-control"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The control worker {{ $labels.instance }} is down'
+      - alert: QuorumshiftAgentDown
+        expr: up{job="quorumshift-agent"} == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The agent {{ $labels.instance }} is down, so its replicas cannot move or roll back'
+      - alert: QuorumshiftHostDown
+        expr: up{job="quorumshift-host"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The storage host {{ $labels.instance }} is down, so its nodes cannot write'
+      - alert: QuorumshiftWorkerDisconnected
+        expr: quorumshift_worker_ready == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} ({{ $labels.job }}) does not reach Temporal'
+          description: If only this one is affected, check its network and its certificate.
       - alert: QuorumshiftTemporalAway
         expr: quorumshift_temporal_up == 0
         for: 2m

@@ -180,6 +180,12 @@ export const agentConfigSchema = z.strictObject({
     .min(0)
     .default(1024 * 1024 * 1024)
     .describe('Free space in bytes that a migration leaves on each file system.'),
+  plannedStopSeconds: z
+    .number()
+    .int()
+    .min(1)
+    .optional()
+    .describe('A node that a migration keeps stopped for longer is notified. Default: 900.'),
   mayNotLook: z
     .enum(['refuse', 'pass-over'])
     .default('refuse')

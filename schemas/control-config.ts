@@ -12,6 +12,11 @@ const timeoutSeconds = z
   .default(10)
   .describe('A notification that is not acknowledged in this time is sent again later.');
 
+const headerName = z
+  .string()
+  .regex(/^[A-Za-z0-9-]{1,64}$/, 'must be the name of a header')
+  .toLowerCase();
+
 const notifySchema = z.union([
   z.strictObject({
     exec: z
@@ -28,6 +33,15 @@ const notifySchema = z.union([
       .describe(
         'Receives the notification as JSON by POST, and acknowledges it with any 2xx status. Redirects are not followed.',
       ),
+    headers: z
+      .record(headerName, z.string().regex(/^[\x20-\x7e]*$/, 'must be one line of ASCII'))
+      .optional()
+      .describe('Headers of each request, such as authorization.'),
+    secretFile: z
+      .string()
+      .startsWith('/')
+      .optional()
+      .describe('A file with the secret by which each request is signed (Standard Webhooks).'),
     timeoutSeconds,
   }),
 ]);
@@ -37,11 +51,6 @@ const placeSchema = z
   .string()
   .regex(/^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):\d{1,5}$/, 'must be <host>:<port>')
   .refine((text) => Number(/\d+$/.exec(text)?.[0]) <= 65_535, 'must have a port, 0 to 65535');
-
-const headerName = z
-  .string()
-  .regex(/^[A-Za-z0-9-]{1,64}$/, 'must be the name of a header')
-  .toLowerCase();
 
 const proxySchema = z.strictObject({
   addresses: z
@@ -91,7 +100,7 @@ export const controlConfigSchema = z.strictObject({
   notify: notifySchema
     .nullable()
     .default(null)
-    .describe('Who is notified when a rollout waits, fails or ends. null: nobody.'),
+    .describe('Who is notified when a rollout or migration waits, fails or ends. null: nobody.'),
   api: apiConfigSchema.prefault({}).describe('The HTTP API.'),
 });
 

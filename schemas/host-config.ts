@@ -68,7 +68,11 @@ const slowMirrorSchema = z.strictObject({
 
 const metricsSchema = z.union([
   z.strictObject({
-    port: z.number().int().min(1).max(65_535).describe('Of 127.0.0.1.'),
+    port: z.number().int().min(1).max(65_535).describe('A TCP port.'),
+    address: z
+      .union([z.ipv4(), z.ipv6()])
+      .optional()
+      .describe('The address to listen on, such as 0.0.0.0. Default: 127.0.0.1.'),
   }),
   z.strictObject({ socket: socketPath.describe('A unix socket.'), mode }),
 ]);

@@ -66,6 +66,8 @@ export interface MigrateReplicaRequest {
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
+  /** Whether there is a control store, through which it sends notifications. */
+  readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
   readonly searchAttributes?: readonly string[];
 }
@@ -288,9 +290,15 @@ export interface ScheduledFleetRequest {
 }
 
 export type ScheduledFleetResult =
-  | (MigrateFleetResult & { readonly rolloutId: string })
-  /** Skipped, because another rollout of the fleet was in progress. */
-  | { readonly outcome: 'skipped'; readonly rolloutId: string; readonly reason: string };
+  | (MigrateFleetResult & { readonly rolloutId: string; readonly busyUntilMs?: number })
+  /** Skipped, because another rollout of the fleet was in progress, or it began too late. */
+  | {
+      readonly outcome: 'skipped';
+      readonly rolloutId: string;
+      readonly reason: string;
+      /** When the last run that did something ended; for the next run. */
+      readonly busyUntilMs?: number;
+    };
 
 export interface WatchScheduleRequest {
   readonly schedule: string;

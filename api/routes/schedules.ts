@@ -28,6 +28,7 @@ export function addSchedules(app: ApiApp, context: ApiContext): void {
 
 function addReads(app: ApiApp, context: ApiContext): void {
   const { schedules } = context.clients(reader);
+  context.metrics.showSchedules(() => schedules.list({ limit: 1000 }));
   app.get(
     '/v1/schedules',
     {

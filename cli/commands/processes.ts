@@ -8,6 +8,7 @@ import { runAgent } from '../../worker/agent/run-agent.ts';
 import { createControlWorker } from '../../worker/control/control-worker.ts';
 import { createStoreWorker } from '../../worker/control/store-worker.ts';
 import { defaultAddress, noteDev } from '../../worker/dev/dev-discovery.ts';
+import { serveHealth, type Listen } from '../../worker/health-server.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { temporalTarget } from '../../worker/temporal/temporal-connection.ts';
 import { connectWorker } from '../../worker/temporal/worker-connection.ts';
@@ -17,6 +18,7 @@ import { interruptedCode, onStop } from '../stop-signals.ts';
 interface ControlOptions extends TemporalOptions {
   readonly logFormat: LogFormat;
   readonly config?: string;
+  readonly listen?: Listen;
   readonly metricsPort?: number;
 }
 
@@ -24,6 +26,7 @@ interface ProcessOptions extends TemporalOptions {
   readonly logFormat: LogFormat;
   readonly config: string;
   readonly controlConfig?: string;
+  readonly listen?: Listen;
   readonly metricsPort?: number;
   readonly port: number;
   readonly uiPort: number;
@@ -88,25 +91,27 @@ export async function agent(options: ProcessOptions): Promise<void> {
   const log = processLog('agent', options.logFormat);
   const config = await readAgentConfig(options.config);
   await loadEngines();
-  const { metricsPort } = options;
-  const run = { config, target: targetOf(options), log };
-  await runAgent({ ...run, ...(metricsPort !== undefined && { metricsPort }) }, onStop);
+  const { listen, metricsPort } = options;
+  await runAgent({ config, target: targetOf(options), log, listen, metricsPort }, onStop);
 }
 
 export async function control(options: ControlOptions): Promise<void> {
   const log = processLog('control', options.logFormat);
   const target = targetOf(options);
   const config = options.config === undefined ? null : await readControlConfig(options.config);
-  const connection = await connectWorker(target, log, options.metricsPort);
+  const health = await serveHealth(options);
+  const connection = await connectWorker(target, log, health?.sdkPort);
   const worker = await createControlWorker({ ...target, connection, log });
   const store =
     config === null ? null : await createStoreWorker({ ...target, connection, config, log });
+  health?.watch({ connection, namespace: target.namespace });
   log(config === null ? 'control worker is ready' : `control worker is ready, with the store`);
   onStop(() => {
     worker.shutdown();
     store?.shutdown();
   });
   await Promise.all([worker.run(), store?.run()]);
+  health?.close();
   await connection.close();
 }
 

@@ -1,5 +1,5 @@
 /** Long-running processes: `quorumshift dev`, `agent` and `control`. */
-import type { Command } from 'commander';
+import { InvalidArgumentError, type Command } from 'commander';
 
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { logFormatOption, parsePort } from '../text/output.ts';
@@ -7,6 +7,13 @@ import { onDemand } from './on-demand.ts';
 import { addTemporalOptions } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/processes.ts'));
+
+function parseListen(text: string): { host: string; port: number } {
+  const [, bracketed, host = bracketed, port = ''] =
+    /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text) ?? [];
+  if (host === undefined) throw new InvalidArgumentError('It must be like 0.0.0.0:9465.');
+  return { host, port: parsePort(port) };
+}
 
 export function addCommands(program: Command): void {
   const configured = (command: Command) =>
@@ -25,11 +32,8 @@ export function addCommands(program: Command): void {
     .action(run(({ dev }) => dev));
   const measured = (command: Command) =>
     command
-      .option(
-        '--metrics-port <port>',
-        'serve Prometheus metrics at /metrics on this port of 127.0.0.1',
-        parsePort,
-      )
+      .option('--listen <host:port>', 'serve /healthz, /readyz and /metrics there', parseListen)
+      .option('--metrics-port <port>', 'the same as --listen 127.0.0.1:<port>', parsePort)
       .addOption(logFormatOption());
   measured(configured(addTemporalOptions(program.command('agent'))))
     .description('run the agent, which carries out migration steps on this machine')

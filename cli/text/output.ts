@@ -62,11 +62,7 @@ export function toJson(value: unknown, indent = 0): string {
 
 /** Prints an error with code, cause and remedy; returns the exit code that belongs to it. */
 export function printError(format: OutputFormat, thrown: unknown): number {
-  const error = systemFailure(thrown) ?? thrown;
-  const known = error instanceof QuorumshiftError;
-  const message = messageOf(error);
-  const code = known ? error.code : 'unexpected';
-  const remedy = known ? error.definition.remedy : 'This is a bug. Please report it.';
+  const { error, known, message, code, remedy, exitCode } = explained(thrown);
   if (format === 'text') {
     const text = `${pc.red(`error [${code}]`)} ${message}\n${pc.dim('what to do:')} ${remedy}`;
     process.stderr.write(`${forOutput(text, process.stderr)}\n`);
@@ -74,7 +70,28 @@ export function printError(format: OutputFormat, thrown: unknown): number {
   } else {
     process.stderr.write(`${toJson({ t: 'error', code, message, remedy })}\n`);
   }
-  return known ? error.definition.exitCode : exitCodes.unexpected;
+  return exitCode;
+}
+
+/** As {@link printError}, as a line of a process's JSON log. */
+export function logError(name: string, thrown: unknown): number {
+  const { message, code, remedy, exitCode } = explained(thrown);
+  const line = { level: 'error', time: new Date().toISOString(), process: name };
+  process.stderr.write(`${toJson({ ...line, code, remedy, message })}\n`);
+  return exitCode;
+}
+
+function explained(thrown: unknown) {
+  const error = systemFailure(thrown) ?? thrown;
+  const known = error instanceof QuorumshiftError;
+  return {
+    error,
+    known,
+    message: messageOf(error),
+    code: known ? error.code : 'unexpected',
+    remedy: known ? error.definition.remedy : 'This is a bug. Please report it.',
+    exitCode: known ? error.definition.exitCode : exitCodes.unexpected,
+  };
 }
 
 /**

@@ -3,7 +3,6 @@
  * and the agents of the machines. Changes nothing. Each problem has its remedy.
  */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
-import proto from '@temporalio/proto';
 
 import type { MachineAnswer } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
@@ -19,6 +18,7 @@ import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import { MachineClient, type DuplicateAgents } from './machine-client.ts';
 import { recentPollers, type PolledQueue } from './recent-pollers.ts';
+import { presentAttributes } from './search-attribute-types.ts';
 
 export interface HealthCheck {
   readonly check: string;
@@ -41,8 +41,6 @@ const askTimeoutMs = 5_000;
 
 /** Clocks matter only for the times of audit lines and for maintenance windows. */
 const clockLimitMs = 2_000;
-
-const { IndexedValueType } = proto.temporal.api.enums.v1;
 
 export class HealthChecks {
   readonly #client: Client;
@@ -93,9 +91,7 @@ export class HealthChecks {
   async #searchAttributes(): Promise<HealthCheck> {
     const check = 'search attributes';
     const { namespace } = this.#client.options;
-    const answer = await this.#ask(() =>
-      this.#client.connection.operatorService.listSearchAttributes({ namespace }),
-    );
+    const answer = await this.#ask(() => presentAttributes(this.#client));
     if (typeof answer === 'string') {
       return bad(
         check,
@@ -103,11 +99,8 @@ export class HealthChecks {
         'Ask the server’s administrator. Migrations do not depend on them.',
       );
     }
-    const present: Readonly<Record<string, unknown>> = answer.customAttributes ?? {};
-    const wrong = searchAttributeNames.filter(
-      (name) => name in present && present[name] !== IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD,
-    );
-    const missing = searchAttributeNames.filter((name) => !(name in present));
+    const wrong = searchAttributeNames.filter((name) => answer.get(name) === false);
+    const missing = searchAttributeNames.filter((name) => !answer.has(name));
     if (wrong.length > 0) {
       return bad(
         check,
@@ -162,7 +155,7 @@ export class HealthChecks {
     const beganMs = Date.now();
     let asked: Asked<MachineAnswer>[];
     try {
-      asked = await new MachineClient(this.#client).machines([...expected.keys()]);
+      asked = await new MachineClient(this.#client).machinesPatiently([...expected.keys()]);
     } catch (error) {
       if (!hasCode(error, 'control.no-worker')) throw error;
       return [bad('control workers answer', error.message, error.definition.remedy)];

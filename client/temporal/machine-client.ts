@@ -65,6 +65,9 @@ const knownWithinMs = 10_000;
 /** Each agent has 5 s; the rest is the control worker's. */
 const patienceMs = 20_000;
 
+/** An agent on a machine whose disk or processors are saturated can take this long. */
+const busyMs = 30_000;
+
 /** Some 400 bytes each. */
 const pageReplicas = 40;
 
@@ -87,6 +90,19 @@ export class MachineClient {
     return this.#inGroups(hosts, (some) =>
       this.#run<typeof readMachines>('readMachines', { hosts: some }),
     );
+  }
+
+  /** As {@link machines}, but an agent that polls for work and has not answered gets more time. */
+  async machinesPatiently(hosts: readonly string[]): Promise<Asked<MachineAnswer>[]> {
+    const asked = await this.machines(hosts);
+    const silent = asked.filter(({ answer }) => answer === null).map(({ host }) => host);
+    const listed = await inParallel(silent, callsAtOnce, (host) => this.#listedAgents(host));
+    const again = await this.#inGroups(
+      silent.filter((_host, i) => (listed[i] ?? 0) > 0),
+      (some) =>
+        this.#run<typeof readMachines>('readMachines', { hosts: some, waitMs: busyMs }, busyMs),
+    );
+    return asked.map((first) => again.find(({ host }) => host === first.host) ?? first);
   }
 
   /**
@@ -259,13 +275,14 @@ export class MachineClient {
   async #run<Workflow extends (given: never) => Promise<unknown>>(
     type: string,
     given: Parameters<Workflow>[0],
+    moreMs = 0,
   ): Promise<Awaited<ReturnType<Workflow>>> {
     try {
       const result: unknown = await this.#client.workflow.execute(type, {
         workflowId: `ask/${randomUUID()}`,
         taskQueue: controlTaskQueue,
         args: [given],
-        workflowExecutionTimeout: patienceMs,
+        workflowExecutionTimeout: patienceMs + moreMs,
       });
       return result as Awaited<ReturnType<Workflow>>;
     } catch (error) {

@@ -37,6 +37,7 @@ import { missingAgent } from './connected-machines.ts';
 import { MachineClient } from './machine-client.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
+import { hasStore } from './recent-pollers.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
   runState,
@@ -85,10 +86,19 @@ export class MigrationClient implements Migrations {
       isSame: (run) => this.#isSame(run, input, digest),
       start: async () => {
         await this.#requireOneAgent('start', input);
+        const notifies = await hasStore(this.#client);
         await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
           workflowId,
           taskQueue: controlTaskQueue,
-          args: [{ input, inputDigest: digest, searchAttributes, ...(rollback && { rollback }) }],
+          args: [
+            {
+              input,
+              inputDigest: digest,
+              searchAttributes,
+              notifies,
+              ...(rollback && { rollback }),
+            },
+          ],
           memo: { migrationId, inputDigest: digest },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',

@@ -2,6 +2,8 @@
 import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
+import { storeTaskQueue } from '../../core/ids.ts';
+
 /** A worker polls at least once a minute. A worker that is gone stays listed for five minutes. */
 const freshMs = 90_000;
 
@@ -32,4 +34,9 @@ export async function recentPollers(
       return Date.now() - ms < freshMs;
     })
     .map(({ identity }) => identity ?? '');
+}
+
+/** Whether a control worker has been serving a control store. */
+export async function hasStore(client: Client): Promise<boolean> {
+  return (await recentPollers(client, { name: storeTaskQueue, kind: 'activity' })).length > 0;
 }

@@ -36,6 +36,12 @@ import type { ClientOptions } from './workflow-calls.ts';
  */
 const catchupWindow = '1 minute';
 
+/**
+ * Temporal's new scheduler also drops a run that has waited for another for longer than the window.
+ * Such a schedule's runs therefore decide for themselves whether they were missed.
+ */
+const bufferedWindow = '365 days';
+
 /** How many upcoming run times are shown. */
 const shownTimes = 5;
 
@@ -121,7 +127,10 @@ export class ScheduleClient {
           taskQueue: controlTaskQueue,
           args: [run],
         },
-        policies: { catchupWindow, overlap: overlap === 'skip' ? 'SKIP' : 'BUFFER_ONE' },
+        policies:
+          overlap === 'skip'
+            ? { catchupWindow, overlap: 'SKIP' }
+            : { catchupWindow: bufferedWindow, overlap: 'BUFFER_ONE' },
         memo: memoOf(given),
         state: {
           paused: given.paused,

@@ -10,9 +10,10 @@ import {
   type SearchAttributeName,
 } from '../../core/temporal/search-attributes.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
+import { presentAttributes } from './search-attribute-types.ts';
 
 /** If the server does not list its attributes within this time, none are set. */
-const describeTimeoutMs = 2_000;
+const describeTimeoutMs = 5_000;
 
 /** Queries one namespace, once. */
 export class SearchAttributes {
@@ -54,15 +55,8 @@ export class SearchAttributes {
   }
 }
 
-/** Needs only read permission. Rejects on a service that hides its operator API. */
 async function registeredKeywords(client: Client): Promise<ReadonlySet<string>> {
-  const { namespace } = client.options;
-  const { customAttributes } = await client.withDeadline(Date.now() + describeTimeoutMs, () =>
-    client.connection.operatorService.listSearchAttributes({ namespace }),
-  );
-  const names: [string, number][] = Object.entries(customAttributes ?? {});
-  return new Set(names.filter(([, type]) => type === keyword).map(([name]) => name));
+  const deadline = Date.now() + describeTimeoutMs;
+  const present = await client.withDeadline(deadline, () => presentAttributes(client));
+  return new Set([...present].filter(([, isKeyword]) => isKeyword).map(([name]) => name));
 }
-
-/** `temporal.api.enums.v1.IndexedValueType`. */
-const keyword = 2;

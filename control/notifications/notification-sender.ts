@@ -9,6 +9,7 @@ import type { Log } from '../../core/log.ts';
 import type { NotifyConfig } from '../../schemas/control-config.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { StoredNotice } from './notification-table.ts';
+import { postWebhook } from './webhook.ts';
 
 /**
  * The polling interval for notifications that another process has stored, or that have become due.
@@ -81,15 +82,7 @@ async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
   const timeoutMs = notify.timeoutSeconds * 1000;
   const body = JSON.stringify(notice);
   if ('exec' in notify) return runHook(notify.exec, body, timeoutMs);
-  const response = await fetch(notify.webhook, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body,
-    redirect: 'error',
-    signal: AbortSignal.timeout(timeoutMs),
-  });
-  await response.body?.cancel();
-  if (!response.ok) throw new Error(`the webhook responded with status ${response.status}`);
+  return postWebhook(notify, { id: notice.id, body });
 }
 
 /** Kills the hook and its child processes when it times out. */

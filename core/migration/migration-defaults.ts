@@ -14,3 +14,6 @@ export const migrationDefaults = {
   deleteSource: false,
   bytesPerSecond: null,
 } as const;
+
+/** How long a node may be stopped before somebody is told, unless its agent says otherwise. */
+export const defaultPlannedStopSeconds = 900;

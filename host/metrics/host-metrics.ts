@@ -67,7 +67,9 @@ export class HostMetrics {
       });
     });
     const at: ListenOptions =
-      'port' in place ? { host: '127.0.0.1', port: place.port } : { path: place.socket };
+      'port' in place
+        ? { host: place.address ?? '127.0.0.1', port: place.port }
+        : { path: place.socket };
     const mask = process.umask(0o177);
     try {
       await new Promise<void>((resolve, reject) => {
@@ -104,7 +106,7 @@ export class HostMetrics {
 }
 
 function placeText(place: MetricsPlace): string {
-  return 'port' in place ? `127.0.0.1:${place.port}` : place.socket;
+  return 'port' in place ? `${place.address ?? '127.0.0.1'}:${place.port}` : place.socket;
 }
 
 /** Both register themselves with the registry in their options. */

@@ -60,8 +60,10 @@ describe.skipIf(missing('temporal'))('the files of deploy/', () => {
       ...seriesOf(ofApi),
       ...seriesOf(await scraped(`${place.directory}/metrics.sock`)),
     ];
-    const named = queries.flatMap((query) => query.match(/quorumshift_\w+/g) ?? []);
-    expect(named.length).toBeGreaterThanOrEqual(queries.length);
+    // Those of agents and control workers are in test/e2e/alerts.test.ts.
+    const ours = /quorumshift_(?!agent_|worker_)\w+/g;
+    const named = queries.flatMap((query) => query.match(ours) ?? []);
+    expect(named.length).toBeGreaterThan(15);
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });
 

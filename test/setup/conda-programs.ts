@@ -1,5 +1,5 @@
 /**
- * Consul, Nomad and Vault as conda-forge builds them, of pinned versions, in the product's cache.
+ * Consul, Nomad, Vault and Prometheus as conda-forge builds them, of pinned versions, in the product's cache.
  * Their licenses allow tests to run them, but they are never committed or shipped.
  */
 import { execFile } from 'node:child_process';
@@ -8,14 +8,20 @@ import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import type { ProgramName } from '../../core/raft/programs.ts';
 import { productCache } from '../../worker/dev/product-cache.ts';
 
-const versions: Readonly<Record<ProgramName, string>> = {
+const versions = {
   consul: '1.7.3',
   nomad: '1.11.3',
   vault: '2.0.1',
+  prometheus: '2.34.0',
 };
+
+type ProgramName = keyof typeof versions;
+
+export function isCondaProgram(name: string): name is ProgramName {
+  return name in versions;
+}
 
 /** Vault has 400 MB. */
 const installMs = 600_000;

@@ -94,6 +94,7 @@ export const onlyAll: readonly string[] = [
   'control/store-worker.test.ts',
   'control/windows.test.ts',
   'docs/hashicorp-tutorials.test.ts',
+  'e2e/alerts.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
   'e2e/demo.test.ts',
   'e2e/dev-status.test.ts',

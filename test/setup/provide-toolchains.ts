@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
-import { findCondaProgram, installCondaProgram } from './conda-programs.ts';
+import { findCondaProgram, installCondaProgram, isCondaProgram } from './conda-programs.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import { areRequired, isOnPath, mayBeMissing, toolchains, type Toolchain } from './toolchain.ts';
@@ -67,7 +67,7 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
     if (install) await installTimeSkipping(env);
     return there(findTimeSkipping(env));
   }
-  if (toolchain === 'consul' || toolchain === 'nomad' || toolchain === 'vault') {
+  if (isCondaProgram(toolchain)) {
     if (install) await installCondaProgram(toolchain, env);
     return there(findCondaProgram(toolchain, env));
   }

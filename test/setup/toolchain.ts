@@ -14,6 +14,7 @@ export const toolchains = {
   consul: 'QUORUMSHIFT_TEST_CONSUL',
   nomad: 'QUORUMSHIFT_TEST_NOMAD',
   vault: 'QUORUMSHIFT_TEST_VAULT',
+  prometheus: 'QUORUMSHIFT_TEST_PROMETHEUS',
   go: null,
   python3: null,
   cc: null,

@@ -1,8 +1,10 @@
 /** The agent as a process: its workers, from the first connection to the last step. */
 import type { Log } from '../../core/log.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { serveHealth, type Listen } from '../health-server.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
 import { connectWorker } from '../temporal/worker-connection.ts';
+import { agentMetrics } from './agent-metrics.ts';
 import { createAgentWorkers } from './agent-worker.ts';
 import { agentContext } from './configured-agent.ts';
 import { beginRun, endRun, endsText, manyEnds } from './crash-counter.ts';
@@ -11,7 +13,10 @@ export interface AgentRun {
   readonly config: AgentConfig;
   readonly target: TemporalTarget;
   readonly log: Log;
-  readonly metricsPort?: number;
+  /** Where health and metrics are served. */
+  readonly listen?: Listen | undefined;
+  /** The same on 127.0.0.1. */
+  readonly metricsPort?: number | undefined;
   /** Why the previous agent exited, if their common parent knows. */
   readonly endedBefore?: string;
 }
@@ -24,7 +29,8 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   const { config, target, log } = run;
   const { host, stateDir } = config;
   const context = await agentContext(config, log);
-  const connection = await connectWorker(target, log, run.metricsPort);
+  const health = await serveHealth(run);
+  const connection = await connectWorker(target, log, health?.sdkPort);
   const ends = await beginRun(stateDir);
   const many = ends < manyEnds ? null : endsText(host, ends, run.endedBefore ?? 'see its log');
   if (many !== null && run.endedBefore === undefined) log(many, {}, 'error');
@@ -34,9 +40,11 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
     context,
     ...(many !== null && { endedBefore: many }),
   });
+  health?.watch({ connection, namespace: target.namespace, metrics: () => agentMetrics(context) });
   log(`agent ${context.agentId} of machine ${host} is ready`);
   onReady(() => workers.shutdown());
   await workers.run();
+  health?.close();
   await connection.close();
   await endRun(stateDir);
 }

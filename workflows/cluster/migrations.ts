@@ -67,7 +67,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const child = await this.startOrFind(workflowId, () =>
       startChild<typeof migrateReplica>('migrateReplica', {
         workflowId,
-        args: [{ input, inputDigest, coordinator, searchAttributes }],
+        args: [{ input, inputDigest, coordinator, searchAttributes, notifies: true }],
         memo: { migrationId, inputDigest },
         typedSearchAttributes: attributePairs(searchAttributes, {
           QuorumshiftCluster: rollout.cluster,

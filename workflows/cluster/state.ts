@@ -15,6 +15,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import type { Notified } from '../shared/notices.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
@@ -79,6 +80,8 @@ export class ClusterState {
   /** It has reached its outcome, which is being recorded. */
   isOver = false;
   waiting: RolloutWaiting | null = null;
+  /** Absent in a run that an earlier release began. */
+  notified?: Notified;
   news = 0;
 
   members: Member[] = [];

@@ -19,6 +19,7 @@ import {
 import { carryOut, waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog } from '../shared/audit-log.ts';
+import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import type { ClusterAction } from './action.ts';
@@ -56,6 +57,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   const run = { state, migrations, log, isReadingWindow: false };
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
+  const isTold = notifyAbout(state);
   const { firstExecutionRunId: runId } = workflowInfo();
   // An earlier run would have been told that a migration was terminated.
   for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;
@@ -83,7 +85,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
   await condition(() => log.isWritten);
   state.outcome = outcome;
-  await condition(() => migrations.areDelivered && isReported() && isShown());
+  await condition(() => migrations.areDelivered && isReported() && isShown() && isTold());
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason: state.reason, members: Object.fromEntries(members) };
 }
@@ -94,6 +96,21 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   if (!('waiting' in action)) return;
   const { waiting } = action;
   state.waiting = { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) };
+}
+
+/** A fleet notifies for its clusters. @returns whether the present event has been notified */
+function notifyAbout(state: ClusterState): () => boolean {
+  if (!patched('cluster-notices')) return () => true;
+  const event = (): NoticeEvent | null => {
+    const { outcome, reason, fleet } = state;
+    if (fleet.coordinator !== null) return null;
+    if (outcome === null) return waitEvent(state.waiting);
+    const why = reason === null ? '' : ` (${reason})`;
+    const text = `the rollout ${rolloutOf(state).rolloutId} has ended: ${outcome}${why}`;
+    return { key: 'ended', kind: 'ended', text };
+  };
+  const subject = workflowInfo().workflowId;
+  return keepNotifying((state.notified ??= {}), { topic: 'run', subject, event });
 }
 
 function showCluster(state: ClusterState): () => boolean {

@@ -36,6 +36,8 @@ export type Asked<Answer> = { readonly host: string } & (
 
 interface Machines {
   readonly hosts: readonly string[];
+  /** How long each agent has, if not the usual time. */
+  readonly waitMs?: number;
 }
 
 /** Asks only who answers. A worker of an earlier release also checks the machines. */
@@ -48,7 +50,8 @@ export function readMachines(given: Machines): Promise<Asked<MachineAnswer>[]>;
 export function readMachines(
   given: Machines & { readonly isPing?: true },
 ): Promise<Asked<PingAnswer>[]> {
-  return askAll(given.hosts, (host) => callsOf(host)[given.isPing ? 'ping' : 'readMachine']());
+  const { hosts, isPing, waitMs } = given;
+  return askAll(hosts, (host) => callsOf(host, waitMs)[isPing ? 'ping' : 'readMachine'](), waitMs);
 }
 
 /** A page of each machine's replicas. */
@@ -96,10 +99,11 @@ export function readReplicaLatency({
   }));
 }
 
-function callsOf(host: string) {
+function callsOf(host: string, waitMs = patienceMs) {
   return proxyActivities<ControlActivities>({
     ...askAgent,
-    scheduleToCloseTimeout: patienceMs,
+    scheduleToCloseTimeout: waitMs,
+    startToCloseTimeout: waitMs,
     taskQueue: hostControlTaskQueue(host),
   });
 }
@@ -107,6 +111,7 @@ function callsOf(host: string) {
 function askAll<Answer>(
   hosts: readonly string[],
   ask: (host: string) => Promise<Answer>,
+  waitMs = patienceMs,
 ): Promise<Asked<Answer>[]> {
   return Promise.all(
     hosts.map(async (host): Promise<Asked<Answer>> => {
@@ -115,7 +120,7 @@ function askAll<Answer>(
       } catch (error) {
         const { kind, reason } = failureOf(error);
         const isAway = kind === 'agent-away';
-        const problem = isAway ? `its agent did not answer within ${patienceMs / 1000} s` : reason;
+        const problem = isAway ? `its agent did not answer within ${waitMs / 1000} s` : reason;
         return { host, answer: null, problem };
       }
     }),

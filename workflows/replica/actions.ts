@@ -116,6 +116,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     state.findings = answer.findings;
     requirePassed(replicaText(input.replica), answer.findings);
     machine.mode = answer.mode;
+    machine.plannedStopSeconds = answer.plannedStopSeconds;
     machine.isChecked = true;
   },
 

@@ -23,6 +23,7 @@ import type {
   Waiting,
   Decision,
 } from '../messages.ts';
+import type { Notified } from '../shared/notices.ts';
 
 /** Later than any time: unlike Infinity it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
@@ -42,6 +43,8 @@ export class ReplicaState {
   /** What the status shows. */
   waiting: Waiting | null = null;
   news = 0;
+  /** Absent if the migration sends no notifications. */
+  notified?: Notified;
 
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
@@ -97,6 +100,7 @@ export class ReplicaState {
     this.machine.agentId = input.agentId;
     this.bytesPerSecond = input.policy.bytesPerSecond;
     this.rollback = rollback;
+    if (request.notifies === true) this.notified = {};
     this.rollout = new RolloutLink(coordinator, nowMs);
   }
 }
@@ -129,6 +133,7 @@ export class MachineState {
   isChecked = false;
   /** As the preflight, or the record, says. */
   mode: MigrationMode = 'stopped';
+  plannedStopSeconds?: number | undefined;
   /** Number of the newest step. */
   step = 0;
 }

@@ -22,6 +22,7 @@ import { attempt } from './actions.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
+import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { ReplicaState, phaseOf } from './state.ts';
@@ -41,6 +42,7 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
   const run = { state, outbox, calls: agentCalls(state.input.host), claims: 0 };
   const isReported = reportToRollout(state, outbox);
   const isShown = showReplica(state);
+  const lastNotice = notifyAbout(state);
   keepControlled(state);
   void keepLocks(run);
 
@@ -61,6 +63,7 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
   Object.assign(state, { stage: 'ended', waiting: null });
   // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
+  await lastNotice();
   await condition(() => outbox.isEmpty && isReported() && isShown());
   if (state.outcome === null) throw refusal;
   return { outcome: state.outcome, reason: state.reason };

@@ -5,6 +5,7 @@
 import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import {
   continueAsNew,
+  patched,
   sleep,
   startChild,
   workflowInfo,
@@ -20,20 +21,32 @@ import { storeCalls } from '../shared/store-calls.ts';
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
 const lookMs = 30_000;
 
+/** As the catch-up window of a schedule whose runs do not wait, with some slack. */
+const lateMs = 90_000;
+
 const scheduledStart = defineSearchAttributeKey('TemporalScheduledStartTime', 'DATETIME');
 
 export async function scheduledFleet(
   request: ScheduledFleetRequest,
 ): Promise<ScheduledFleetResult> {
   const { fleet, schedule, overlap } = request;
-  const { typedSearchAttributes, startTime } = workflowInfo();
+  const { typedSearchAttributes, startTime, lastResult, lastFailure } = workflowInfo();
   const at = typedSearchAttributes.get(scheduledStart) ?? startTime;
   const rolloutId = request.rolloutId ?? scheduledRolloutId(at);
   const store = storeCalls();
   const workflowId = fleetWorkflowId(fleet);
+  const { busyUntilMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
+  const hasWaited = busyUntilMs >= at.getTime() || lastFailure !== undefined;
+  const isLate = request.rolloutId === undefined && startTime.getTime() - at.getTime() > lateMs;
+  if (overlap !== 'skip' && isLate && !hasWaited && patched('late-runs-are-missed')) {
+    const reason = `${rolloutId} was missed, because Temporal was down when it was due`;
+    await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
+    return { outcome: 'skipped', rolloutId, reason, busyUntilMs };
+  }
   for (;;) {
     const started = await start(request, rolloutId);
-    if (started !== null) return { ...(await started.result()), rolloutId };
+    if (started !== null)
+      return { ...(await started.result()), rolloutId, busyUntilMs: Date.now() };
     const [run] = await store.describeRuns({ workflowIds: [workflowId] });
     const isOurs = run?.rolloutId === rolloutId;
     if (run?.state === 'running' && overlap === 'skip' && !isOurs) {

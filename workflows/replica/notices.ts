@@ -1,0 +1,39 @@
+/** What a migration notifies. A member of a rollout leaves all but its downtime to the rollout. */
+import { condition } from '@temporalio/workflow';
+
+import { replicaWorkflowId } from '../../core/ids.ts';
+import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
+import { isNodeStopped } from '../../core/phases.ts';
+import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { phaseOf, type ReplicaState } from './state.ts';
+
+/** A store that is away does not keep the replica from its next migration for longer. */
+const lastNoticeMs = 30_000;
+
+/** @returns a function that waits for the last notification */
+export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
+  const { notified } = state;
+  if (notified === undefined) return async () => {};
+  const subject = replicaWorkflowId(state.input.replica);
+  keepNotifying(notified, { topic: 'downtime', subject, event: () => downtimeEvent(state) });
+  const isTold = keepNotifying(notified, { topic: 'run', subject, event: () => runEvent(state) });
+  return async () => isTold() || condition(isTold, lastNoticeMs);
+}
+
+function runEvent(state: ReplicaState): NoticeEvent | null {
+  const { stage, outcome, reason, input, rollout } = state;
+  if (rollout.coordinator !== null) return null;
+  if (stage !== 'ended') return waitEvent(state.waiting);
+  const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
+  const text = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;
+  return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
+}
+
+function downtimeEvent(state: ReplicaState): NoticeEvent | null {
+  const { mode, plannedStopSeconds = defaultPlannedStopSeconds } = state.machine;
+  const phase = phaseOf(state);
+  if (state.stage === 'ended' || !isNodeStopped(mode, phase)) return null;
+  const why = state.waiting === null ? '' : `: ${state.waiting.reason}`;
+  const text = `the node has been stopped for longer than the planned ${plannedStopSeconds} s, and its migration is at "${phase}"${why}`;
+  return { key: 'stopped', kind: 'overdue', text, afterMs: plannedStopSeconds * 1000 };
+}
