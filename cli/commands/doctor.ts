@@ -1,11 +1,5 @@
 /** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
-import pc from 'picocolors';
-
-import {
-  HealthChecks,
-  type ExpectedMachine,
-  type HealthCheck,
-} from '../../client/temporal/health-checks.ts';
+import { HealthChecks, type ExpectedMachine } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { exitCodes } from '../../core/error-registry.ts';
@@ -16,6 +10,7 @@ import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { clustersWithTargets } from '../options/rollout-input.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
 import { packageVersion } from '../package-version.ts';
+import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
@@ -67,9 +62,4 @@ async function machinesOf({
       schemes: [...(needed.get(member.host) ?? [])],
     }));
   return [...new Map([...named, ...all].map((machine) => [machine.host, machine])).values()];
-}
-
-function checkText({ check, ok, measured, remedy }: HealthCheck): string {
-  if (ok) return `${pc.green('ok     ')} ${check}: ${measured}`;
-  return `${pc.red('problem')} ${check}: ${measured}\n        what to do: ${remedy}`;
 }

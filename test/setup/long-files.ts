@@ -99,6 +99,7 @@ export const onlyAll: readonly string[] = [
   'e2e/demo.test.ts',
   'e2e/dev-status.test.ts',
   'e2e/dev.test.ts',
+  'package/release.test.ts',
   'e2e/failures/interrupted-copy.test.ts',
   'e2e/failures/interrupted-start.test.ts',
   'e2e/failures/kill-at-random.test.ts',

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { findCondaProgram, installCondaProgram, isCondaProgram } from './conda-programs.ts';
+import { findPostgres } from './postgres-server.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import { areRequired, isOnPath, mayBeMissing, toolchains, type Toolchain } from './toolchain.ts';
@@ -71,6 +72,7 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
     if (install) await installCondaProgram(toolchain, env);
     return there(findCondaProgram(toolchain, env));
   }
+  if (toolchain === 'postgres') return there(findPostgres());
   if (toolchain === 'braft') return findBraft();
   if (toolchain === 'cpp') return findCppTools();
   return there(isOnPath(toolchain) ? toolchain : null);

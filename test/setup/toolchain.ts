@@ -15,6 +15,7 @@ export const toolchains = {
   nomad: 'QUORUMSHIFT_TEST_NOMAD',
   vault: 'QUORUMSHIFT_TEST_VAULT',
   prometheus: 'QUORUMSHIFT_TEST_PROMETHEUS',
+  postgres: 'QUORUMSHIFT_TEST_POSTGRES',
   go: null,
   python3: null,
   cc: null,

@@ -28,12 +28,14 @@ const entries = 10;
 /** A control worker that runs workflows alone: where it runs by itself, no store answers. */
 export const storeless = 'workflows';
 
+type FleetServer = Pick<KillableServer, 'address' | 'namespace' | 'kill' | 'restart' | 'close'>;
+
 export class FleetEnvironment extends ProductEnvironment {
   readonly machines: readonly string[];
   readonly client: FleetClient;
   readonly clusters: ClusterClient;
   readonly migrations: MigrationClient;
-  readonly #server: KillableServer;
+  readonly #server: FleetServer;
   readonly #withPrograms: readonly string[];
   readonly #commandOf: (name: string) => string;
   readonly #placed = new Map<string, Record<string, string>>();
@@ -48,8 +50,11 @@ export class FleetEnvironment extends ProductEnvironment {
     readonly withPrograms?: readonly string[];
     /** Which release's command a process is, by its name; `cli`: what {@link cli} runs. */
     readonly commandOf?: (name: string) => string;
+    /** Instead of a development server. */
+    readonly server?: FleetServer;
   }): Promise<FleetEnvironment> {
-    const server = await KillableServer.start(process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '');
+    const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
+    const server = given.server ?? (await KillableServer.start(bin));
     const environment = new FleetEnvironment(await begin('fleet', server), server, given);
     await environment.#makeClusters(given.clusters);
     await environment.#configure();
@@ -58,7 +63,7 @@ export class FleetEnvironment extends ProductEnvironment {
 
   private constructor(
     beginnings: Beginnings,
-    server: KillableServer,
+    server: FleetServer,
     given: {
       readonly machines: number;
       readonly withPrograms?: readonly string[];

@@ -1,0 +1,34 @@
+/** `quorumshift setup`: prepares a machine for one role. */
+import { Argument, type Command } from 'commander';
+
+import { exitCodes } from '../../core/error-registry.ts';
+import { outputOption } from '../text/output.ts';
+import { onDemand } from './on-demand.ts';
+import { addTemporalOptions } from './shared-options.ts';
+
+const run = onDemand(() => import('../commands/setup.ts'));
+
+export function addCommands(program: Command): void {
+  addTemporalOptions(program.command('setup'))
+    .description(
+      'write the configuration and systemd unit of a role, and check them; overwrites nothing',
+    )
+    .addArgument(
+      new Argument('<role>', 'the process to set up').choices(['agent', 'host', 'control', 'api']),
+    )
+    .option(
+      '--user <name>',
+      'the user that runs it; for agent and host, the owner of the storage',
+      'quorumshift',
+    )
+    .option('--host <name>', "agent: the machine's name; by default its host name")
+    .option('--storage <directory...>', 'agent: the directories below which replicas are stored')
+    .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
+    .option('--root <directory>', 'write below this directory instead of /, as for an image', '/')
+    .addOption(outputOption())
+    .addHelpText(
+      'after',
+      `\nThe TEMPORAL_* variables of this shell go into /etc/quorumshift/temporal.env.\nExit code ${exitCodes.needsOperator}: a check has failed.\n\nExample:\n  quorumshift setup agent --user kv --storage /data --address temporal.example.com:7233`,
+    )
+    .action(run(({ setup }) => setup));
+}

@@ -1,0 +1,138 @@
+/** Checks the files of a role as they are on disk, whoever wrote them. */
+import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+
+import type { HealthCheck } from '../../client/temporal/health-checks.ts';
+import { readControlConfig } from '../../control/control-config-file.ts';
+import { messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { hostConfigSchema } from '../../schemas/host-config.ts';
+import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { withTemporal } from '../options/temporal-options.ts';
+import { configPath, environmentPath, unitPath, type Role } from './role-files.ts';
+
+const run = promisify(execFile);
+const roles: readonly Role[] = ['agent', 'host', 'control', 'api'];
+
+export async function roleChecks(role: Role, root: string): Promise<HealthCheck[]> {
+  const checks: HealthCheck[] = [];
+  const check = async (name: string, remedy: string, measure: () => Promise<string>) => {
+    const found = await measure().then(
+      (measured) => ({ ok: true, measured, remedy: '' }),
+      (error: unknown) => ({
+        ok: false,
+        measured: messageOf(error),
+        remedy: error instanceof QuorumshiftError ? error.definition.remedy : remedy,
+      }),
+    );
+    checks.push({ check: name, ...found });
+    return found.ok;
+  };
+  const config = join(root, configPath(role));
+  let writes: readonly string[] = [];
+  await check('configuration', `Correct ${config}.`, async () => {
+    if (role === 'agent') writes = (await readAgentConfig(config)).roots;
+    else
+      await (role === 'host'
+        ? readConfiguration(config, hostConfigSchema)
+        : readControlConfig(config));
+    return 'valid';
+  });
+  await check('unit', `Correct ${unitPath(role)}.`, () => verifyUnit(join(root, unitPath(role))));
+  const user = (await userOf(root, role)) ?? 'root';
+  await check('one user', 'Give all units on this machine the same User=.', async () => {
+    for (const other of roles) {
+      const its = (await userOf(root, other)) ?? user;
+      if (its !== user)
+        throw new Error(
+          `${other} runs as ${its}, and systemd gives /var/lib/quorumshift to one user`,
+        );
+    }
+    return user;
+  });
+  const variables = role === 'host' ? {} : await variablesOf(join(root, environmentPath));
+  if (await check('user', `useradd --system ${user}`, () => idOf(user))) {
+    const secrets = Object.entries(variables).filter(([name]) => /_(PATH|FILE)$/.test(name));
+    const reads = [
+      process.execPath,
+      process.argv[1] ?? '',
+      config,
+      ...secrets.map(([, path]) => path),
+    ];
+    await check('access', `Create it, and let ${user} use it.`, () =>
+      requireAccess(user, { reads, writes }),
+    );
+  }
+  if (role === 'host') return checks;
+  await check('Temporal', `Correct ${environmentPath}.`, () => reachTemporal(variables));
+  return checks;
+}
+
+/** Null if the role has no unit. */
+async function userOf(root: string, role: Role): Promise<string | null> {
+  const unit = await readFile(join(root, unitPath(role)), 'utf8').catch(() => null);
+  return unit && (/^User=(.+)$/m.exec(unit)?.[1] ?? 'root');
+}
+
+async function idOf(user: string): Promise<string> {
+  const { stdout } = await run('id', ['-u', user]).catch(() => {
+    throw new Error(`there is no user ${user}`);
+  });
+  return `${user} (${stdout.trim()})`;
+}
+
+async function verifyUnit(path: string): Promise<string> {
+  try {
+    await run('systemd-analyze', ['verify', path]);
+    return 'systemd accepts it';
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return 'not checked, because systemd-analyze is not installed';
+    throw error;
+  }
+}
+
+async function requireAccess(
+  user: string,
+  { reads, writes }: Readonly<Record<'reads' | 'writes', readonly string[]>>,
+): Promise<string> {
+  if (process.geteuid?.() !== 0) return `not checked, because only root can act as ${user}`;
+  for (const [flag, verb, paths] of [
+    ['-r', 'read', reads],
+    ['-w', 'write', writes],
+  ] as const) {
+    for (const path of paths) {
+      await run('runuser', ['-u', user, '--', 'test', flag, path], { cwd: '/' }).catch(() => {
+        throw new Error(`${user} cannot ${verb} ${path}`);
+      });
+    }
+  }
+  return `${user} can use the program and its files`;
+}
+
+async function variablesOf(path: string): Promise<Record<string, string>> {
+  const assignments = (await readFile(path, 'utf8')).matchAll(
+    /^(\w+)=(?:"((?:[^"\\]|\\.)*)"|(.*))/gm,
+  );
+  return Object.fromEntries(
+    [...assignments].map(([, name = '', quoted, plain = '']) => [
+      name,
+      quoted?.replaceAll(/\\(.)/g, '$1') ?? plain.trim(),
+    ]),
+  );
+}
+
+/** With the service's variables instead of this shell's. */
+function reachTemporal(variables: Readonly<Record<string, string>>): Promise<string> {
+  for (const name of Object.keys(process.env))
+    if (name.startsWith('TEMPORAL_')) delete process.env[name];
+  Object.assign(process.env, variables);
+  const address = variables['TEMPORAL_ADDRESS'];
+  return withTemporal(address === undefined ? {} : { address }, async ({ client }) => {
+    const { namespace } = client.options;
+    await client.workflowService.describeNamespace({ namespace });
+    return `it has the namespace ${namespace}`;
+  });
+}

@@ -1,0 +1,115 @@
+/** The files that a role needs on its machine. The units are those of examples/systemd. */
+import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+import { stringify } from 'yaml';
+
+import { fail } from '../../core/errors.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { controlConfigSchema } from '../../schemas/control-config.ts';
+import type { TemporalOptions } from '../options/temporal-options.ts';
+
+export type Role = 'agent' | 'host' | 'control' | 'api';
+
+export interface RoleOptions extends TemporalOptions {
+  readonly user: string;
+  readonly host?: string;
+  readonly storage?: readonly string[];
+  readonly listen?: string;
+}
+
+export interface RoleFile {
+  /** On the machine. */
+  readonly path: string;
+  readonly mode: number;
+  /** Called only if the file does not exist. @throws `usage.invalid` */
+  content(): string;
+}
+
+export const environmentPath = '/etc/quorumshift/temporal.env';
+
+export function configPath(role: Role): string {
+  return `/etc/quorumshift/${role === 'agent' || role === 'host' ? `${role}.json` : 'control.yaml'}`;
+}
+
+export function unitPath(role: Role): string {
+  return `/etc/systemd/system/quorumshift-${role}.service`;
+}
+
+export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
+  if (!/^[\w][\w.-]{0,31}$/.test(options.user)) throw invalid('--user must be the name of a user');
+  return [
+    { path: configPath(role), mode: 0o644, content: () => configuration(role, options) },
+    // systemd reads it as root, and it may have an API key.
+    ...(role === 'host'
+      ? []
+      : [{ path: environmentPath, mode: 0o600, content: () => environment(options) }]),
+    { path: unitPath(role), mode: 0o644, content: () => unit(role, options) },
+  ];
+}
+
+function configuration(role: Role, options: RoleOptions): string {
+  const json = (value: object) => `${JSON.stringify(value, null, 2)}\n`;
+  if (role === 'host') {
+    const metrics = options.listen === undefined ? null : placeOf(options.listen);
+    if (metrics !== null && isIP(metrics.address) === 0)
+      throw invalid('--listen needs an IP address');
+    return json({ replicas: [], metrics });
+  }
+  if (role !== 'agent') return stringify({ controlDir: controlConfigSchema.parse({}).controlDir });
+  if (options.storage === undefined) throw invalid('an agent needs --storage');
+  const config = {
+    host: options.host ?? hostname(),
+    roots: options.storage.map((path) => resolve(path)),
+  };
+  if (agentConfigSchema.safeParse(config).success) return json(config);
+  throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
+}
+
+function environment({ address, namespace }: RoleOptions): string {
+  const given = {
+    ...process.env,
+    ...(address && { TEMPORAL_ADDRESS: address }),
+    ...(namespace && { TEMPORAL_NAMESPACE: namespace }),
+  };
+  const lines = Object.entries(given)
+    .filter(([name]) => name.startsWith('TEMPORAL_'))
+    .map(([name, value = '']) => {
+      const meant = /_(PATH|FILE)$/.test(name) ? resolve(value) : value;
+      return `${name}="${meant.replaceAll(/["\\`$]/g, '\\$&')}"\n`;
+    });
+  return lines.toSorted().join('');
+}
+
+function unit(role: Role, { user, listen }: RoleOptions): string {
+  const inPackage = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+  const template = readFileSync(inPackage(`examples/systemd/quorumshift-${role}.service`), 'utf8');
+  const program = [process.execPath, inPackage('bin/quorumshift.mjs')].map(unitWord).join(' ');
+  if (listen !== undefined) placeOf(listen);
+  const more = listen === undefined || role === 'host' ? '' : ` --listen ${listen}`;
+  const written = template
+    .replace(/^User=.*$/m, `User=${user}`)
+    .replace(/^ExecStart=\S+(.*)$/m, (_, rest: string) => `ExecStart=${program}${rest}${more}`);
+  // Root would be unable to read the files of another user.
+  return user === 'root' ? written.replace('CapabilityBoundingSet=\n', '') : written;
+}
+
+/** systemd.service(5), "Command lines". */
+function unitWord(word: string): string {
+  return /^[\w/.@+-]+$/.test(word) ? word : JSON.stringify(word).replaceAll(/[%$]/g, '$&$&');
+}
+
+function placeOf(listen: string): { address: string; port: number } {
+  const [, bracketed, address = bracketed, port] =
+    /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(listen) ?? [];
+  if (address === undefined || Number(port) > 65_535)
+    throw invalid('--listen must be like 0.0.0.0:9465');
+  return { address, port: Number(port) };
+}
+
+function invalid(reason: string): Error {
+  return fail('usage.invalid', { reason });
+}

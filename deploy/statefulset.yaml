@@ -1,0 +1,98 @@
+# A Raft service whose replicas are migrated live. Each pod is one machine, with a storage host and
+# an agent beside the node, so the inventory names the pods as machines and members: kv-0, kv-1, kv-2.
+# It needs Kubernetes 1.29 or later, and the Secret "temporal" with the TEMPORAL_* variables.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kv-quorumshift
+data:
+  agent.json: |
+    {
+      "host": "POD",
+      "stateDir": "/data/quorumshift",
+      "roots": ["/data"],
+      "hooks": { "probe": "none" },
+      "replicas": {
+        "kv/POD": { "adapter": { "kind": "http", "url": "http://127.0.0.1:8080" } }
+      }
+    }
+  host.json: |
+    {
+      "stateDir": "/data/quorumshift",
+      "metrics": { "address": "0.0.0.0", "port": 9464 },
+      "replicas": [{ "cluster": "kv", "member": "POD", "uri": "boltdb:///data/raft" }]
+    }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: kv
+spec:
+  serviceName: kv
+  replicas: 3
+  selector:
+    matchLabels: { app: kv }
+  template:
+    metadata:
+      labels: { app: kv }
+    spec:
+      # The agent and the storage host can then see which process has a file open.
+      shareProcessNamespace: true
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      initContainers:
+        - name: configure
+          image: quorumshift
+          command:
+            - sh
+            - -c
+            - for f in agent host; do sed "s/POD/$HOSTNAME/g" /templates/$f.json > /run/quorumshift/$f.json; done
+          volumeMounts:
+            - { name: templates, mountPath: /templates }
+            - { name: run, mountPath: /run/quorumshift }
+        # A sidecar starts before the node, and stops after it.
+        - name: storage-host
+          image: quorumshift
+          restartPolicy: Always
+          args: [host, --config, /run/quorumshift/host.json]
+          ports: [{ name: host-metrics, containerPort: 9464 }]
+          startupProbe:
+            httpGet: { path: /metrics, port: 9464 }
+            periodSeconds: 1
+            failureThreshold: 600
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: run, mountPath: /run/quorumshift }
+        # It has no readiness probe, because the service must not depend on Temporal.
+        - name: agent
+          image: quorumshift
+          restartPolicy: Always
+          args: [agent, --config, /run/quorumshift/agent.json, --listen, '0.0.0.0:9465']
+          envFrom: [{ secretRef: { name: temporal } }]
+          ports: [{ name: agent, containerPort: 9465 }]
+          livenessProbe:
+            httpGet: { path: /healthz, port: 9465 }
+            initialDelaySeconds: 30
+            timeoutSeconds: 10
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: run, mountPath: /run/quorumshift }
+      containers:
+        - name: kv
+          image: your-raft-service
+          volumeMounts:
+            - { name: run, mountPath: /run/quorumshift }
+      volumes:
+        - { name: templates, configMap: { name: kv-quorumshift } }
+        - { name: run, emptyDir: {} }
+  volumeClaimTemplates:
+    # The records lie on the same volume as the storage, and stay with it.
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 20Gi } }

@@ -1,0 +1,65 @@
+// npm run release [-- DIRECTORY]: an archive that installs without a network. It has the package and
+// exactly the dependencies of package-lock.json, for this machine's platform. --as-built packs dist/
+// as it is.
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+
+import { build, install, launch, requireNode, root, run } from './prepare.mjs';
+
+await launch(async () => {
+  requireNode();
+  const options = { 'as-built': { type: 'boolean' } };
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  if (!values['as-built']) {
+    await install();
+    await build();
+    await run(process.execPath, [join(root, 'scripts', 'build-native.mjs'), '--if-possible']);
+  }
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const name = `quorumshift-${version}-${process.platform}-${process.arch}.tar.gz`;
+  const output = resolve(positionals[0] ?? '.');
+  const work = mkdtempSync(join(tmpdir(), 'quorumshift-release-'));
+  const exec = (cwd, ...[program, ...args]) =>
+    execFileSync(program, args, { cwd, encoding: 'utf8' });
+  try {
+    const packed = exec(
+      root,
+      'npm',
+      'pack',
+      '--ignore-scripts',
+      '--silent',
+      '--pack-destination',
+      work,
+    );
+    exec(work, 'tar', '-xzf', packed.trim().split('\n').at(-1));
+    const tree = join(work, 'quorumshift');
+    renameSync(join(work, 'package'), tree);
+    cpSync(join(root, 'package-lock.json'), join(tree, 'package-lock.json'));
+    exec(tree, 'npm', 'ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund');
+    symlinkSync('quorumshift.mjs', join(tree, 'bin', 'quorumshift'));
+    mkdirSync(output, { recursive: true });
+    const owner = ['--owner=0', '--group=0', '--numeric-owner', '--mode=go-w,a+rX'];
+    exec(work, 'tar', '--sort=name', ...owner, '-czf', join(output, name), 'quorumshift');
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  const sum = createHash('sha256')
+    .update(readFileSync(join(output, name)))
+    .digest('hex');
+  writeFileSync(join(output, `${name}.sha256`), `${sum}  ${name}\n`);
+  console.log(join(output, name));
+  return 0;
+});

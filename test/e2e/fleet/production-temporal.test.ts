@@ -1,0 +1,76 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { isLong } from '../../setup/long.ts';
+import { ProductionTemporal } from '../../setup/production-temporal.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { eventually } from '../support/eventually.ts';
+import { FleetEnvironment } from './fleet-environment.ts';
+
+const isSkipped = !isLong || missing('go') || missing('postgres');
+
+describe.skipIf(isSkipped)(
+  "on Temporal's own server, with PostgreSQL",
+  { timeout: 900_000 },
+  () => {
+    let server: ProductionTemporal;
+    let environment: FleetEnvironment;
+    const clusters = ['a', 'b'];
+    const families = async (cluster: string) =>
+      (await environment.primaries(cluster)).map((uri) => uri?.split(':')[0]);
+
+    beforeAll(async () => {
+      server = await ProductionTemporal.start();
+      environment = await FleetEnvironment.create({ machines: 3, clusters, server });
+      await environment.run();
+    }, 1_800_000);
+
+    afterAll(() => environment.close());
+
+    test('a fleet is rolled out through a crash of the database, and rolled back', async () => {
+      const before = await Promise.all(clusters.map((name) => environment.lastIndexes(name)));
+      const sources = await families('a');
+      const files = await environment.files({ finalize: 'manual', waves: [{ clusters: '100%' }] });
+      await environment.cli('doctor', '--inventory', environment.path('inventory.yaml'));
+      await environment.cli('fleet', 'start', 'f', ...files);
+      await eventually('a member has moved', async () => (await families('a')).includes('rocksdb'));
+      await server.database.kill();
+      await server.database.restart();
+      await environment.until('f', 'all have moved', ({ waiting }) => waiting?.kind === 'finalize');
+      for (const name of clusters)
+        expect(await families(name)).toEqual(['rocksdb', 'rocksdb', 'rocksdb']);
+      await environment.cli('fleet', 'rollback', 'f', '--reason', 'test', '--yes');
+      expect(await environment.outcome('f')).toBe('rolled-back');
+      expect(await families('a')).toEqual(sources);
+      expect(await Promise.all(clusters.map((name) => environment.lastIndexes(name)))).toEqual(
+        before,
+      );
+    });
+
+    test('a schedule starts a rollout at its time', async () => {
+      const target = `sqlite://${environment.path('data', '{host}', '{cluster}-{member}-scheduled')}`;
+      const files = await environment.files({
+        target,
+        finalize: 'per-cluster',
+        waves: [{ clusters: '100%' }],
+      });
+      const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 30_000).toISOString();
+      await environment.cli(
+        'schedule',
+        'create',
+        's',
+        '--fleet',
+        'g',
+        '--at',
+        at,
+        '--overlap',
+        'buffer-one',
+        ...files,
+      );
+      expect(await environment.outcome('g')).toBe('finalized');
+      for (const name of clusters)
+        expect(await environment.primaries(name)).toEqual(
+          Array(3).fill(expect.stringContaining('-scheduled')),
+        );
+    });
+  },
+);
