@@ -1,6 +1,6 @@
 /**
- * Compares `quorumshift copy`, which validates, with raft-wal's `migrate`, which does not. Both copy
- * the same log, which raft-boltdb has written, to raft-wal and back. Needs Go.
+ * Compares `quorumshift copy`, which validates, with raft-wal's `migrate`, which does not. Both
+ * copy the same log, which raft-boltdb has written, to raft-wal and back. Needs Go.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
-// npm run release [-- DIRECTORY]: an archive that installs without a network. It has the package and
-// exactly the dependencies of package-lock.json, for this machine's platform. --as-built packs dist/
-// as it is.
+// npm run release [-- DIRECTORY]: an archive that installs without a network. It has the package
+// and exactly the dependencies of package-lock.json, for this machine's platform. --as-built packs
+// dist/ as it is.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {

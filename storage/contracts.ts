@@ -344,7 +344,9 @@ export interface Family {
   readonly limits: FamilyLimits;
   /** The limits of one instance, if they depend on the options of its URI. */
   limitsAt?(uris: InstanceUris): FamilyLimits;
-  /** Whether {@link expand} is given the options at the end of a URI. Otherwise they are dropped. */
+  /**
+   * Whether {@link expand} is given the options at the end of a URI. Otherwise they are dropped.
+   */
   readonly readsOptions?: boolean;
   /** The three URIs of the short form. */
   expand(uri: string): InstanceUris;

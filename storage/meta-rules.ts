@@ -17,8 +17,8 @@ export const rawVoteKeys = {
 } as const;
 
 /**
- * The auxiliary key of a state whose program keeps its snapshot elsewhere, so that the log may begin
- * anywhere. Being part of the state, it travels through every family and image.
+ * The auxiliary key of a state whose program keeps its snapshot elsewhere, so that the log may
+ * begin anywhere. Being part of the state, it travels through every family and image.
  */
 export const externalSnapshotsKey = 'quorumshift/snapshots';
 

@@ -1,6 +1,7 @@
 /**
  * Lets the conformance suite run on a family that holds only states of hashicorp/raft (FAM-7). The
- * suite's states are spelled as that library would spell them, and the real family stores the result:
+ * suite's states are spelled as that library would spell them, and the real family stores the
+ * result:
  *
  * - An entry's type and payload become the LogType and Data.
  * - The term and the vote become the three stable keys, and other metadata becomes further keys.
@@ -23,13 +24,17 @@ import type {
   StagingInstance,
 } from '../contracts.ts';
 import { batchOf, entryAt, EntryType, type EntryBatch, type LogEntry } from '../entry-batch.ts';
-import { payloadHeaderBytes } from '../families/hashicorp/log-payload.ts';
-import { canonicalMeta, fieldsOf } from '../families/hashicorp/snapshots/snapshot-meta.ts';
-import { stateName } from '../families/hashicorp/snapshots/state-file.ts';
 import { manageInstance, type StoreEngine } from '../managed-instance.ts';
 import { rawVoteKeys } from '../meta-rules.ts';
 import { metaUpdateTo } from '../replication/recovery/recover-pair.ts';
 import { byPathBytes, SnapshotPaths, snapshotPathFault } from '../snapshots/snapshot-path.ts';
+
+/** Of the form in docs/integrate/go-integration.md. */
+const payloadHeaderBytes = 20;
+const stateName = 'state.bin';
+/** The msgpack of a configuration, before and after the 16-bit length and the text of an ID. */
+const beforeId = Buffer.from('\x81\xa7Servers\x91\x83\xa7Address\xa5suite\xa2ID\xda', 'latin1');
+const afterId = Buffer.from('\xa8Suffrage\x00', 'latin1');
 
 /** The family itself, if it holds the states of any library. */
 export function anyStateFamily(family: Family): Family {
@@ -157,9 +162,25 @@ interface Wrapped extends PreparedSnapshot, Tree {
   readonly inner: PreparedSnapshot;
 }
 
-function treeOf(spelled: SnapshotMeta): Tree {
-  const [server] = fieldsOf('', spelled).servers ?? [];
-  return deserialize(Buffer.from(server?.ID ?? '', 'base64')) as Tree;
+function treeOf({ auxiliary }: SnapshotMeta): Tree {
+  const configuration = Buffer.from(auxiliary.get('Configuration') ?? []);
+  const id = configuration.subarray(beforeId.length + 2, -afterId.length).toString();
+  return deserialize(Buffer.from(id, 'base64')) as Tree;
+}
+
+function spelledSnapshot(tree: Tree): SnapshotMeta {
+  const { lastIncludedIndex: index, lastIncludedTerm: term } = tree.meta;
+  const server = Buffer.from(serialize(tree).toString('base64'));
+  const length = Buffer.of(server.length >> 8, server.length);
+  // One of three, so that snapshots of the same index meet in both orders, and under one name.
+  const digit = createHash('sha256').update(server).digest().readUInt8() % 3;
+  const auxiliary = new Map([
+    ['ID', Buffer.from(`${term}-${index}-${digit}`)],
+    ['Version', Buffer.from('1')],
+    ['ConfigurationIndex', Buffer.from('1')],
+    ['Configuration', Buffer.concat([beforeId, length, server, afterId])],
+  ]);
+  return { ...tree.meta, peers: [], oldPeers: [], auxiliary };
 }
 
 function wrap(inner: PreparedSnapshot): Wrapped {
@@ -183,14 +204,7 @@ function treeWriter(
     prepare: async (tag) => {
       const sorted = given.toSorted(byPathBytes);
       const files = sorted.map(({ content: _content, ...file }) => file);
-      const ID = serialize({ meta, files }).toString('base64');
-      const { lastIncludedIndex: index, lastIncludedTerm: term } = meta;
-      // One digit, so that snapshots of the same index meet in both orders, and under one name.
-      const id = `${term}-${index}-${createHash('sha256').update(ID).digest().readUInt8() % 3}`;
-      const servers = [{ Suffrage: 0, ID, Address: 'suite' }];
-      const writer = await begin(
-        canonicalMeta({ version: 1n, id, index, term, servers, configurationIndex: 1n }),
-      );
+      const writer = await begin(spelledSnapshot({ meta, files }));
       await writer.file(
         { path: stateName, userMeta: null },
         sorted.map(({ content }) => content),

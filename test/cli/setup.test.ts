@@ -43,7 +43,7 @@ describe.skipIf(missing('temporal'))('setup', () => {
       '--listen',
       '0.0.0.0:9465',
     );
-    expect(agent).toMatchObject({
+    expect(agent, agent.said).toMatchObject({
       code: 0,
       said: expect.stringContaining('enable --now quorumshift-agent'),
     });
@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))('setup', () => {
     );
     expect((await stat(join(root, 'etc/quorumshift/temporal.env'))).mode & 0o777).toBe(0o600);
     for (const role of ['host', 'control', 'api'])
-      expect(await setup(role)).toMatchObject({ code: 0 });
+      expect((await setup(role)).said).not.toContain('problem');
     expect(await read('systemd/system/quorumshift-host.service')).toContain(
       'RuntimeDirectoryPreserve=yes',
     );

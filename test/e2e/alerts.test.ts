@@ -3,7 +3,7 @@
  * `for` are shortened.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -39,7 +39,9 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
     const write = (name: string, content: unknown) =>
       writeFile(at.path(name), typeof content === 'string' ? content : JSON.stringify(content));
     const command = async (...args: string[]) => {
-      const { code, stderr } = await runCli(args, { env: at.env });
+      const { code, stderr } = await runCli(args, {
+        env: { ...at.env, QUORUMSHIFT_CONTROL_CONFIG: at.path('control.json') },
+      });
       expect(code, stderr).toBe(0);
     };
     const ask = async <Data>(path: string) =>
@@ -174,7 +176,7 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
         (await at.client.status({ cluster: 'kv', member: 'n1' })).status?.view ?? {};
       await command('approve', 'kv/n1', '--digest', proof?.digest ?? '');
       await fires('NotFinalized');
-      await command('finalize', 'kv/n1', '--wait');
+      await command('finalize', 'kv/n1', '--wait', '--yes');
       await eventually('the last notification', async () =>
         (await notices()).includes('replica/kv/n1 ended'),
       );
@@ -208,21 +210,21 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await stream.until(stream.send(appendMessage(0n, [entry])));
       await stream.end();
       await fires('SlowAppends');
-      await command(
-        'replica',
-        'mirror',
-        'kv/live',
-        at.uri('rocksdb', 'mirror'),
-        '--socket',
-        at.hostPlace.adminSocket,
-      );
+      for (const step of [
+        ['mirror', 'kv/live', at.uri('rocksdb', 'next')],
+        ['prove', 'kv/live'],
+        ['cutover', 'kv/live'],
+      ]) {
+        await command('replica', ...step, '--socket', at.hostPlace.adminSocket);
+      }
       for (const [lost, alert] of [
-        ['mirror', 'HostAlarm'],
-        ['live', 'ReplicaRefused'],
+        ['live', 'HostAlarm'],
+        ['next', 'ReplicaRefused'],
       ] as const) {
         await host.end('SIGKILL');
         await fires('HostDown');
-        await rm(`${at.data}/${lost}`, { recursive: true });
+        const names = (await readdir(at.data)).filter((name) => name.startsWith(lost));
+        for (const name of names) await rm(`${at.data}/${name}`, { recursive: true });
         host = await startHost(at.hostPlace);
         await fires(alert);
       }

@@ -1,6 +1,6 @@
 /**
- * Consul, Nomad, Vault and Prometheus as conda-forge builds them, of pinned versions, in the product's cache.
- * Their licenses allow tests to run them, but they are never committed or shipped.
+ * Consul, Nomad, Vault and Prometheus as conda-forge builds them, of pinned versions, in the
+ * product's cache. Their licenses allow tests to run them, but they are never committed or shipped.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

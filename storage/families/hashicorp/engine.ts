@@ -1,6 +1,6 @@
 /**
- * Mutations of a Raft directory, in LOG-1's order. The snapshot is published first. In `boltdb`, the
- * rest is one transaction. In `wal`, a cut and the vote are one, and the entries follow.
+ * Mutations of a Raft directory, in LOG-1's order. The snapshot is published first. In `boltdb`,
+ * the rest is one transaction. In `wal`, a cut and the vote are one, and the entries follow.
  */
 import type { DurableState, ReadOptions, SnapshotStorage } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';

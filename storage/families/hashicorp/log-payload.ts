@@ -22,8 +22,9 @@ import {
   typeOffset,
   type EntryBatch,
 } from '../../entry-batch.ts';
+import { readBE, writeBE } from './words.ts';
 
-export const payloadHeaderBytes = 20;
+const payloadHeaderBytes = 20;
 const headerBytes = entryHeaderBytes + payloadHeaderBytes;
 
 const payloadVersion = 1;
@@ -37,7 +38,8 @@ export const goTimeBytes = 15;
 
 /**
  * The fields of one entry, reused from entry to entry. Numbers of 64 bits are kept as two unsigned
- * halves, because each bigint costs an allocation. Data and Extensions are places in another buffer.
+ * halves, because each bigint costs an allocation. Data and Extensions are places in another
+ * buffer.
  */
 export class LogFields {
   indexHigh = 0;
@@ -68,16 +70,16 @@ export class LogFields {
   readCanonical({ bytes, offsets }: EntryBatch, i: number): void {
     const at = offsets[i] as number;
     const payload = at + entryHeaderBytes;
-    this.termHigh = bytes.readUInt32BE(at);
-    this.termLow = bytes.readUInt32BE(at + 4);
-    this.indexHigh = bytes.readUInt32BE(at + indexOffset);
-    this.indexLow = bytes.readUInt32BE(at + indexOffset + 4);
+    this.termHigh = readBE(bytes, at);
+    this.termLow = readBE(bytes, at + 4);
+    this.indexHigh = readBE(bytes, at + indexOffset);
+    this.indexLow = readBE(bytes, at + indexOffset + 4);
     this.type = bytes[payload + 1] as number;
     this.hasTime = ((bytes[payload + 2] as number) & Flag.time) !== 0;
-    this.extensionsBytes = bytes.readUInt32BE(payload + 4);
-    this.secondsHigh = bytes.readUInt32BE(payload + 8);
-    this.secondsLow = bytes.readUInt32BE(payload + 12);
-    this.nanoseconds = bytes.readUInt32BE(payload + 16);
+    this.extensionsBytes = readBE(bytes, payload + 4);
+    this.secondsHigh = readBE(bytes, payload + 8);
+    this.secondsLow = readBE(bytes, payload + 12);
+    this.nanoseconds = readBE(bytes, payload + 16);
     this.extensionsAt = at + headerBytes;
     this.dataAt = this.extensionsAt + this.extensionsBytes;
     this.dataBytes = (offsets[i + 1] as number) - this.dataAt;
@@ -101,9 +103,9 @@ export class LogFields {
   readGoTime(bytes: Buffer, at: number, length: number): boolean {
     const isVersion = length === goTimeBytes || length === goTimeBytes + 1;
     if (!isVersion || bytes[at] !== length - goTimeBytes + 1) return false;
-    const low = bytes.readUInt32BE(at + 5) - yearOne.low;
-    const high = bytes.readUInt32BE(at + 1) - yearOne.high - (low < 0 ? 1 : 0);
-    return this.setTime(high >>> 0, low >>> 0, bytes.readUInt32BE(at + 9));
+    const low = readBE(bytes, at + 5) - yearOne.low;
+    const high = readBE(bytes, at + 1) - yearOne.high - (low < 0 ? 1 : 0);
+    return this.setTime(high >>> 0, low >>> 0, readBE(bytes, at + 9));
   }
 
   /** Writes {@link goTimeBytes} bytes, in UTC. */
@@ -111,10 +113,10 @@ export class LogFields {
     const low = this.secondsLow + yearOne.low;
     const high = this.secondsHigh + yearOne.high + (low >= 2 ** 32 ? 1 : 0);
     target[at] = 1;
-    target.writeUInt32BE(this.hasTime ? high >>> 0 : 0, at + 1);
-    target.writeUInt32BE(this.hasTime ? low >>> 0 : 0, at + 5);
-    target.writeUInt32BE(this.nanoseconds, at + 9);
-    target.writeInt16BE(-1, at + 13);
+    writeBE(target, this.hasTime ? high >>> 0 : 0, at + 1);
+    writeBE(target, this.hasTime ? low >>> 0 : 0, at + 5);
+    writeBE(target, this.nanoseconds, at + 9);
+    target[at + 13] = target[at + 14] = 0xff;
   }
 }
 
@@ -195,20 +197,17 @@ export class BatchBuilder {
     const at = this.#end;
     const bytes = this.#roomUpTo(at + fields.canonicalBytes);
     const payload = at + entryHeaderBytes;
-    bytes.writeUInt32BE(fields.termHigh, at);
-    bytes.writeUInt32BE(fields.termLow, at + 4);
-    bytes.writeUInt32BE(EntryType.DATA << 24, at + typeOffset);
-    bytes.writeUInt32BE(fields.canonicalBytes - entryHeaderBytes, at + 12);
-    bytes.writeUInt32BE(this.#indexHigh, at + indexOffset);
-    bytes.writeUInt32BE(this.#indexLow, at + indexOffset + 4);
-    bytes.writeUInt32BE(
-      (payloadVersion << 24) | (fields.type << 16) | (fields.flags << 8),
-      payload,
-    );
-    bytes.writeUInt32BE(fields.extensionsBytes, payload + 4);
-    bytes.writeUInt32BE(fields.secondsHigh, payload + 8);
-    bytes.writeUInt32BE(fields.secondsLow, payload + 12);
-    bytes.writeUInt32BE(fields.nanoseconds, payload + 16);
+    writeBE(bytes, fields.termHigh, at);
+    writeBE(bytes, fields.termLow, at + 4);
+    writeBE(bytes, EntryType.DATA << 24, at + typeOffset);
+    writeBE(bytes, fields.canonicalBytes - entryHeaderBytes, at + 12);
+    writeBE(bytes, this.#indexHigh, at + indexOffset);
+    writeBE(bytes, this.#indexLow, at + indexOffset + 4);
+    writeBE(bytes, (payloadVersion << 24) | (fields.type << 16) | (fields.flags << 8), payload);
+    writeBE(bytes, fields.extensionsBytes, payload + 4);
+    writeBE(bytes, fields.secondsHigh, payload + 8);
+    writeBE(bytes, fields.secondsLow, payload + 12);
+    writeBE(bytes, fields.nanoseconds, payload + 16);
     const { extensionsAt, extensionsBytes, dataAt, dataBytes, termHigh, termLow } = fields;
     const data = copyBytes(source, extensionsAt, extensionsBytes, bytes, at + headerBytes);
     this.#end = copyBytes(source, dataAt, dataBytes, bytes, data);

@@ -1,7 +1,7 @@
 /**
- * The part of msgpack that hashicorp/raft uses. Its encoder follows the old specification: bytes are
- * strings, and there is no str8. Entries are decoded in place, without an object for each, which a
- * general library does not offer.
+ * The part of msgpack that hashicorp/raft uses. Its encoder follows the old specification: bytes
+ * are strings, and there is no str8. Entries are decoded in place, without an object for each,
+ * which a general library does not offer.
  */
 
 export const nil = 0xc0;

@@ -1,6 +1,8 @@
 import type { FileHandle } from '../../files/file-layer.ts';
 
-/** Fills `target` from `position` on. Returns the filled part, which is shorter at the file's end. */
+/**
+ * Fills `target` from `position` on. Returns the filled part, which is shorter at the file's end.
+ */
 export async function readAt(file: FileHandle, target: Buffer, position: number): Promise<Buffer> {
   let filled = 0;
   while (filled < target.length) {

@@ -1,10 +1,10 @@
 /**
  * The stable keys and side files of a Raft directory as canonical metadata.
  *
- * Each stable key is auxiliary data of the same name, as in the Go client, and the term and the vote
- * follow from three of them. Canonical numbers are big-endian, like raft-boltdb's. raft-wal's are
- * little-endian, and nothing marks a value as a number, so there each value of eight bytes must be
- * declared.
+ * Each stable key is auxiliary data of the same name, as in the Go client, and the term and the
+ * vote follow from three of them. Canonical numbers are big-endian, like raft-boltdb's. raft-wal's
+ * are little-endian, and nothing marks a value as a number, so there each value of eight bytes must
+ * be declared.
  */
 import { isUtf8 } from 'node:buffer';
 

@@ -1,6 +1,6 @@
 /**
- * Vault's snapshot is its database, `vault.db`, beside the Raft directory. It records the last entry
- * that it has applied, which shows whether the entries that the log lacks are covered.
+ * Vault's snapshot is its database, `vault.db`, beside the Raft directory. It records the last
+ * entry that it has applied, which shows whether the entries that the log lacks are covered.
  */
 import { dirname, join } from 'node:path';
 

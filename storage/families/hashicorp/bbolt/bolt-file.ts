@@ -1,6 +1,7 @@
 /**
  * Reads a bbolt file: its newest transaction, its buckets and their B+ trees. A damaged file cannot
- * make it loop or take much memory, because a tree's height and the pages that it visits are bounded.
+ * make it loop or take much memory, because a tree's height and the pages that it visits are
+ * bounded.
  */
 import { fail } from '../../../../core/errors.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
@@ -128,7 +129,10 @@ export class BoltFile {
     walk: Walk,
     budget: { left: number },
   ): AsyncGenerator<readonly number[]> {
-    if (height === 0) return yield [root];
+    if (height === 0) {
+      yield [root];
+      return;
+    }
     const branch = await this.pages.node(root);
     budget.left -= branch.count;
     if (branch.isLeaf || budget.left < 0) {
@@ -138,8 +142,8 @@ export class BoltFile {
     const first = walk.from === undefined ? 0 : childFor(branch, walk.from);
     const last = walk.to === undefined ? branch.count - 1 : childFor(branch, walk.to);
     const children = Array.from({ length: last - first + 1 }, (_, i) => childOf(branch, first + i));
-    if (height === 1) return yield children;
-    for (const child of children) {
+    if (height === 1) yield children;
+    for (const child of height === 1 ? [] : children) {
       yield* this.#leafPages({ root: child, height: height - 1 }, walk, budget);
     }
   }

@@ -1,5 +1,6 @@
 /** Writes new leaves, branches and freelists to free pages of a bbolt file. */
 import type { FilePart, WriteBehind } from '../write-behind.ts';
+import { writeLE } from '../words.ts';
 import type { Extent, FreePages } from './free-pages.ts';
 import {
   bucketFlag,
@@ -110,10 +111,10 @@ export class PageWriter {
       let at = pageHeaderBytes + (to - from) * elementBytes;
       for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {
         const [keyBytes, valueBytes] = [items.keyBytes(i), items.valueBytes(i)];
-        bytes.writeUInt32LE(items.isBucket(i) ? bucketFlag : 0, element);
-        bytes.writeUInt32LE(at - element, element + 4);
-        bytes.writeUInt32LE(keyBytes, element + 8);
-        bytes.writeUInt32LE(valueBytes, element + 12);
+        writeLE(bytes, items.isBucket(i) ? bucketFlag : 0, element);
+        writeLE(bytes, at - element, element + 4);
+        writeLE(bytes, keyBytes, element + 8);
+        writeLE(bytes, valueBytes, element + 12);
         items.write(i, bytes, at);
         at += keyBytes + valueBytes;
       }
@@ -144,8 +145,8 @@ export class PageWriter {
     await this.#write(plan, PageFlag.branch, (bytes, { from, to }) => {
       let at = pageHeaderBytes + (to - from) * elementBytes;
       for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {
-        bytes.writeUInt32LE(at - element, element);
-        bytes.writeUInt32LE(child(i).key.length, element + 4);
+        writeLE(bytes, at - element, element);
+        writeLE(bytes, child(i).key.length, element + 4);
         writePageId(bytes, element + 8, child(i).page);
         at += bytes.write(child(i).key, at, 'latin1');
       }

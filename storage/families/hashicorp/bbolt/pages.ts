@@ -8,6 +8,7 @@
  * A position counts from its element, and a value follows its key. Pages 0 and 1 are meta pages.
  * Only they have a checksum, so every other number is checked against its bounds before it is used.
  */
+import { readLE, writeLE } from '../words.ts';
 
 export const pageHeaderBytes = 16;
 export const elementBytes = 16;
@@ -92,12 +93,12 @@ function fnv1a(bytes: Uint8Array): bigint {
 
 /** An id above 2^53 loses digits, but is outside every file anyway. */
 export function readPageId(bytes: Buffer, at: number): number {
-  return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
+  return readLE(bytes, at) + readLE(bytes, at + 4) * 2 ** 32;
 }
 
 export function writePageId(bytes: Buffer, at: number, page: number): void {
-  bytes.writeUInt32LE(page % 2 ** 32, at);
-  bytes.writeUInt32LE(Math.floor(page / 2 ** 32), at + 4);
+  writeLE(bytes, page % 2 ** 32, at);
+  writeLE(bytes, Math.floor(page / 2 ** 32), at + 4);
 }
 
 export function writePageHeader(
@@ -108,7 +109,7 @@ export function writePageHeader(
   writePageId(bytes, at, header.page);
   bytes.writeUInt16LE(header.flags, at + 8);
   bytes.writeUInt16LE(header.count, at + 10);
-  bytes.writeUInt32LE(header.pages - 1, at + 12);
+  writeLE(bytes, header.pages - 1, at + 12);
 }
 
 /** A branch or a leaf in memory. All of its elements lie within `bytes`. */
@@ -132,11 +133,11 @@ export function elementAt({ start }: TreePage, i: number): number {
 /** Where the key of element `i` begins in the page's `bytes`. */
 export function keyStart(node: TreePage, i: number): number {
   const element = elementAt(node, i);
-  return element + node.bytes.readUInt32LE(element + (node.isLeaf ? 4 : 0));
+  return element + readLE(node.bytes, element + (node.isLeaf ? 4 : 0));
 }
 
 export function keyBytes(node: TreePage, i: number): number {
-  return node.bytes.readUInt32LE(elementAt(node, i) + (node.isLeaf ? 8 : 4));
+  return readLE(node.bytes, elementAt(node, i) + (node.isLeaf ? 8 : 4));
 }
 
 /** A key as a string with one character for each byte, so that keys compare as bbolt's do. */
@@ -150,11 +151,11 @@ export function childOf(branch: TreePage, i: number): number {
 }
 
 export function valueBytes(leaf: TreePage, i: number): number {
-  return leaf.bytes.readUInt32LE(elementAt(leaf, i) + 12);
+  return readLE(leaf.bytes, elementAt(leaf, i) + 12);
 }
 
 export function isBucket(leaf: TreePage, i: number): boolean {
-  return (leaf.bytes.readUInt32LE(elementAt(leaf, i)) & bucketFlag) !== 0;
+  return (readLE(leaf.bytes, elementAt(leaf, i)) & bucketFlag) !== 0;
 }
 
 /** An element of a leaf. */
@@ -182,8 +183,8 @@ export function bytesNeeded(bytes: Buffer, start: number, end: number): number {
   if (table > end) return table - start;
   let needed = table;
   for (let at = start + pageHeaderBytes; at < table; at += elementBytes) {
-    const both = bytes.readUInt32LE(at + 4) + bytes.readUInt32LE(at + (isLeaf ? 8 : 0));
-    needed = Math.max(needed, at + both + (isLeaf ? bytes.readUInt32LE(at + 12) : 0));
+    const both = readLE(bytes, at + 4) + readLE(bytes, at + (isLeaf ? 8 : 0));
+    needed = Math.max(needed, at + both + (isLeaf ? readLE(bytes, at + 12) : 0));
   }
   return needed - start;
 }

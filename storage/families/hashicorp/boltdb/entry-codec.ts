@@ -1,6 +1,6 @@
 /**
- * A value of raft-boltdb's bucket `logs`: a msgpack map of AppendedAt, Data, Extensions, Index, Term
- * and Type. Older programs leave out AppendedAt and Extensions.
+ * A value of raft-boltdb's bucket `logs`: a msgpack map of AppendedAt, Data, Extensions, Index,
+ * Term and Type. Older programs leave out AppendedAt and Extensions.
  *
  * AppendedAt is a string whose length tells its form, and one file may mix the forms. Only Go's
  * binary form is written, because every version of the library reads it.
@@ -18,10 +18,12 @@ import {
   writeStringHeader,
   writeUnsigned,
 } from '../msgpack.ts';
+import { readBE, writeBE } from '../words.ts';
 
 export const indexKeyBytes = 8;
 
 const names = ['AppendedAt', 'Data', 'Extensions', 'Index', 'Term', 'Type'] as const;
+const Field = { appendedAt: 0, data: 1, extensions: 2, index: 3, term: 4 } as const;
 const nameBytes = names.map((name) => Buffer.from(name));
 const packed = {
   start: Buffer.concat([
@@ -54,7 +56,7 @@ export function decodeEntry(bytes: Buffer, at: number, end: number, fields: LogF
   for (let left = reader.mapLength(), field = 0; left > 0; left -= 1, field += 1) {
     field = nextField(field);
     seen |= 1 << field;
-    readField(names[field], fields);
+    readField(field, fields);
   }
   // Data, Index, Term and Type are as old as the library.
   if ((seen & 0b111010) !== 0b111010) throw new MsgpackError('a field is missing');
@@ -76,21 +78,21 @@ function nextField(expected: number): number {
   throw new MsgpackError('it has an unknown field');
 }
 
-function readField(name: (typeof names)[number] | undefined, fields: LogFields): void {
-  if (name === 'AppendedAt') {
+function readField(field: number, fields: LogFields): void {
+  if (field === Field.appendedAt) {
     const length = reader.skipBytes();
     if (!readTime(reader.at - length, length, fields))
       throw new MsgpackError('its time is invalid');
-  } else if (name === 'Data') {
+  } else if (field === Field.data) {
     fields.dataBytes = reader.skipBytes();
     fields.dataAt = reader.at - fields.dataBytes;
-  } else if (name === 'Extensions') {
+  } else if (field === Field.extensions) {
     fields.extensionsBytes = reader.skipBytes();
     fields.extensionsAt = reader.at - fields.extensionsBytes;
-  } else if (name === 'Index') {
+  } else if (field === Field.index) {
     fields.indexLow = reader.unsigned();
     fields.indexHigh = reader.high;
-  } else if (name === 'Term') {
+  } else if (field === Field.term) {
     fields.termLow = reader.unsigned();
     fields.termHigh = reader.high;
   } else {
@@ -103,11 +105,11 @@ function readField(name: (typeof names)[number] | undefined, fields: LogFields):
 function readTime(at: number, length: number, fields: LogFields): boolean {
   const { bytes } = reader;
   if (length === 0) return true;
-  if (length === 4) return fields.setTime(0, bytes.readUInt32BE(at), 0);
+  if (length === 4) return fields.setTime(0, readBE(bytes, at), 0);
   if (length !== 8 && length !== 12) return fields.readGoTime(bytes, at, length);
-  const [first, second] = [bytes.readUInt32BE(at), bytes.readUInt32BE(at + 4)];
+  const [first, second] = [readBE(bytes, at), readBE(bytes, at + 4)];
   if (length === 8) return fields.setTime(first & 3, second, first >>> 2);
-  return fields.setTime(second, bytes.readUInt32BE(at + 8), first);
+  return fields.setTime(second, readBE(bytes, at + 8), first);
 }
 
 /** The entries of a batch as items of the bucket. */
@@ -126,7 +128,7 @@ export function entryItems(batch: EntryBatch): Items {
     isBucket: () => false,
     write: (i, target, at) => {
       fields.readCanonical(batch, i);
-      target.writeUInt32BE(fields.indexLow, target.writeUInt32BE(fields.indexHigh, at));
+      writeBE(target, fields.indexLow, writeBE(target, fields.indexHigh, at));
       encodeEntry(fields, batch.bytes, target, at + indexKeyBytes);
     },
   };

@@ -22,6 +22,7 @@ import {
 } from '../raft-store.ts';
 import { StableFile } from '../stable-file.ts';
 import { pieceBytes } from '../write-behind.ts';
+import { readBE } from '../words.ts';
 import { decodeEntry, entryItems, indexKey, indexKeyBytes } from './entry-codec.ts';
 
 const fileName = 'raft.db';
@@ -81,7 +82,7 @@ class BoltdbStore implements RaftStore {
       for (const leaf of leaves.filter(({ count }) => count > 0)) {
         const end = this.#indexAt(leaf, leaf.count - 1);
         const isUnbroken = last !== undefined && end === last + BigInt(leaf.count);
-        for (let i = 0; i < leaf.count && !isUnbroken; i += 1) {
+        for (let i = isUnbroken ? leaf.count : 0; i < leaf.count; i += 1) {
           const index = this.#indexAt(leaf, i);
           if (last !== undefined && index <= last) {
             throw this.#damaged(leaf, 'the keys of the log are out of order');
@@ -147,7 +148,7 @@ class BoltdbStore implements RaftStore {
   #decode(leaf: TreePage, i: number, builder: BatchBuilder, fields: LogFields): void {
     const { bytes } = leaf;
     const key = this.#keyAt(leaf, i);
-    if (!builder.isNext(bytes.readUInt32BE(key), bytes.readUInt32BE(key + 4))) {
+    if (!builder.isNext(readBE(bytes, key), readBE(bytes, key + 4))) {
       throw this.#missing(leaf, builder);
     }
     const value = key + indexKeyBytes;

@@ -6,6 +6,7 @@ import { fail } from '../../../../core/errors.ts';
 import { prefetch } from '../../../bulk/prefetch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { readAt } from '../read-at.ts';
+import { readLE } from '../words.ts';
 import {
   continueCrc,
   frameBytes,
@@ -64,8 +65,8 @@ export async function scanBatches(
   walk: for await (const piece of piecesOf(handle, start)) {
     let summed = 0;
     for (let at = frame - pieceStart; at + frameHeaderBytes <= piece.length;) {
-      const type = piece.readUInt32LE(at);
-      const number = piece.readUInt32LE(at + 4);
+      const type = readLE(piece, at);
+      const number = readLE(piece, at + 4);
       if (type === FrameType.commit) {
         if (continueCrc(crc, piece.subarray(summed, at)) !== number || frame === end) break walk;
         [crc, summed] = [0, at + frameHeaderBytes];

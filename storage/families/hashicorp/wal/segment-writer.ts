@@ -6,6 +6,7 @@ import type { EntryBatch } from '../../../entry-batch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { LogFields } from '../log-payload.ts';
 import { WriteBehind } from '../write-behind.ts';
+import { writeLE } from '../words.ts';
 import { encodedBytes, encodeEntry } from './entry-codec.ts';
 import {
   commitFrame,
@@ -59,8 +60,8 @@ export class SegmentWriter {
       fields.readCanonical(batch, i);
       this.#positions.push(this.#end + at);
       const end = encodeEntry(fields, batch.bytes, bytes, at + frameHeaderBytes);
-      bytes.writeUInt32LE(FrameType.entry, at);
-      bytes.writeUInt32LE(end - at - frameHeaderBytes, at + 4);
+      writeLE(bytes, FrameType.entry, at);
+      writeLE(bytes, end - at - frameHeaderBytes, at + 4);
       for (at = end; at % 8 !== 0; at += 1) bytes[at] = 0;
     }
     this.#crc = continueCrc(this.#crc, bytes);
@@ -78,8 +79,9 @@ export class SegmentWriter {
 
   /**
    * Makes the index durable, and returns its position for the list of segments. The library refuses
-   * every append to an open segment that has an index frame. So the frame's header stays zero, where
-   * the library's scan stops, until {@link finishSeal}. Reading a sealed segment does not need it.
+   * every append to an open segment that has an index frame. So the frame's header stays zero,
+   * where the library's scan stops, until {@link finishSeal}. Reading a sealed segment does not
+   * need it.
    */
   async beginSeal(): Promise<number> {
     await this.commit();

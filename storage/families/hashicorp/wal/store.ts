@@ -2,9 +2,9 @@
  * raft-wal's store: the directory `wal/` with segment files, and `wal-meta.db`, a bbolt file that
  * has the list of segments and the stable keys.
  *
- * A program that is set to BoltDB would ignore `wal/`, create `raft.db` and start empty. A new store
- * therefore has a guard: `raft.db` is a symbolic link into a directory that does not exist. Such a
- * program cannot create the file, and one that is set to WAL finds no file there.
+ * A program that is set to BoltDB would ignore `wal/`, create `raft.db` and start empty. A new
+ * store therefore has a guard: `raft.db` is a symbolic link into a directory that does not exist.
+ * Such a program cannot create the file, and one that is set to WAL finds no file there.
  */
 import { join } from 'node:path';
 
@@ -172,6 +172,10 @@ class WalStore implements RaftStore {
   }
 
   async close(): Promise<void> {
-    await this.#writer.close().finally(() => this.stable.close());
+    try {
+      await this.#writer.close();
+    } finally {
+      await this.stable.close();
+    }
   }
 }

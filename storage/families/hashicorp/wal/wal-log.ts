@@ -9,6 +9,7 @@ import type { FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
 import { BatchBuilder, LogFields } from '../log-payload.ts';
 import { requireStored, type LogRange } from '../raft-store.ts';
 import { readAt } from '../read-at.ts';
+import { readLE } from '../words.ts';
 import { decodeEntry } from './entry-codec.ts';
 import { frameHeaderBytes, FrameType } from './frames.ts';
 import { segmentName, type SegmentInfo, type SegmentList } from './segment-list.ts';
@@ -125,8 +126,8 @@ async function readPiece(piece: {
   const fields = new LogFields();
   for (let i = first; i < end; i += 1) {
     const payload = positionOf(i) - start + frameHeaderBytes;
-    const isFrame = payload <= bytes.length && bytes.readUInt32LE(payload - 8) === FrameType.entry;
-    const payloadEnd = isFrame ? payload + bytes.readUInt32LE(payload - 4) : Infinity;
+    const isFrame = payload <= bytes.length && readLE(bytes, payload - 8) === FrameType.entry;
+    const payloadEnd = isFrame ? payload + readLE(bytes, payload - 4) : Infinity;
     const isEntry = payloadEnd <= bytes.length && decodeEntry(bytes, payload, payloadEnd, fields);
     if (!isEntry || !builder.isNext(fields.indexHigh, fields.indexLow)) {
       throw damagedAt(segment, positionOf(i), `entry ${builder.nextIndex} is invalid`);
