@@ -22,7 +22,10 @@ export function addCommands(program: Command): void {
       'quorumshift',
     )
     .option('--host <name>', "agent: the machine's name; by default its host name")
-    .option('--storage <directory...>', 'agent: the directories below which replicas are stored')
+    .option(
+      '--storage <directory...>',
+      'agent, host: the directories below which replicas are stored',
+    )
     .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
     .option('--root <directory>', 'write below this directory instead of /, as for an image', '/')
     .addOption(outputOption())

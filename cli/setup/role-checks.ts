@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
-import { messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { messageOf } from '../../core/errors.ts';
 import { hostConfigSchema } from '../../schemas/host-config.ts';
 import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
@@ -25,7 +25,7 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
       (error: unknown) => ({
         ok: false,
         measured: messageOf(error),
-        remedy: error instanceof QuorumshiftError ? error.definition.remedy : remedy,
+        remedy,
       }),
     );
     checks.push({ check: name, ...found });
@@ -35,10 +35,8 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
   let writes: readonly string[] = [];
   await check('configuration', `Correct ${config}.`, async () => {
     if (role === 'agent') writes = (await readAgentConfig(config)).roots;
-    else
-      await (role === 'host'
-        ? readConfiguration(config, hostConfigSchema)
-        : readControlConfig(config));
+    else if (role === 'host') writes = (await readConfiguration(config, hostConfigSchema)).roots;
+    else await readControlConfig(config);
     return 'valid';
   });
   await check('unit', `Correct ${unitPath(role)}.`, () => verifyUnit(join(root, unitPath(role))));
@@ -67,7 +65,9 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
     );
   }
   if (role === 'host') return checks;
-  await check('Temporal', `Correct ${environmentPath}.`, () => reachTemporal(variables));
+  await check('Temporal', `Start Temporal, or correct ${environmentPath}.`, () =>
+    reachTemporal(variables),
+  );
   return checks;
 }
 

@@ -53,18 +53,18 @@ export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
 
 function configuration(role: Role, options: RoleOptions): string {
   const json = (value: object) => `${JSON.stringify(value, null, 2)}\n`;
+  if (role === 'control' || role === 'api') {
+    return stringify({ controlDir: controlConfigSchema.parse({}).controlDir });
+  }
+  if (options.storage === undefined) throw invalid(`the role ${role} needs --storage`);
+  const roots = options.storage.map((path) => resolve(path));
   if (role === 'host') {
     const metrics = options.listen === undefined ? null : placeOf(options.listen);
     if (metrics !== null && isIP(metrics.address) === 0)
       throw invalid('--listen needs an IP address');
-    return json({ replicas: [], metrics });
+    return json({ roots, replicas: [], metrics });
   }
-  if (role !== 'agent') return stringify({ controlDir: controlConfigSchema.parse({}).controlDir });
-  if (options.storage === undefined) throw invalid('an agent needs --storage');
-  const config = {
-    host: options.host ?? hostname(),
-    roots: options.storage.map((path) => resolve(path)),
-  };
+  const config = { host: options.host ?? hostname(), roots };
   if (agentConfigSchema.safeParse(config).success) return json(config);
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
 }

@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))('setup', () => {
     );
     expect((await stat(join(root, 'etc/quorumshift/temporal.env'))).mode & 0o777).toBe(0o600);
     for (const role of ['host', 'control', 'api'])
-      expect((await setup(role)).said).not.toContain('problem');
+      expect((await setup(role, '--storage', root)).said).not.toContain('problem');
     expect(await read('systemd/system/quorumshift-host.service')).toContain(
       'RuntimeDirectoryPreserve=yes',
     );
