@@ -70,18 +70,19 @@ function rowOf(task: string, pairs: readonly Pair[]): string {
 }
 
 function pageOf(rows: readonly string[], pairs: number): string {
-  return `# Benchmarks of BoltDB and WAL
-
-\`npm run bench -- --only hashicorp\` generates this page. Do not edit it by hand.
-
-\`quorumshift copy\` copies a log, reads both sides back and compares them. The reference is raft-wal's own \`migrate\` package, with Nomad's batch size, which only copies. raft-boltdb has written the source, with random entries of about 1 KiB. The figures are medians of ${pairs} pairs, in alternating order and with a warm page cache, on ${machineText()}.
-
-The goals are ratios of at most 0.60, and less than 150 MB of memory.
-
-| log | direction | time ratio | CPU ratio | peak MB | seconds, ours / reference | CPU seconds, ours / reference |
-| --- | --- | ---: | ---: | ---: | ---: | ---: |
-${rows.join('\n')}
-
-A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into the kernel's copying of pages and into converting each entry in JavaScript. raft-boltdb leaves its pages half empty, so its file is twice as large as its log.
-`;
+  const head = ['log', 'direction', 'time ratio', 'CPU ratio', 'peak MB'];
+  const paragraphs = [
+    '# Benchmarks of BoltDB and WAL',
+    '`npm run bench -- --only hashicorp` generates this page. Do not edit it by hand.',
+    "`quorumshift copy` copies a log, reads both sides back and compares them. The reference is raft-wal's own `migrate` package, with Nomad's batch size, which only copies. raft-boltdb has written the source, with random entries of about 1 KiB.",
+    `The figures are medians of ${pairs} pairs, in alternating order and with a warm page cache, on ${machineText()}.`,
+    'The goals are ratios of at most 0.60, and less than 150 MB of memory.',
+    [
+      `| ${head.join(' | ')} | seconds, ours / reference | CPU seconds, ours / reference |`,
+      '| --- | --- | ---: | ---: | ---: | ---: | ---: |',
+      ...rows,
+    ].join('\n'),
+    "A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into converting each entry in JavaScript, four times in all, and into the kernel's copying of pages. raft-boltdb leaves its pages half empty, so its file is twice as large as its log.",
+  ];
+  return `${paragraphs.join('\n\n')}\n`;
 }
