@@ -77,7 +77,7 @@ function environment({ address, namespace }: RoleOptions): string {
   };
   const lines = Object.entries(given)
     .filter(([name]) => name.startsWith('TEMPORAL_'))
-    .map(([name, value = '']) => {
+    .map(([name, value]) => {
       const meant = /_(PATH|FILE)$/.test(name) ? resolve(value) : value;
       return `${name}="${meant.replaceAll(/["\\`$]/g, '\\$&')}"\n`;
     });

@@ -93,7 +93,7 @@ test("the StatefulSet's configuration is valid", async () => {
   const [map] = parseAllDocuments(
     (await readFile('deploy/statefulset.yaml', 'utf8')).replaceAll('POD', 'kv-0'),
   );
-  const { data } = map?.toJS() as { data: Record<string, string> };
+  const { data }: { data: Record<string, string> } = map?.toJS() ?? {};
   expect(agentConfigSchema.parse(JSON.parse(data['agent.json'] ?? '')).host).toBe('kv-0');
   expect(hostConfigSchema.parse(JSON.parse(data['host.json'] ?? '')).replicas).toHaveLength(1);
 });

@@ -174,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await fires('WaitsForApproval', 'NodeStoppedTooLong');
       const { proof } =
         (await at.client.status({ cluster: 'kv', member: 'n1' })).status?.view ?? {};
-      await command('approve', 'kv/n1', '--digest', proof?.digest ?? '');
+      await command('approve', 'kv/n1', '--proof', proof?.digest ?? '');
       await fires('NotFinalized');
       await command('finalize', 'kv/n1', '--wait', '--yes');
       await eventually('the last notification', async () =>
@@ -266,7 +266,7 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await fires('ApiDown', 'ControlWorkerDown', 'AgentDown');
       const rules = await readFile('deploy/prometheus-rules.yaml', 'utf8');
       expect([...fired].toSorted()).toEqual(
-        [...rules.matchAll(/alert: (\w+)/g)].map(([, name]) => name).toSorted(),
+        [...rules.matchAll(/alert: (\w+)/g)].map(([, name = '']) => name).toSorted(),
       );
     });
   },

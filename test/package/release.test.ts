@@ -47,7 +47,7 @@ describe.skipIf(missing('temporal'))('the release archive', { timeout: 400_000 }
       const manifest = inRelease(join(path, 'package.json'));
       if (!(optional ?? devOptional)) expect(existsSync(manifest), path).toBe(!dev);
       if (existsSync(manifest))
-        expect(JSON.parse(await readFile(manifest, 'utf8')).version).toBe(version);
+        expect(JSON.parse(await readFile(manifest, 'utf8'))).toMatchObject({ version });
     }
   });
 

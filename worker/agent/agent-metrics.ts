@@ -11,7 +11,7 @@ export async function agentMetrics({ files, config }: AgentContext): Promise<str
     // `doctor` reports a record that cannot be read.
     const record = await store.read().catch(() => null);
     if (record?.migration == null) continue;
-    const { mode = 'stopped', phase } = record.migration;
+    const { mode, phase } = record.migration;
     const labels = `{replica=${JSON.stringify(replicaText(record.replica))}}`;
     series.push([labels, Number(isNodeStopped(mode, phase))]);
   }
