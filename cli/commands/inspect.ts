@@ -160,7 +160,7 @@ async function* snapshotLines(snapshot: SnapshotReader): AsyncGenerator<Line> {
 function textLine(line: Line): string {
   const { t, ...rest } = line;
   const fields = Object.entries(rest).filter(([key]) => key !== 'rc');
-  return `${String(t).padEnd(14)}${fields.map(([key, value]) => `${key}=${field(value)}`).join(' ')}`;
+  return `${String(t).padEnd(13)} ${fields.map(([key, value]) => `${key}=${field(value)}`).join(' ')}`;
 }
 
 function field(value: unknown): string {

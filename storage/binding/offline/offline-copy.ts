@@ -36,7 +36,7 @@ export interface Copied {
   /** The digest of both sides. */
   readonly digest: StateDigest;
   readonly problems: readonly string[];
-  /** Extended attributes of the source that the target does not have. */
+  /** What the source has and the target does not, such as extended attributes or a torn write. */
   readonly warnings?: readonly string[];
 }
 
@@ -57,7 +57,8 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     if (reason !== null) {
       throw fail('instance.foreign-owner', { instance: instanceText(source), reason });
     }
-    const warnings = await checkCarried(target, { source, target: target.uris, access });
+    const lost = await checkCarried(target, { source, target: target.uris, access });
+    const warnings = [...instance.warnings, ...lost];
     let copied: Copied | undefined;
     await importOffline(
       target,
@@ -69,7 +70,7 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
   });
 }
 
-/** @throws `uri.invalid`, before anything is made */
+/** @throws `uri.*`, `limit.exceeded`, before anything is made */
 async function requireFitting(source: Instance, target: OfflineTarget): Promise<void> {
   const { families, files, uris } = target;
   const placesOf = (of: InstanceUris) => families.familyOf(of).places(of);
@@ -82,6 +83,7 @@ async function requireFitting(source: Instance, target: OfflineTarget): Promise<
     const reason = 'the source has a snapshot, so the target needs a snapshot URI';
     throw fail('uri.invalid', { uri: uris.log, reason });
   }
+  families.limitsOf(uris).form?.meta(source.state().meta);
   for (const { path } of placesOf(source.uris)) {
     await requireSeparate(files, [path, ...ownPaths(families, uris)]);
   }
