@@ -157,6 +157,7 @@ export const onlyAll: readonly string[] = [
   'storage/replication/prepared-snapshots.test.ts',
   'storage/replication/random.test.ts',
   'web/many-clusters.test.ts',
+  'worker/certificate-rotation.test.ts',
   'worker/sdk-log.test.ts',
   'worker/temporal-server.test.ts',
 ];

@@ -11,6 +11,7 @@ import {
 import { agentPoller, hostControlTaskQueue, hostTaskQueue } from '../../core/ids.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
+import { runWorker } from '../temporal/worker-connection.ts';
 import { failOrphanedAttempts } from './report-orphans.ts';
 
 /** Bulk work of more replicas at once would only share the disk. */
@@ -72,7 +73,7 @@ export async function createAgentWorkers(options: {
   });
   return {
     run: async () => {
-      await Promise.all([work.run(), control.run()]);
+      await Promise.all([runWorker(work), runWorker(control)]);
     },
     shutdown: () => {
       drain(work);

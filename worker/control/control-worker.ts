@@ -11,6 +11,7 @@ import { controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
+import { runWorker } from '../temporal/worker-connection.ts';
 import { moveSchedules } from './move-schedules.ts';
 import { releasedWorkflows } from './released-workflows.ts';
 import { workflowBundle } from './workflow-bundle.ts';
@@ -87,7 +88,7 @@ export async function createControlWorker(options: {
   const shutdown = () => workers.forEach(drain);
   return {
     run: async () => {
-      const runs = workers.map((worker) => worker.run());
+      const runs = workers.map(runWorker);
       const stopMoving = moveSchedules(options);
       try {
         await Promise.all(runs);

@@ -12,6 +12,7 @@ import type { Log } from '../../core/log.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
+import { runWorker } from '../temporal/worker-connection.ts';
 
 /** Most wait for the disk, one after the other; some call the server. */
 const concurrentActivities = 32;
@@ -65,7 +66,7 @@ export async function createStoreWorker(options: {
       run: async () => {
         sender?.start();
         try {
-          await worker.run();
+          await runWorker(worker);
         } finally {
           await sender?.stop();
           await close();

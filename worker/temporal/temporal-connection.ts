@@ -3,9 +3,9 @@
  */
 import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporalio/client';
 import { NamespaceNotFoundError } from '@temporalio/common';
-import { loadClientConnectConfig } from '@temporalio/envconfig';
 
 import { messageOf } from '../../core/errors.ts';
+import { clientConnectionOptions } from './certificates.ts';
 import { proxyChannelArgs, proxyVariableFor } from './grpc-proxy.ts';
 import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './temporal-target.ts';
 
@@ -28,12 +28,16 @@ export async function connectClient(
   target: TemporalTarget = temporalTarget(),
   withinMs = connectTimeoutMs,
 ): Promise<Client> {
-  const { connectionOptions } = loadClientConnectConfig();
   const { address, namespace } = target;
   const begunMs = performance.now();
   try {
-    const channelArgs = { ...reconnectArgs, ...proxyChannelArgs(address) };
-    const options = { ...connectionOptions, address, channelArgs, connectTimeout: withinMs };
+    const configured = clientConnectionOptions();
+    const channelArgs = {
+      ...configured.channelArgs,
+      ...reconnectArgs,
+      ...proxyChannelArgs(address),
+    };
+    const options = { ...configured, address, channelArgs, connectTimeout: withinMs };
     const connection = await Connection.connect(options);
     return new Client({ connection, namespace });
   } catch (cause) {

@@ -1,14 +1,32 @@
 /** A worker's connection to Temporal. */
-import { loadClientConnectConfig } from '@temporalio/envconfig';
-import { NativeConnection } from '@temporalio/worker';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 
+import type { TLSConfig } from '@temporalio/client';
+import { loadClientConnectConfig } from '@temporalio/envconfig';
+import { NativeConnection, type Worker } from '@temporalio/worker';
+
+import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { presentCertificates } from './certificates.ts';
 import { requireListening } from './require-listening.ts';
 import { connectClient, unavailable, type TemporalTarget } from './temporal-connection.ts';
 import { installRuntime } from './temporal-runtime.ts';
 
 /** Addresses of this machine. There gzip, the SDK's default, only costs both sides time. */
 const nearby = /^(localhost|127\.[\d.]+|\[::1\]):\d+$/;
+
+/** How often a worker reads its certificates again. */
+const certificatesEveryMs = 3_000;
+
+/** How a connection with certificates was made. */
+interface Origin {
+  readonly target: TemporalTarget;
+  readonly log: Log;
+  readonly certificates: TLSConfig;
+}
+
+const origins = new WeakMap<NativeConnection, Origin>();
 
 /**
  * @param metricsPort the port on 127.0.0.1 where Prometheus finds the metrics of the process's
@@ -23,9 +41,63 @@ export async function connectWorker(
   // The workers' own connection waits for half a minute if a server hangs.
   await requireListening(target.address);
   await (await connectClient(target)).connection.close();
-  const { connectionOptions } = loadClientConnectConfig();
-  const { tls, apiKey, metadata } = connectionOptions;
   installRuntime(log, metricsPort);
+  const certificates = presentCertificates();
+  const connection = await connect(target);
+  if (certificates !== null) origins.set(connection, { target, log, certificates });
+  return connection;
+}
+
+/**
+ * Runs the worker until it has drained. If its connection is from {@link connectWorker}, it gets a
+ * new one whenever the certificates change. Its running tasks continue.
+ */
+export async function runWorker(worker: Worker): Promise<void> {
+  const origin = worker.connection && origins.get(worker.connection);
+  if (origin === undefined) return worker.run();
+  const ended = new AbortController();
+  const followed = followCertificates(worker, origin, ended.signal);
+  try {
+    await worker.run();
+  } finally {
+    ended.abort();
+    await (await followed)?.close();
+  }
+}
+
+/** @returns the last connection that it has made, which the caller closes */
+async function followCertificates(
+  worker: Worker,
+  { target, log, certificates: first }: Origin,
+  signal: AbortSignal,
+): Promise<NativeConnection | null> {
+  const queue = worker.options.taskQueue;
+  let used: TLSConfig | null = first;
+  let own: NativeConnection | null = null;
+  let problem = '';
+  while (await delay(certificatesEveryMs, true, { signal }).catch(() => false)) {
+    try {
+      const present = presentCertificates();
+      if (isDeepStrictEqual(present, used)) continue;
+      const next = await connect(target);
+      const isUsed = worker.getState() === 'RUNNING';
+      if (isUsed) worker.connection = next;
+      await (isUsed ? own : next)?.close();
+      if (!isUsed) break;
+      [own, used, problem] = [next, present, ''];
+      log(`the worker of ${queue} uses the new TLS certificates`);
+    } catch (error) {
+      const reason = messageOf(error);
+      const text = `the worker of ${queue} keeps its TLS certificates, and retries the new ones`;
+      if (reason !== problem) log(`${text}: ${reason}`, {}, 'warn');
+      problem = reason;
+    }
+  }
+  return own;
+}
+
+async function connect(target: TemporalTarget): Promise<NativeConnection> {
+  const { tls, apiKey, metadata } = loadClientConnectConfig().connectionOptions;
   let connection: NativeConnection;
   try {
     connection = await NativeConnection.connect({
