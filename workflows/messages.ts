@@ -66,7 +66,7 @@ export interface MigrateReplicaRequest {
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
-  /** Whether there is a control store, through which it sends notifications. */
+  /** Whether there is a control store, for its notifications and its lines in the audit log. */
   readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
   readonly searchAttributes?: readonly string[];

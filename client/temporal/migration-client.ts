@@ -18,6 +18,7 @@ import {
   replicaWorkflowId,
   type ReplicaName,
 } from '../../core/ids.ts';
+import { isStoreCall } from '../../core/temporal/store-call.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
@@ -177,7 +178,9 @@ export class MigrationClient implements Migrations {
     const seen = await this.#calls.report<MigrationStatus>(replicaWorkflowId(replica), 'status');
     if (seen === null) throw fail('migration.not-found', { replica: replicaText(replica) });
     const { description, report } = seen;
-    const pending = description.raw.pendingActivities?.[0];
+    const pending = description.raw.pendingActivities?.find(
+      ({ activityType }) => !isStoreCall(activityType?.name),
+    );
     const migrationId = description.memo?.['migrationId'];
     return {
       replica,

@@ -16,7 +16,14 @@ import {
   type Operation,
   statusQuery,
 } from '../messages.ts';
-import { isNew, refuse, serveUpdates, type RequestTable } from '../shared/requests.ts';
+import {
+  applyRequest,
+  isNew,
+  refuse,
+  serveUpdates,
+  type RequestTable,
+} from '../shared/requests.ts';
+import type { MigrationLog } from './audit-lines.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
   canGoForward,
@@ -146,9 +153,14 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
 };
 
-export function serveReplica(state: ReplicaState): void {
+export function serveReplica(state: ReplicaState, log?: MigrationLog): void {
   setHandler(statusQuery, () => replicaStatus(state));
-  serveUpdates(state, replicaRequests);
+  serveUpdates(state, replicaRequests, {
+    accept: (request) => {
+      log?.requested(request.name, request.given);
+      applyRequest(state, replicaRequests, request);
+    },
+  });
   setHandler(coordinateSignal, (asked: CoordinateRequest) => {
     link(state, asked);
     state.news += 1;

@@ -23,6 +23,7 @@ import type {
   Waiting,
   Decision,
 } from '../messages.ts';
+import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 
 /** Later than any time: unlike Infinity it survives JSON. */
@@ -83,6 +84,9 @@ export class ReplicaState {
   abandon: Decision | null = null;
   /** The workflow was cancelled after the cutover. */
   cancelled = false;
+
+  /** Only if the migration writes to the audit log (audit-lines.ts). */
+  log?: LogState<never>;
 
   soak = new SoakState();
   locks = new LockState();

@@ -19,6 +19,7 @@ import { keepShown } from '../shared/attributes.ts';
 import { failureOf } from '../shared/failures.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { attempt } from './actions.ts';
+import { MigrationLog } from './audit-lines.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
@@ -31,13 +32,18 @@ export async function migrateReplica(
   request: MigrateReplicaRequest | { readonly state: ReplicaState },
 ): Promise<MigrateReplicaResult> {
   const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
-  serveReplica(state);
+  const isSingle = 'input' in request && request.coordinator === undefined;
+  const isAudited = isSingle && request.notifies === true && patched('replica-audit');
+  if (isAudited) state.log = { lines: [], problem: null };
+  const log = new MigrationLog(state);
+  if (isAudited) log.started();
+  serveReplica(state, log);
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   // A cancelled workflow, too, ends with its result: how the replica was left.
-  return CancellationScope.nonCancellable(() => migrate(state));
+  return CancellationScope.nonCancellable(() => migrate(state, log));
 }
 
-async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
+async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateReplicaResult> {
   const outbox = new Outbox();
   const run = { state, outbox, calls: agentCalls(state.input.host), claims: 0 };
   const isReported = reportToRollout(state, outbox);
@@ -50,6 +56,7 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
   while (state.outcome === null && refusal === null) {
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
+    log.decided(action);
     if (action.do === 'end')
       Object.assign(state, { outcome: action.outcome, reason: action.reason });
     else if (workflowInfo().continueAsNewSuggested) {
@@ -61,8 +68,10 @@ async function migrate(state: ReplicaState): Promise<MigrateReplicaResult> {
   state.hasFailed = refusal !== null;
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
+  log.ended();
   // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
+  if (!log.isWritten) await log.untilWritten();
   await lastNotice();
   await condition(() => outbox.isEmpty && isReported() && isShown());
   if (state.outcome === null) throw refusal;

@@ -9,6 +9,7 @@ import { loadClientConnectConfig } from '@temporalio/envconfig';
 
 import type { StepProgress } from '../../../activities/contract.ts';
 import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
+import { isStoreCall } from '../../../core/temporal/store-call.ts';
 import { failureMessage } from '../../../core/temporal/failure-size.ts';
 import { runStateByNumber } from '../../../core/temporal/run-state.ts';
 import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
@@ -109,7 +110,7 @@ function reportOf(
   if (info === null || startedAt === null || run === 'failed') return null;
   const status = payloadValue(answer.message(1)?.message(1)) as MigrationStatus | null;
   if (status === null) return null;
-  const pending = described.message(3);
+  const pending = described.messages(3).find((one) => !isStoreCall(one.message(2)?.text(1))) ?? null;
   return {
     replica,
     migrationId: payloadValue(info.message(10)?.entry(1, 'migrationId')) as string | null,

@@ -19,6 +19,10 @@ export class ReceivedMessage {
     return bytes === undefined ? null : new ReceivedMessage(bytes);
   }
 
+  messages(field: number): ReceivedMessage[] {
+    return allBytes(this.#fields, field).map((bytes) => new ReceivedMessage(bytes));
+  }
+
   text(field: number): string | null {
     return allBytes(this.#fields, field)[0]?.toString('utf8') ?? null;
   }
@@ -38,7 +42,7 @@ export class ReceivedMessage {
 
   /** The value that a map has for a key. */
   entry(field: number, key: string): ReceivedMessage | null {
-    const entries = allBytes(this.#fields, field).map((bytes) => new ReceivedMessage(bytes));
+    const entries = this.messages(field);
     return entries.find((entry) => entry.text(1) === key)?.message(2) ?? null;
   }
 }

@@ -1,0 +1,102 @@
+/**
+ * The lines that a single migration writes to the audit log. Nothing waits for them, because a
+ * migration must not depend on the store, and the machine's journal is written first anyway. A
+ * member's migration writes none, because its rollout does.
+ */
+import { condition, workflowInfo } from '@temporalio/workflow';
+
+import { replicaWorkflowId } from '../../core/ids.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import type { Operation } from '../messages.ts';
+import { AuditLog } from '../shared/audit-log.ts';
+import { sha256Text } from '../shared/sha256-text.ts';
+import type { ReplicaAction } from './next-action.ts';
+import type { ReplicaState } from './state.ts';
+
+/** How long an ended run waits for a store that is down. It blocks the replica's next run. */
+const lastLinesMs = 30_000;
+
+interface Line {
+  /** Defaults to the migration itself. */
+  readonly by?: string;
+  readonly action: string;
+  readonly reason: string;
+  /** Besides the input's. */
+  readonly digests?: readonly string[];
+  /** Distinguishes this line from another with the same content. */
+  readonly key: string;
+}
+
+/** Everything that a request may say besides its requester. */
+interface Asked extends Operation {
+  readonly reason?: string;
+  readonly loss?: string;
+  readonly digest?: string;
+  readonly bytesPerSecond?: number | null;
+}
+
+export class MigrationLog {
+  readonly #state: ReplicaState;
+  /** Null if the migration is not audited. */
+  readonly #log: AuditLog<never> | null;
+
+  constructor(state: ReplicaState) {
+    const { log } = state;
+    this.#state = state;
+    this.#log = log === undefined ? null : new AuditLog<never>({ news: 0, log }, () => {});
+  }
+
+  started(): void {
+    const { migrationId, host, source, target, policy, requestedBy: by } = this.#state.input;
+    const what = `${migrationId} on ${host}: ${source.log} to ${target.log}`;
+    const reason = `${what}; policy ${canonicalJson(policy)}`;
+    this.#add({ by, action: 'start', reason, key: workflowInfo().firstExecutionRunId });
+  }
+
+  requested(name: string, given: Asked): void {
+    const { by, operationId: key, loss, digest, bytesPerSecond } = given;
+    const said = name === 'throttle' ? [bytesPerSecond ?? 'no limit'] : [loss, given.reason];
+    const reason = said.filter((part) => part !== undefined).join(': ');
+    const action = name === 'approveCutover' ? 'approve' : name;
+    this.#add({ by, action, reason, digests: digest === undefined ? [] : [digest], key });
+  }
+
+  /** Records the actions that change which copy is valid, whoever has decided them. */
+  decided(action: ReplicaAction): void {
+    const { view, rollback, input } = this.#state;
+    const key = `${view?.generation}`;
+    const phase = action.do === 'step' ? action.phase : null;
+    if (action.do === 'change-direction' && action.to === 'rollback' && rollback !== null) {
+      this.#add({ by: rollback.by, action: 'take-back', reason: rollback.reason, key });
+    } else if (phase === 'swap' && view?.proof != null && view.direction === 'forward') {
+      const reason = `${input.migrationId}: proof of generation ${view.proof.generation}`;
+      this.#add({ action: 'cutover', reason, digests: [view.proof.digest], key });
+    } else if (phase === 'finalize') {
+      this.#add({ action: 'finalize', reason: input.migrationId, key });
+    }
+  }
+
+  ended(): void {
+    const { input, outcome, reason: why } = this.#state;
+    const reason = `${input.migrationId}: ${outcome ?? 'failed'}${why === null ? '' : `: ${why}`}`;
+    this.#add({ action: 'end', reason, key: workflowInfo().firstExecutionRunId });
+  }
+
+  get isWritten(): boolean {
+    return this.#log?.isWritten ?? true;
+  }
+
+  async untilWritten(): Promise<void> {
+    await condition(() => this.isWritten, lastLinesMs);
+  }
+
+  #add({ by = 'quorumshift', action, reason, digests: more = [], key }: Line): void {
+    if (this.#log === null) return;
+    const { input, inputDigest } = this.#state;
+    const subject = replicaWorkflowId(input.replica);
+    const digests = [inputDigest, ...more];
+    const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
+    const id = `${subject}/${input.migrationId}/${said}`;
+    this.#log.add({ id, by, action, subject, reason, digests });
+  }
+}
