@@ -1,6 +1,6 @@
 /** The context that an agent's activities share. */
 import { fail } from '../core/errors.ts';
-import { contractVersion, inPlaceContractVersion } from '../core/ids.ts';
+import { contractVersion, inPlaceContractVersion, parseReplica, replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 import type { BindingRecord } from '../schemas/binding-record.ts';
@@ -52,6 +52,8 @@ export function recordStore(
  * @throws `agent.wrong-machine`, `agent.other-computer`, `agent.contract-version`
  */
 export function checkAddressee(context: AgentContext, request: Addressee): void {
+  // The names become part of a path.
+  parseReplica(replicaText(request.replica));
   if (request.agentId !== context.agentId) {
     throw fail('agent.wrong-machine', { wanted: request.agentId, actual: context.agentId });
   }

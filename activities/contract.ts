@@ -9,6 +9,7 @@ import type { AnsweringAgent } from '../core/migration/clone-detection.ts';
 import type { Loss } from '../core/migration/losses.ts';
 import type { Direction, MigrationMode, Phase, StepPhase } from '../core/phases.ts';
 import type { RaftView } from '../core/raft/raft-view.ts';
+import type { Signed } from '../core/signed-orders.ts';
 import type { StepResult } from '../schemas/binding-record.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
@@ -55,7 +56,7 @@ export interface PreflightAnswer {
   readonly plannedStopSeconds?: number;
 }
 
-export interface OwnActivityRequest {
+export interface OwnActivityRequest extends Signed {
   readonly agentId: string;
   /** As in {@link Addressee}. */
   readonly computer?: string;
@@ -112,7 +113,7 @@ export type OwnAnswer =
     }
   | { readonly kind: 'ended'; readonly result: 'finalized' | 'rolled-back' | 'abandoned' };
 
-export interface StepRequest extends Addressee {
+export interface StepRequest extends Addressee, Signed {
   readonly migrationId: string;
   readonly lease: number;
   readonly step: number;
@@ -197,14 +198,20 @@ export interface MemberAnswer {
   readonly binding: BindingView | null;
   /** Other replicas that stop when its process does. */
   readonly sharesProcessWith: readonly ReplicaName[];
+  /** If the request has a challenge, and the machine a key (members/signed-answers.ts). */
+  readonly signature?: string;
 }
 
 /** Includes the agent's uuid if that is pinned. */
 export interface MemberRequest extends Omit<Addressee, 'agentId'> {
   readonly agentId: string | null;
+  /** Asks for a signed answer. */
+  readonly challenge?: string;
 }
 
-export interface TransferRequest extends MemberRequest {
+export interface TransferRequest extends MemberRequest, Signed {
+  /** The rollout whose order allows it; absent from earlier releases. */
+  readonly rolloutId?: string;
   /** Raft id of the member that is to lead. */
   readonly to: string;
 }
@@ -219,6 +226,16 @@ export interface MachineAnswer extends PingAnswer {
   readonly schemes?: readonly string[];
   /** Checks of the agent's setup on the machine: permissions, roots, hooks. */
   readonly findings: readonly Finding[];
+  /** Absent if the machine has no keys. */
+  readonly signing?: MachineSigning;
+}
+
+/** The public keys of a machine. */
+export interface MachineSigning {
+  readonly isEnforced: boolean;
+  readonly key: string;
+  /** The keys whose orders it accepts. */
+  readonly orderKeys: readonly string[];
 }
 
 export interface ListReplicasRequest {
@@ -391,6 +408,8 @@ export interface StoreActivities {
     readonly snapshot: string;
     readonly cluster: string;
   }): Promise<ClusterRollout>;
+  /** The proof that the cluster is part of the pinned configuration, for a signed fleet. */
+  readMembership(request: { readonly snapshot: string; readonly cluster: string }): Promise<string>;
   audit(entry: AuditEntry): Promise<void>;
   notify(notice: Notice): Promise<void>;
   windowAt(request: {

@@ -40,6 +40,8 @@ export interface ApiServerOptions {
   readonly proxy?: ProxyConfig | null;
   /** The requests allowed per minute for each token, or for each address that sends no token. */
   readonly perMinute: number;
+  /** Has the key with which the server signs the starts and decisions that it has authorized. */
+  readonly keyDir?: string | undefined;
 }
 
 /** A route of the server, as listed for the test of roles. */
@@ -135,7 +137,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       fail('api.rate-limited', { most: max, window: after }),
   });
   await addOpenApi(app);
-  const clients = clientsOf(temporal, store);
+  const clients = clientsOf(temporal, store, options.keyDir);
   await app.register(async (scope: ApiApp) => {
     addRoutes(scope, { temporal, store, clients, authentication, changes, streams, metrics });
     refuseOtherMethods(scope, routes);

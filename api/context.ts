@@ -25,15 +25,19 @@ export interface Clients {
 }
 
 /** The clients hold nothing but the connection. */
-export function clientsOf(client: Client, store?: ControlStore): (by: string) => Clients {
+export function clientsOf(
+  client: Client,
+  store?: ControlStore,
+  keyDir?: string,
+): (by: string) => Clients {
   const knownHosts = async () => {
     const clusters = (await store?.inventories.current())?.inventory.clusters ?? [];
     return clusters.flatMap(({ members }) => members.map(({ host }) => host));
   };
   return (identity) => ({
-    migrations: new MigrationClient({ client, identity, knownHosts }),
-    clusters: new ClusterClient({ client, identity }),
-    fleets: new FleetClient({ client, identity }),
+    migrations: new MigrationClient({ client, identity, knownHosts, keyDir }),
+    clusters: new ClusterClient({ client, identity, keyDir }),
+    fleets: new FleetClient({ client, identity, keyDir }),
     schedules: new ScheduleClient({ client }),
     machines: new MachineClient(client),
   });

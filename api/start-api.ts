@@ -1,6 +1,7 @@
 /** Runs the API in a process: connects, listens, and shuts down in order. */
 import type { AddressInfo } from 'node:net';
 
+import { readSigningKey } from '../control/signing/key-directory.ts';
 import type { ControlStore } from '../control/store/control-store.ts';
 import { fail } from '../core/errors.ts';
 import type { ApiConfig } from '../schemas/control-config.ts';
@@ -26,8 +27,9 @@ export async function startApi(options: {
   readonly target: TemporalTarget;
   readonly store: ControlStore;
   readonly config: ApiConfig;
+  readonly keyDir?: string | undefined;
 }): Promise<RunningApi> {
-  const { target, store, config } = options;
+  const { target, store, config, keyDir } = options;
   const { authentication, listen, proxy, requestsPerMinute: perMinute } = config;
   const place = placeOf(listen);
   if (authentication === 'off' && !isLoopback(place.host)) {
@@ -39,6 +41,7 @@ export async function startApi(options: {
       '"proxy" requires authentication: tokens, because everybody has full access otherwise';
     throw fail('usage.invalid', { reason });
   }
+  if (keyDir !== undefined) await readSigningKey(keyDir);
   const temporal = await connectClient(target);
   // Operations that another process left unfinished are found by their ids when they are retried.
   await store.operations.resolveLeft();
@@ -50,6 +53,7 @@ export async function startApi(options: {
     authentication,
     proxy,
     perMinute,
+    keyDir,
   });
   const close = async (): Promise<void> => {
     await app.close();

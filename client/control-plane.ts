@@ -53,7 +53,7 @@ export type Schedules = Pick<
 >;
 
 /** The settings of a schedule, apart from its clusters and their policy. */
-export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'requestedBy'>;
+export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'requestedBy' | 'signed'>;
 
 export interface ControlPlane {
   readonly migrations: Migrations;

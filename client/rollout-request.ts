@@ -103,6 +103,8 @@ export interface FleetStart {
    * of them.
    */
   readonly hosts?: readonly string[];
+  /** The clusters of the pinned configuration, in its order. A client with a key signs them. */
+  readonly rollouts?: readonly ClusterRollout[];
   /** Defaults to the client's identity. */
   readonly requestedBy?: string;
 }

@@ -11,6 +11,7 @@ import { controlPlaneErrors } from './error-codes/control-plane.ts';
 import { hostErrors } from './error-codes/host.ts';
 import { migrationErrors } from './error-codes/migration.ts';
 import { recordErrors } from './error-codes/record.ts';
+import { signingErrors } from './error-codes/signing.ts';
 import { storageErrors } from './error-codes/storage.ts';
 
 export { exitCodes, type ErrorDefinition } from './error-codes/definition.ts';
@@ -20,6 +21,7 @@ export const errorRegistry = {
   ...hostErrors,
   ...recordErrors,
   ...agentErrors,
+  ...signingErrors,
   ...migrationErrors,
   ...controlPlaneErrors,
 } as const;

@@ -155,6 +155,20 @@ const replicaSchema = z.strictObject({
     .describe('Replicas of this machine with the same process stop together.'),
 });
 
+const signingSchema = z.strictObject({
+  keyDir: z
+    .string()
+    .startsWith('/')
+    .describe('The directory that "quorumshift key enroll" wrote for this machine.'),
+  enforce: z.boolean().default(false).describe('Change nothing without a signed order.'),
+  maxOrderAgeDays: z
+    .number()
+    .int()
+    .min(1)
+    .default(30)
+    .describe('An older order starts and decides nothing.'),
+});
+
 export const agentConfigSchema = z.strictObject({
   host: nameSchema.describe(
     "The machine's name in commands (--host), inventories and Temporal's task queues.",
@@ -195,6 +209,9 @@ export const agentConfigSchema = z.strictObject({
   schemes: schemesSchema.describe(
     'URI schemes that the Raft processes of this machine can open themselves: ["local"] for plain braft. A stopped replica is not moved to any other scheme. If absent, nothing is checked.',
   ),
+  signing: signingSchema
+    .exactOptional()
+    .describe('Signed orders and health answers (docs/operate/security.md).'),
   hooks: hooksSchema
     .prefault({})
     .describe('How the replicas of this machine are stopped, repointed, started and probed.'),

@@ -101,6 +101,11 @@ export const controlConfigSchema = z.strictObject({
     .nullable()
     .default(null)
     .describe('Who is notified when a rollout or migration waits, fails or ends. null: nobody.'),
+  keyDir: z
+    .string()
+    .startsWith('/')
+    .exactOptional()
+    .describe('The API signs orders, and the control worker verifies answers, with these keys.'),
   api: apiConfigSchema.prefault({}).describe('The HTTP API.'),
 });
 

@@ -40,6 +40,8 @@ export const fleetScheduleSchema = z.strictObject({
   paused: z.boolean().default(false),
   note: z.string().max(1000).default(''),
   requestedBy: z.string().min(1),
+  /** The signed order that each run carries (core/signed-orders.ts). */
+  signed: z.record(z.string(), z.string()).exactOptional(),
 });
 
 export type FleetSchedule = z.infer<typeof fleetScheduleSchema>;

@@ -11,6 +11,7 @@ import { text } from 'node:stream/consumers';
 import type { NativeConnection } from '@temporalio/worker';
 
 import { fail, messageOf } from '../core/errors.ts';
+import { newestConnection } from './temporal/worker-connection.ts';
 
 export interface Listen {
   readonly host: string;
@@ -89,7 +90,8 @@ export class HealthServer {
 
   async #isReady(): Promise<boolean> {
     if (this.#watched === null) return false;
-    const { connection, namespace } = this.#watched;
+    const { namespace } = this.#watched;
+    const connection = newestConnection(this.#watched.connection);
     const asked = connection.withDeadline(Date.now() + patienceMs, () =>
       connection.workflowService.describeNamespace({ namespace }),
     );

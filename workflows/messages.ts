@@ -7,6 +7,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 
 import type { ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
+import type { Signed } from '../core/signed-orders.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
 import type {
@@ -38,7 +39,7 @@ export type WaveStatus = FleetStatus['waves'][number];
 /* Requests. */
 
 /** Sent with every update and order. The same id counts only once, across all runs. */
-export interface Operation {
+export interface Operation extends Signed {
   readonly operationId: string;
   readonly by: string;
 }
@@ -57,9 +58,12 @@ export interface Accepted {
   readonly paused?: boolean;
 }
 
+/** A repeated start gives a running rollout its order, signed anew. */
+export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
+
 /* A replica's migration: `replica/<cluster>/<member>`. */
 
-export interface MigrateReplicaRequest {
+export interface MigrateReplicaRequest extends Signed {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** A rollback requested with the start. No step goes forward before it has been decided. */
@@ -170,7 +174,7 @@ export interface GroupLeaseRequest {
 
 /* A cluster's rollout: `cluster/<name>`. */
 
-export interface MigrateClusterRequest {
+export interface MigrateClusterRequest extends Signed {
   /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
@@ -256,7 +260,7 @@ export interface SentClusterReport extends ClusterReport, OfSlot {
 
 export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterReport');
 
-export interface MigrateFleetRequest {
+export interface MigrateFleetRequest extends Signed {
   readonly fleet: string;
   readonly rolloutId: string;
   /** The digest of the pinned configuration (inventory and policy). */
@@ -277,7 +281,7 @@ export const fleetStatusQuery = defineQuery<FleetStatus>('fleetStatus');
 /* Schedules. */
 
 /** The input of each run of a schedule. */
-export interface ScheduledFleetRequest {
+export interface ScheduledFleetRequest extends Signed {
   readonly schedule: string;
   readonly fleet: string;
   readonly snapshot: string;

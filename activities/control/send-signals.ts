@@ -1,5 +1,5 @@
 /**
- * The control worker's only activity: it delivers a fleet's signals to its clusters, as any client
+ * An activity of the control worker: it delivers a fleet's signals to its clusters, as any client
  * would. `workflows/fleet/signal-batches.ts` explains why the fleet does not send them itself.
  */
 import { status } from '@grpc/grpc-js';

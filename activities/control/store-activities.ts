@@ -12,6 +12,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
+import { membershipReader } from './read-membership.ts';
 
 /** Each is a call to the server, where additional concurrent calls would only queue. */
 const describedAtOnce = 8;
@@ -32,6 +33,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
   return {
     readFleetPage: asActivity((request) => snapshots.page(request)),
     readClusterRollout: asActivity((request) => snapshots.cluster(request)),
+    readMembership: asActivity(membershipReader(store)),
     audit: asActivity(async (entry) => {
       await store.audit.append(entry);
     }),

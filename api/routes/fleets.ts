@@ -149,7 +149,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
         const snapshot = await store.snapshots.put(rollouts);
         const { rolloutId, policy, requestedBy } = first;
         const hosts = rollouts.flatMap(({ members }) => members.map(({ host }) => host));
-        const start = { fleet, rolloutId, snapshot, policy, requestedBy, hosts };
+        const start = { fleet, rolloutId, snapshot, policy, requestedBy, hosts, rollouts };
         return {
           digests: [snapshot],
           run: async () => ({ ...(await clients(as.by).fleets.start(start)), snapshot }),

@@ -93,8 +93,9 @@ function addCreation(app: ApiApp, context: ApiContext): void {
         return {
           digests: [snapshot],
           run: async () => {
-            const { schedules } = clients(as.by);
-            await createOnce(schedules, { ...rest, policy, snapshot, requestedBy });
+            const { schedules, fleets } = clients(as.by);
+            const signed = await fleets.signSchedule(given.fleet, rollouts);
+            await createOnce(schedules, { ...rest, policy, snapshot, requestedBy, ...signed });
             return { schedule };
           },
         };

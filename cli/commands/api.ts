@@ -52,11 +52,11 @@ interface ServedApi extends RunningApi {
 /** Opens its own store, which is closed with the API. */
 export async function serveApi(
   target: TemporalTarget,
-  { controlDir, api: config }: Pick<ControlConfig, 'controlDir' | 'api'>,
+  { controlDir, api: config, keyDir }: Pick<ControlConfig, 'controlDir' | 'api' | 'keyDir'>,
 ): Promise<ServedApi> {
   const store = await openControlStore({ controlDir });
   try {
-    const running = await startApi({ target, store, config });
+    const running = await startApi({ target, store, config, keyDir });
     return {
       url: running.url,
       store,

@@ -2,6 +2,7 @@
 import { HealthChecks, type ExpectedMachine } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
+import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { nativePartMissing } from '../../storage/bulk/native-addon.ts';
@@ -18,13 +19,15 @@ interface DoctorOptions extends TemporalOptions {
   readonly inventory?: string;
   readonly policy?: string;
   readonly host?: string;
+  readonly keyDir?: string;
   readonly output: OutputFormat;
 }
 
 export async function doctor(options: DoctorOptions): Promise<void> {
   const machines = await machinesOf(options);
+  const keys = options.keyDir ? await readTrustedKeys(options.keyDir) : null;
   const checks = await withTemporal(options, ({ client }) =>
-    new HealthChecks({ client, version: packageVersion() }).run(machines),
+    new HealthChecks({ client, version: packageVersion(), keys }).run(machines),
   );
   const ok = checks.every((check) => check.ok);
   const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };

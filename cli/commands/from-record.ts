@@ -24,7 +24,7 @@ interface FromRecordOptions extends TemporalOptions {
 export async function resumeFromRecord(text: string, options: FromRecordOptions): Promise<void> {
   const migration = await ownerOf(text, { action: 'resume', stateDir: options.stateDir });
   const started = await withTemporal(options, (given) =>
-    new MigrationClient(given).start(migration.input),
+    new MigrationClient(given).start(migration.input, { isFromRecord: true }),
   );
   const paused = await isPaused(text, options.stateDir);
   print(options.output, { t: 'adopted', ...started, paused }, () =>
@@ -43,7 +43,7 @@ export async function rollbackFromRecord(text: string, options: FromRecordOption
   const replica = parseReplica(text);
   const started = await withTemporal(options, async (given) => {
     const client = new MigrationClient(given);
-    const found = await client.start(migration.input, { rollback: reason });
+    const found = await client.start(migration.input, { rollback: reason, isFromRecord: true });
     if (!found.fresh && migration.rollback === null) await client.rollback(replica, reason);
     return found;
   });

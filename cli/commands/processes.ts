@@ -19,6 +19,7 @@ interface ControlOptions extends TemporalOptions {
   readonly logFormat: LogFormat;
   readonly config?: string;
   readonly listen?: Listen;
+  readonly keyDir?: string;
   readonly metricsPort?: number;
 }
 
@@ -101,7 +102,8 @@ export async function control(options: ControlOptions): Promise<void> {
   const config = options.config === undefined ? null : await readControlConfig(options.config);
   const health = await serveHealth(options);
   const connection = await connectWorker(target, log, health?.sdkPort);
-  const worker = await createControlWorker({ ...target, connection, log });
+  const keyDir = options.keyDir || config?.keyDir;
+  const worker = await createControlWorker({ ...target, connection, log, keyDir });
   const store =
     config === null ? null : await createStoreWorker({ ...target, connection, config, log });
   health?.watch({ connection, namespace: target.namespace });

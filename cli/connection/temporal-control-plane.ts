@@ -43,7 +43,7 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
     schedules,
     inventory: async () => null,
     startFleet: async (fleet, rollouts) => {
-      const start = { fleet, hosts: hostsOf(rollouts), ...(await stored(rollouts)) };
+      const start = { fleet, rollouts, hosts: hostsOf(rollouts), ...(await stored(rollouts)) };
       return { ...(await fleets.start(start)), snapshot: start.snapshot };
     },
     checkFleet: (fleet, rollouts) =>
@@ -53,7 +53,8 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
       ),
     createSchedule: async (schedule, rollouts) => {
       const { rolloutId: _each, ...rest } = await stored(rollouts);
-      await schedules.create({ ...schedule, ...rest });
+      const signed = await fleets.signSchedule(schedule.fleet, rollouts);
+      await schedules.create({ ...schedule, ...rest, ...signed });
     },
   };
 }

@@ -18,7 +18,8 @@ export async function withTemporal<T>(
   const client = await connectClient(target, leftMs());
   try {
     const knownHosts = async () => [devBeside(target.address)?.host ?? []].flat();
-    return await work({ client, identity: identity(), knownHosts });
+    const keyDir = process.env['QUORUMSHIFT_KEY_DIR'] || undefined;
+    return await work({ client, identity: identity(), knownHosts, keyDir });
   } catch (error) {
     throw temporalFailure(target, error);
   } finally {

@@ -83,6 +83,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['control', 'run a control worker, which runs the workflows', processes],
       ['api', 'serve the HTTP API and the web page', () => import('./api.ts')],
       ['token', 'manage API tokens', () => import('./token.ts')],
+      ['key', 'manage the keys that sign orders', () => import('./key.ts')],
       ['host', 'run the storage host, for live migrations', () => import('./host.ts')],
       ['replica', 'manage the replicas that the storage host serves', () => import('./replica.ts')],
       [

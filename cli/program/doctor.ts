@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { exitCodes } from '../../core/error-registry.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addTemporalOptions } from './shared-options.ts';
+import { addTemporalOptions, keyDirOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/doctor.ts'));
 
@@ -17,6 +17,7 @@ export function addCommands(program: Command): void {
       '--host <names>',
       'check the agents of these machines, such as m1,m2; by default, the agent of a running "dev"',
     )
+    .addOption(keyDirOption('compare the machines’ keys with the trusted keys in this directory'))
     .addOption(outputOption())
     .addHelpText(
       'after',

@@ -4,7 +4,7 @@ import { InvalidArgumentError, type Command } from 'commander';
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { logFormatOption, parsePort } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addTemporalOptions } from './shared-options.ts';
+import { addTemporalOptions, keyDirOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/processes.ts'));
 
@@ -45,6 +45,7 @@ export function addCommands(program: Command): void {
       '--config <file>',
       'configuration file of the control plane; also runs its store worker',
     )
+    .addOption(keyDirOption('verify the machines’ answers with the trusted keys in this directory'))
     .addHelpText('after', '\nExample:\n  quorumshift control --config control.yaml')
     .action(run(({ control }) => control));
 }

@@ -41,6 +41,10 @@ export function addControlStoreOptions(command: Command): Command {
     );
 }
 
+export function keyDirOption(description: string): Option {
+  return new Option('--key-dir <dir>', description).env('QUORUMSHIFT_KEY_DIR');
+}
+
 export function addRolloutInput(command: Command): Command {
   return command
     .option(

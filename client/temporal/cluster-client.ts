@@ -35,6 +35,7 @@ import {
   runState,
   WorkflowCalls,
   type ClientOptions,
+  type Decides,
   type OperationOptions,
   type RunReport,
   type Subject,
@@ -83,7 +84,8 @@ export class ClusterClient {
 
   /**
    * Starts the rollout, or finds the one with the same id. That one takes this input's members if
-   * some have been added or removed and nothing else differs.
+   * some have been added or removed and nothing else differs. It also takes this
+   * client's signature.
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another input;
    *   `rollout.illegal-action` when another rollout of the cluster runs; `agent.duplicate`
    */
@@ -96,11 +98,13 @@ export class ClusterClient {
       QuorumshiftCluster: cluster,
     });
     const rollout = { kind: 'given', input } as const;
+    const signed = await this.#calls.signed((signer) => signer.cluster(input));
     await this.#untilEnded(cluster);
     const change = await this.#membersChange(input);
     if (change?.isOpen === true) {
-      const extra = { members: input.members };
+      const extra = { members: input.members, ...signed };
       if (change.differs) await this.#update(cluster, 'amend', { options: undefined, extra });
+      else await this.#calls.signAgain(workflowId, signed);
       return {
         cluster,
         rolloutId,
@@ -119,7 +123,7 @@ export class ClusterClient {
         await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
           workflowId,
           taskQueue: controlTaskQueue,
-          args: [{ rollout, coordinator: null, searchAttributes }],
+          args: [{ rollout, coordinator: null, searchAttributes, ...signed }],
           memo: { rolloutId, inputDigest: rolloutDigest(input) },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
@@ -127,6 +131,7 @@ export class ClusterClient {
         });
       },
     });
+    if (!fresh) await this.#calls.signAgain(workflowId, signed);
     return { cluster, rolloutId, workflowId, fresh };
   }
 
@@ -262,12 +267,12 @@ export class ClusterClient {
 
   /** Ends a pause, and retries what failed. */
   resume(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'resume', { options });
+    return this.#update(cluster, 'resume', { options, decides: { kind: 'resume' } });
   }
 
   /** Allows the cutovers. */
   approve(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'approve', { options });
+    return this.#update(cluster, 'approve', { options, decides: { kind: 'approve' } });
   }
 
   /** Throttles copies and comparisons; null removes the limit. */
@@ -293,12 +298,14 @@ export class ClusterClient {
     given: { readonly member: string | null; readonly reason: string },
     options?: OperationOptions,
   ): Promise<Accepted> {
-    return this.#update(cluster, 'rollback', { options, extra: given });
+    const { member } = given;
+    const decides = { kind: 'rollback', ...(member !== null && { member }) } as const;
+    return this.#update(cluster, 'rollback', { options, extra: given, decides });
   }
 
   /** Finalizes all members in their soak. @throws `rollout.illegal-action` if there are none */
   finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'complete', { options });
+    return this.#update(cluster, 'complete', { options, decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
@@ -334,12 +341,13 @@ export class ClusterClient {
     given: {
       readonly options: OperationOptions | undefined;
       readonly extra?: Readonly<Record<string, unknown>>;
+      readonly decides?: Decides;
     },
   ): Promise<Accepted> {
     const subject = subjectOf(cluster);
     const notRunning = async () => notRunningError(name, subject, await this.status(cluster));
-    const { options, extra = {} } = given;
-    return this.#calls.update(subject, { name, options, extra, notRunning });
+    const { options, extra = {}, decides } = given;
+    return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
 }
 

@@ -6,6 +6,8 @@ import { type Client, type WorkflowHandle } from '@temporalio/client';
 
 import { fail } from '../../core/errors.ts';
 import { controlTaskQueue, fleetWorkflowId, isName } from '../../core/ids.ts';
+import type { Signed } from '../../core/signed-orders.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
@@ -23,8 +25,10 @@ import {
 } from './run-page.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
+  controlUnreachable,
   WorkflowCalls,
   type ClientOptions,
+  type Decides,
   type OperationOptions,
   type RunReport,
   type Subject,
@@ -82,6 +86,10 @@ export class FleetClient {
       QuorumshiftFleet: fleet,
       QuorumshiftState: 'running',
     });
+    const signed = await this.#calls.signed((signer) => {
+      if (request.rollouts !== undefined) return signer.fleet(given, request.rollouts);
+      throw fail('usage.invalid', { reason: 'the signed start of a fleet needs its "rollouts"' });
+    });
     const digest = { name: 'snapshot', value: snapshot };
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: async (run) => {
@@ -95,7 +103,7 @@ export class FleetClient {
         await this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
           workflowId,
           taskQueue: controlTaskQueue,
-          args: [{ ...given, searchAttributes }],
+          args: [{ ...given, searchAttributes, ...signed }],
           memo: { rolloutId, snapshot },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
@@ -103,6 +111,7 @@ export class FleetClient {
         });
       },
     });
+    if (!fresh) await this.#calls.signAgain(workflowId, signed);
     return { fleet, rolloutId, workflowId, fresh };
   }
 
@@ -131,12 +140,17 @@ export class FleetClient {
 
   /** Ends a pause or a stop, and retries what failed. */
   resume(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'resume', options, {});
+    return this.#update(fleet, 'resume', options, { decides: { kind: 'resume' } });
   }
 
   /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */
-  approve(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'approve', options, {});
+  async approve(fleet: string, options?: OperationOptions): Promise<Accepted> {
+    if (this.#calls.signer === null) return this.#update(fleet, 'approve', options, {});
+    const report = await this.status(fleet);
+    if (report.run !== 'running') throw notRunningError('approve', subjectOf(fleet), report);
+    if (report.status === null) throw controlUnreachable('approve', `fleet ${fleet}`);
+    const decides = { kind: 'approve', wave: report.status.wave } as const;
+    return this.#update(fleet, 'approve', options, { decides });
   }
 
   /** Throttles copies and comparisons of each member; null removes the limit. */
@@ -160,12 +174,12 @@ export class FleetClient {
 
   /** Rolls back every cluster that is not final, the latest first. Nothing more begins. */
   rollback(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'rollback', options, { reason });
+    return this.#update(fleet, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
 
   /** Finalizes all clusters in their soak. @throws `rollout.illegal-action` if there are none */
   finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'complete', options, {});
+    return this.#update(fleet, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
@@ -184,6 +198,14 @@ export class FleetClient {
     return listedPage(this.#client, of, nameOf);
   }
 
+  /**
+   * The field with which each run of a schedule may migrate these clusters; empty without a key.
+   * @throws `key.unusable`
+   */
+  signSchedule(fleet: string, rollouts: readonly ClusterRollout[]): Promise<Signed> {
+    return this.#calls.signed((signer) => signer.fleet({ fleet, rolloutId: null }, rollouts));
+  }
+
   #handle(fleet: string): WorkflowHandle<typeof migrateFleet> {
     return this.#client.workflow.getHandle<typeof migrateFleet>(fleetWorkflowId(fleet));
   }
@@ -192,11 +214,11 @@ export class FleetClient {
     fleet: string,
     name: string,
     options: OperationOptions | undefined,
-    extra: Readonly<Record<string, unknown>>,
+    { decides, ...extra }: Readonly<Record<string, unknown>> & { readonly decides?: Decides },
   ): Promise<Accepted> {
     const subject = subjectOf(fleet);
     const notRunning = async () => notRunningError(name, subject, await this.status(fleet));
-    return this.#calls.update(subject, { name, options, extra, notRunning });
+    return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
 }
 

@@ -5,6 +5,7 @@
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 
 import type { MachineAnswer } from '../../activities/contract.ts';
+import type { TrustedKey } from '../../control/signing/key-directory.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import {
@@ -19,12 +20,13 @@ import type { Asked } from '../../workflows/questions/read-machines.ts';
 import { MachineClient, type DuplicateAgents } from './machine-client.ts';
 import { recentPollers, type PolledQueue } from './recent-pollers.ts';
 import { presentAttributes } from './search-attribute-types.ts';
+import { signingChecks } from './signing-checks.ts';
 
 export interface HealthCheck {
   readonly check: string;
   readonly ok: boolean;
   readonly measured: string;
-  /** Empty when ok. */
+  /** A check that is ok and still has a remedy is a warning. */
   readonly remedy: string;
 }
 
@@ -45,9 +47,16 @@ const clockLimitMs = 2_000;
 export class HealthChecks {
   readonly #client: Client;
   readonly #version: string;
+  readonly #keys: readonly TrustedKey[] | null;
 
   /** `version` is this release's version, with which the agents' versions are compared. */
-  constructor(options: { readonly client: Client; readonly version: string }) {
+  constructor(options: {
+    readonly client: Client;
+    readonly version: string;
+    /** The control plane's trusted keys, with which the machines' keys are compared. */
+    readonly keys?: readonly TrustedKey[] | null;
+  }) {
+    this.#keys = options.keys ?? null;
     this.#client = options.client;
     this.#version = options.version;
   }
@@ -203,7 +212,7 @@ export class HealthChecks {
     const found = answer.findings.map(({ check, ok, measured, remedy }) =>
       holds(ok, { check: `${check} of ${host}`, measured, remedy }),
     );
-    return [...checks, ...found];
+    return [...checks, ...found, ...signingChecks(host, answer, this.#keys)];
   }
 
   /** The server's response, or a description of its refusal. */

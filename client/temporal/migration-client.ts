@@ -44,6 +44,7 @@ import {
   runState,
   WorkflowCalls,
   type ClientOptions,
+  type Decides,
   type OperationOptions,
 } from './workflow-calls.ts';
 
@@ -52,6 +53,11 @@ const workflowIdPrefix = 'replica/';
 export interface StartOptions {
   /** The reason for an immediate rollback, which the run decides before it does anything else. */
   readonly rollback?: string;
+  /**
+   * The input is from a machine's record, and the run continues that migration. It needs no start
+   * order and gets none, because the machine could have written any input.
+   */
+  readonly isFromRecord?: boolean;
 }
 
 export class MigrationClient implements Migrations {
@@ -88,6 +94,11 @@ export class MigrationClient implements Migrations {
       start: async () => {
         await this.#requireOneAgent('start', input);
         const notifies = await hasStore(this.#client);
+        const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
+        const signed = await this.#calls.signed(async (signer) => ({
+          ...(options.isFromRecord !== true && (await signer.migration(digest))),
+          ...(rollback && (await signer.decision(back))),
+        }));
         await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
           workflowId,
           taskQueue: controlTaskQueue,
@@ -98,6 +109,7 @@ export class MigrationClient implements Migrations {
               searchAttributes,
               notifies,
               ...(rollback && { rollback }),
+              ...signed,
             },
           ],
           memo: { migrationId, inputDigest: digest },
@@ -212,7 +224,9 @@ export class MigrationClient implements Migrations {
 
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
   approve(replica: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(replica, 'approveCutover', options, { ...proof });
+    const { digest, generation } = proof;
+    const decides = { kind: 'approve', proof: { digest, generation } } as const;
+    return this.#update(replica, 'approveCutover', options, { ...proof, decides });
   }
 
   /** Throttles copies and comparisons; null removes the limit. */
@@ -226,7 +240,7 @@ export class MigrationClient implements Migrations {
 
   /** @throws `migration.illegal-action` when it is final or rolling back already */
   rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(replica, 'rollback', options, { reason });
+    return this.#update(replica, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
 
   /**
@@ -239,7 +253,8 @@ export class MigrationClient implements Migrations {
     reason: string,
     options?: OperationOptions,
   ): Promise<Accepted> {
-    return this.#update(replica, 'cancelRollback', options, { reason });
+    const decides = { kind: 'cancel-rollback' } as const;
+    return this.#update(replica, 'cancelRollback', options, { reason, decides });
   }
 
   /**
@@ -252,7 +267,8 @@ export class MigrationClient implements Migrations {
     acceptance: AcceptedLoss,
     options?: OperationOptions,
   ): Promise<Accepted> {
-    return this.#update(replica, 'accept', options, { ...acceptance });
+    const decides = { kind: 'accept', loss: acceptance.loss } as const;
+    return this.#update(replica, 'accept', options, { ...acceptance, decides });
   }
 
   /**
@@ -260,7 +276,7 @@ export class MigrationClient implements Migrations {
    * `migration.illegal-action`
    */
   finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(replica, 'complete', options, {});
+    return this.#update(replica, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
@@ -298,7 +314,7 @@ export class MigrationClient implements Migrations {
     replica: ReplicaName,
     name: string,
     options: OperationOptions | undefined,
-    extra: Readonly<Record<string, unknown>>,
+    { decides, ...extra }: Readonly<Record<string, unknown>> & { readonly decides?: Decides },
   ): Promise<Accepted> {
     const text = replicaText(replica);
     const notRunning = async () => {
@@ -311,7 +327,7 @@ export class MigrationClient implements Migrations {
       });
     };
     const subject = { workflowId: replicaWorkflowId(replica), text };
-    return this.#calls.update(subject, { name, options, extra, notRunning });
+    return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
 }
 

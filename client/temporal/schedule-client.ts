@@ -115,6 +115,7 @@ export class ScheduleClient {
       policy,
       overlap,
       searchAttributes,
+      ...(given.signed && { signed: given.signed }),
     };
     try {
       await this.#client.schedule.create({

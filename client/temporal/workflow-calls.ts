@@ -14,8 +14,10 @@ import {
 } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 
+import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
+import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
@@ -43,7 +45,12 @@ export interface ClientOptions {
   readonly identity?: string;
   /** Machines that a message may suggest in place of a mistyped one. */
   readonly knownHosts?: () => Promise<readonly string[]>;
+  /** Starts and decisions are signed with the key in this directory (docs/operate/security.md). */
+  readonly keyDir?: string | undefined;
 }
+
+/** What a request decides. It is signed for the run that it is sent to. */
+export type Decides = Omit<Decided, 'subject' | 'id'>;
 
 /** An operation is counted once by its id; give one to repeat a call safely. */
 export interface OperationOptions {
@@ -75,10 +82,37 @@ export interface RunReport<Status> {
 export class WorkflowCalls {
   readonly client: Client;
   readonly identity: string;
+  readonly signer: OrderSigner | null;
 
-  constructor({ client, identity = ownIdentity() }: ClientOptions) {
+  constructor({ client, identity = ownIdentity(), keyDir }: ClientOptions) {
     this.client = client;
     this.identity = identity;
+    this.signer = keyDir === undefined ? null : new OrderSigner({ keyDir, by: identity });
+  }
+
+  /** The field for a message; empty if this client has no key. @throws `key.unusable` */
+  async signed(sign: (signer: OrderSigner) => Promise<SignedOrders>): Promise<Signed> {
+    return this.signer === null ? {} : { signed: await sign(this.signer) };
+  }
+
+  /** Gives a rollout that is already running the order of a repeated start. */
+  async signAgain(workflowId: string, given: Signed): Promise<void> {
+    if (given.signed === undefined) return;
+    try {
+      await this.client.workflow.getHandle(workflowId).signal('signedOrders', given);
+    } catch (error) {
+      // It has ended.
+      if (!(error instanceof WorkflowNotFoundError)) throw error;
+    }
+  }
+
+  /** Takes only the run's id from Temporal, because anyone may have started that run. */
+  async #signedDecision(subject: string, decides: Decides | undefined): Promise<Signed> {
+    if (this.signer === null || decides === undefined) return {};
+    const { memo = {} } = (await this.describe(subject)) ?? {};
+    const id = memo['migrationId'] ?? memo['rolloutId'];
+    if (typeof id !== 'string') return {};
+    return { signed: await this.signer.decision({ ...decides, subject, id }) };
   }
 
   /** Null where the server knows no run under the id. */
@@ -190,13 +224,15 @@ export class WorkflowCalls {
       readonly name: string;
       readonly options: OperationOptions | undefined;
       readonly extra: Readonly<Record<string, unknown>>;
+      readonly decides?: Decides | undefined;
       /** The error to throw if no run is open. */
       readonly notRunning: () => Promise<Error>;
     },
   ): Promise<Accepted> {
     const { name, options, extra, notRunning } = request;
     const operationId = options?.operationId ?? randomUUID();
-    const argument = { operationId, by: this.identity, ...extra };
+    const signed = await this.#signedDecision(workflowId, request.decides);
+    const argument = { operationId, by: this.identity, ...extra, ...signed };
     try {
       const handle = this.client.workflow.getHandle(workflowId);
       return await this.client.withDeadline(Date.now() + controlTimeoutMs, () =>

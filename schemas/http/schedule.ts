@@ -11,7 +11,8 @@ export const scheduleParamsSchema = z.strictObject({ schedule: nameSchema });
 
 export const createScheduleSchema = z
   .strictObject({
-    ...fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true }).shape,
+    ...fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true, signed: true })
+      .shape,
     policy: rolloutPolicySchema,
     /** Selects from the inventory that is current when the schedule is created. */
     selection: selectionSchema.prefault({}),

@@ -20,6 +20,7 @@ const commands = [
     'repair-record',
     'inventory',
     'token',
+    'key',
     'audit',
     'doctor',
   ],

@@ -15,6 +15,7 @@ import { controlTaskQueue } from '../../core/ids.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { eventually } from '../e2e/support/eventually.ts';
 import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
+import { freePort } from '../setup/free-ports.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 
@@ -70,7 +71,12 @@ test.skipIf(missing('temporal') || missing('openssl'))(
     await writeFile(path('agent.json'), JSON.stringify(agent));
     const control = { controlDir: path('control'), api: { listen: '127.0.0.1:0' } };
     await writeFile(path('control.json'), JSON.stringify(control));
-    await processes.start('agent', ['agent', '--config', path('agent.json')], env);
+    const listen = `127.0.0.1:${await freePort()}`;
+    await processes.start(
+      'agent',
+      ['agent', '--config', path('agent.json'), '--listen', listen],
+      env,
+    );
     await processes.start('control', ['control', '--config', path('control.json')], env);
     const said = await processes.start('api', ['api', '--config', path('control.json')], env);
     const apiUrl = /ready at (http:\S+),/.exec(said)?.[1] ?? '';
@@ -85,6 +91,7 @@ test.skipIf(missing('temporal') || missing('openssl'))(
     for (const socket of sockets) socket.destroy();
     await eventually('the API is ready', async () => (await fetch(`${apiUrl}/readyz`)).ok, 60_000);
     await eventually('the agent answers', () => answers().catch(() => null), 60_000);
+    expect((await fetch(`http://${listen}/readyz`)).status).toBe(200);
     // It ends once the store worker has found that there is no such schedule.
     const watch = { workflowId: 'w', taskQueue: controlTaskQueue, args: [{ schedule: 'none' }] };
     await expect(direct.workflow.execute('watchSchedule', watch)).resolves.toBeUndefined();

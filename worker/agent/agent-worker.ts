@@ -4,14 +4,11 @@ import { hostname } from 'node:os';
 import { Worker, type NativeConnection } from '@temporalio/worker';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
-import {
-  createControlActivities,
-  createHostActivities,
-} from '../../activities/create-activities.ts';
 import { agentPoller, hostControlTaskQueue, hostTaskQueue } from '../../core/ids.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
+import { guardedControlActivities, guardedHostActivities } from './orders/guarded-activities.ts';
 import { failOrphanedAttempts } from './report-orphans.ts';
 
 /** Bulk work of more replicas at once would only share the disk. */
@@ -62,13 +59,13 @@ export async function createAgentWorkers(options: {
   const work = await Worker.create({
     ...shared,
     taskQueue: hostTaskQueue(context.config.host),
-    activities: createHostActivities(context),
+    activities: guardedHostActivities(context),
     maxConcurrentActivityTaskExecutions: concurrentSteps,
   });
   const control = await Worker.create({
     ...shared,
     taskQueue: hostControlTaskQueue(context.config.host),
-    activities: createControlActivities(context),
+    activities: guardedControlActivities(context),
     maxConcurrentActivityTaskExecutions: concurrentControl,
   });
   return {

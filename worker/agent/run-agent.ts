@@ -8,6 +8,7 @@ import { agentMetrics } from './agent-metrics.ts';
 import { createAgentWorkers } from './agent-worker.ts';
 import { agentContext } from './configured-agent.ts';
 import { beginRun, endRun, endsText, manyEnds } from './crash-counter.ts';
+import { machineSigning } from './orders/guarded-activities.ts';
 
 export interface AgentRun {
   readonly config: AgentConfig;
@@ -28,6 +29,8 @@ export interface AgentRun {
 export async function runAgent(run: AgentRun, onReady: (stop: () => void) => void): Promise<void> {
   const { config, target, log } = run;
   const { host, stateDir } = config;
+  // Report unusable keys now, not at the first order.
+  if (config.signing !== undefined) await machineSigning(config.signing);
   const context = await agentContext(config, log);
   const health = await serveHealth(run);
   const connection = await connectWorker(target, log, health?.sdkPort);

@@ -7,6 +7,8 @@ import { Client } from '@temporalio/client';
 import { Worker, type NativeConnection } from '@temporalio/worker';
 
 import { createSignalActivities } from '../../activities/control/send-signals.ts';
+import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
+import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { drain } from '../temporal/drain.ts';
@@ -58,8 +60,11 @@ export async function createControlWorker(options: {
    * long.
    */
   readonly address?: string;
+  /** Has the machines' public keys. Without them, a signed rollout waits. */
+  readonly keyDir?: string | undefined;
 }): Promise<ControlWorker> {
-  const { connection, namespace, address } = options;
+  const { connection, namespace, address, keyDir } = options;
+  if (keyDir !== undefined) await readTrustedKeys(keyDir);
   const client = address === undefined ? null : await connectClient({ address, namespace });
   const shared = {
     connection,
@@ -73,7 +78,10 @@ export async function createControlWorker(options: {
       taskQueue: controlTaskQueue,
       workflowBundle: await workflowBundle(),
       maxCachedWorkflows,
-      activities: createSignalActivities(client ?? new Client({ connection, namespace })),
+      activities: {
+        ...createSignalActivities(client ?? new Client({ connection, namespace })),
+        ...createAnswerActivities(keyDir),
+      },
       activityTaskPollerBehavior: signalPollers,
       maxConcurrentActivityTaskExecutions: signalBatches,
     }),

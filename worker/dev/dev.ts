@@ -85,7 +85,8 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
   const { config, log } = options;
   const { address, namespace, uiUrl } = server;
   const connection = await connectWorker(server, log);
-  const control = await createControlWorker({ connection, address, namespace, log });
+  const keyDir = options.control?.keyDir;
+  const control = await createControlWorker({ connection, address, namespace, log, keyDir });
   const store = await createStoreWorker({
     connection,
     address,

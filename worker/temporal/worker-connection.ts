@@ -24,6 +24,8 @@ interface Origin {
   readonly target: TemporalTarget;
   readonly log: Log;
   readonly certificates: TLSConfig;
+  /** The last connection that has taken its place for a worker. */
+  newest?: NativeConnection;
 }
 
 const origins = new WeakMap<NativeConnection, Origin>();
@@ -65,12 +67,18 @@ export async function runWorker(worker: Worker): Promise<void> {
   }
 }
 
+/** The connection, or one with newer certificates that a running worker has instead. */
+export function newestConnection(connection: NativeConnection): NativeConnection {
+  return origins.get(connection)?.newest ?? connection;
+}
+
 /** @returns the last connection that it has made, which the caller closes */
 async function followCertificates(
   worker: Worker,
-  { target, log, certificates: first }: Origin,
+  origin: Origin,
   signal: AbortSignal,
 ): Promise<NativeConnection | null> {
+  const { target, log, certificates: first } = origin;
   const queue = worker.options.taskQueue;
   let used: TLSConfig | null = first;
   let own: NativeConnection | null = null;
@@ -81,7 +89,7 @@ async function followCertificates(
       if (isDeepStrictEqual(present, used)) continue;
       const next = await connect(target);
       const isUsed = worker.getState() === 'RUNNING';
-      if (isUsed) worker.connection = next;
+      if (isUsed) [worker.connection, origin.newest] = [next, next];
       await (isUsed ? own : next)?.close();
       if (!isUsed) break;
       [own, used, problem] = [next, present, ''];

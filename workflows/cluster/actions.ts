@@ -8,6 +8,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { failureOf, hasFailedWith } from '../shared/failures.ts';
+import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
@@ -150,15 +151,17 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const line = clusterLine(state, { action: 'transfer-leadership', reason });
     if (isRollback) log.add(line);
     else if (!(await log.permits(line))) return;
-    const replica = { cluster: rolloutOf(state).cluster, member: from };
+    const { cluster, rolloutId } = rolloutOf(state);
+    const replica = { cluster, member: from };
     const declared = theMember(state, to).spec.raftId;
     // The leader is sent the id as its own configuration spells it.
     const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
+    const order = { rolloutId, ...signedOf(state) };
     let problem: string | null = null;
     let isImpossible = false;
     try {
-      await agentCalls(spec.host).ask.transferLeadership(request);
+      await agentCalls(spec.host).ask.transferLeadership({ ...request, ...order });
     } catch (error) {
       problem = failureOf(error).reason;
       isImpossible =

@@ -1,5 +1,8 @@
 /** Queries all members of a group at once, each through its own agent. */
+import { proxyLocalActivities } from '@temporalio/workflow';
+
 import type { BindingView } from '../../activities/contract.ts';
+import type { AnswerActivities } from '../../activities/members/signed-answers.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
 import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
@@ -9,7 +12,7 @@ import { failureOf } from '../shared/failures.ts';
 
 export interface MemberCheck extends SeenMember {
   readonly binding: BindingView | null;
-  /** Its agent does not respond, so its record is unknown. */
+  /** Its agent does not respond, or its answer does not count, so its record is unknown. */
   readonly isAway: boolean;
 }
 
@@ -17,22 +20,31 @@ export interface GroupCheck extends GroupHealth {
   readonly members: readonly MemberCheck[];
 }
 
-export async function checkGroup({
-  cluster,
-  members,
-  policy,
-}: ClusterRollout): Promise<GroupCheck> {
-  const seen = await Promise.all(members.map((spec) => checkMember(cluster, spec)));
+const answers = proxyLocalActivities<AnswerActivities>({ startToCloseTimeout: 10_000 });
+
+/** @param isSigned an answer counts only if its machine has signed it (OPS-9) */
+export async function checkGroup(
+  { cluster, members, policy }: ClusterRollout,
+  { isSigned = false } = {},
+): Promise<GroupCheck> {
+  const asked = isSigned ? { cluster, challenge: await answers.newChallenge() } : { cluster };
+  const seen = await Promise.all(members.map((spec) => checkMember(spec, asked)));
   return { members: seen, maxLagEntries: policy.maxLagEntries };
 }
 
 async function checkMember(
-  cluster: string,
   { member, host, agentId, raftId }: RolloutMember,
+  { cluster, challenge }: { readonly cluster: string; readonly challenge?: string },
 ): Promise<MemberCheck> {
+  const unknown = { member, raftId, isAway: true, raft: null, halfWay: null, binding: null };
   try {
-    const request = { contractVersion, agentId, replica: { cluster, member } };
+    const replica = { cluster, member };
+    const request = { contractVersion, agentId, replica, ...(challenge && { challenge }) };
     const answer = await agentCalls(host).ask.readMember(request);
+    if (challenge !== undefined) {
+      const doubt = await answers.verifyAnswer({ host, replica, challenge, answer });
+      if (doubt !== null) return { ...unknown, problem: doubt };
+    }
     const { raft, problem, binding } = answer;
     const phase = binding?.phase ?? null;
     const halfWay = isInTransition(phase) ? phase : null;
@@ -40,7 +52,6 @@ async function checkMember(
   } catch (error) {
     const { kind, reason } = failureOf(error);
     const problem = kind === 'agent-away' ? `the agent of machine ${host} does not answer` : reason;
-    const nothing = { raft: null, halfWay: null, binding: null };
-    return { member, raftId, problem, isAway: true, ...nothing };
+    return { ...unknown, problem };
   }
 }

@@ -15,7 +15,8 @@ import {
 import { refusalsOfSoaking, soakingText } from './unsealing.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
-  const check = withRules(await checkGroup(rolloutOf(state)));
+  const isSigned = state.signed !== undefined;
+  const check = withRules(await checkGroup(rolloutOf(state), { isSigned }));
   const atMs = Date.now();
   if (check.members.some(({ raft }) => hasTrait(raft, 'startsSealed'))) state.unsealed ??= '';
   for (const seen of check.members) {

@@ -13,6 +13,7 @@ import { coordinateSignal, memberOrderSignal } from '../messages.ts';
 import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { Children } from '../shared/children.ts';
+import { signedFor, signedOf } from '../shared/signed-orders.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import { isBeginning, isOpen, type Member } from './members.ts';
 import { memberNamed, rolloutOf, sendOrder, type ClusterState, type Order } from './state.ts';
@@ -67,7 +68,9 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const child = await this.startOrFind(workflowId, () =>
       startChild<typeof migrateReplica>('migrateReplica', {
         workflowId,
-        args: [{ input, inputDigest, coordinator, searchAttributes, notifies: true }],
+        args: [
+          { input, inputDigest, coordinator, searchAttributes, notifies: true, ...signedOf(state) },
+        ],
         memo: { migrationId, inputDigest },
         typedSearchAttributes: attributePairs(searchAttributes, {
           QuorumshiftCluster: rollout.cluster,
@@ -112,7 +115,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const member = memberNamed(this.state, to);
     if (member === undefined || member.migrationId === null) return;
     const { migrationId, cancelledMs = 0 } = member;
-    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs };
+    const signed = signedFor(this.state, order);
+    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs, ...signed };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), memberOrderSignal, sent);
     if (!isThere) this.#lose(member, migrationId);
   }

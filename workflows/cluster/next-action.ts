@@ -19,6 +19,7 @@ import {
   deadlineMsOf,
   haveAllEnded,
   isChecked,
+  lacksMembership,
   memberNamed,
   membersAt,
   rolloutOf,
@@ -177,6 +178,10 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.paused) return paused;
   if (membersAt(state, 'pending').length === 0) return null;
   if (nowMs >= deadlineMsOf(state)) return { do: 'leave-out', reason: 'its deadline has passed' };
+  if (lacksMembership(state)) {
+    const reason = 'it reads its part of the fleet’s signed order';
+    return waitFor({ kind: 'member', reason, remedy: 'wait' });
+  }
   const closed = untilOpen(state, nowMs);
   if (closed !== null) return closed;
   const checked = freshCheck(state, nowMs);

@@ -6,6 +6,7 @@ import {
   clusterStatusQuery,
   coordinateClusterSignal,
   memberReportSignal,
+  signedOrdersSignal,
   type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
@@ -16,6 +17,7 @@ import {
   type PendingRequest,
   type RequestTable,
 } from '../shared/requests.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
 import {
@@ -70,6 +72,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       // During a rollback, members that have rolled back stay so.
       const back = goingBack(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
+        // Its machine may have refused to finalize, and would refuse the same order again.
+        if (state.signed !== undefined && member.report?.phase === 'soak') member.final = null;
         const isLeftOpen = member.isRecorded === 'yes' && member.report?.outcome !== 'rolled-back';
         const isInTheWay = isLeftOpen && !isOpen(member);
         if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
@@ -169,6 +173,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
     state.fleet.asked += 1;
     state.news += 1;
   });
+  setHandler(signedOrdersSignal, (given) => takeSigned(state, given));
   setHandler(clusterOrderSignal, (order) => {
     chooseRules(state);
     takeOrder(state, log, order);
@@ -224,6 +229,7 @@ function accept(
 /** A fleet's order that is not possible now changes nothing; the report that follows says why. */
 function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (order.rolloutId !== undefined && order.rolloutId !== rolloutOf(state).rolloutId) return;
+  takeSigned(state, order);
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;

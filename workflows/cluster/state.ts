@@ -3,6 +3,7 @@
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
+import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type {
   ClusterOrder,
@@ -110,6 +111,8 @@ export class ClusterState {
   window: WindowState | null = null;
 
   operationIds: readonly string[] = [];
+  /** To be passed on (shared/signed-orders.ts). */
+  signed?: SignedOrders;
   paused: boolean;
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
@@ -188,6 +191,13 @@ export function takeRollout(state: ClusterState, rollout: ClusterRollout): void 
 export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRollout {
   if (rollout === null) throw new Error('the rollout’s pinned configuration has not been read yet');
   return rollout;
+}
+
+/** The name under which a fleet's cluster carries its membership (membership.ts). */
+export const membershipName = 'fleet.members';
+
+export function lacksMembership({ request, signed }: ClusterState): boolean {
+  return request.rollout.kind === 'snapshot' && signed !== undefined && !(membershipName in signed);
 }
 
 export function clusterNameOf({ request: { rollout } }: ClusterState): string {

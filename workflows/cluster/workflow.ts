@@ -22,10 +22,12 @@ import { AuditLog } from '../shared/audit-log.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
 import { isOpen } from './members.ts';
+import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
@@ -39,6 +41,7 @@ export async function migrateCluster(
 ): Promise<MigrateClusterResult> {
   const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
   chooseRules(state);
+  if ('rollout' in request) takeSigned(state, request);
   state.group &&= withRules(state.group);
   const log: ClusterLog = new AuditLog(state, (asked) =>
     applyRequest(state, clusterRequests, asked),
@@ -58,6 +61,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
+  void readMembership(state);
   const { firstExecutionRunId: runId } = workflowInfo();
   // An earlier run would have been told that a migration was terminated.
   for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;

@@ -75,9 +75,13 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   rollback: {
-    check: (state) =>
-      require(state, state.rollback === null, 'roll back', 'it must not be rolling back'),
+    // A repeated request only brings the order that machines may have missed in the first.
+    check: (state, { signed }) => {
+      const isOpen = state.rollback === null || signed !== undefined;
+      require(state, isOpen, 'roll back', 'it must not be rolling back');
+    },
     apply: (state, { by, reason }) => {
+      if (state.rollback !== null && state.signed !== undefined) return;
       state.rollback = { by, reason };
       if (isHeld(state)) return;
       // Clusters in progress are paused until their turn.

@@ -4,11 +4,13 @@ import { patched, startChild, uuid4, workflowInfo } from '@temporalio/workflow';
 import type { RunAnswer } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
+import type { Signed } from '../../core/signed-orders.ts';
 import type { migrateCluster } from '../cluster/workflow.ts';
-import { clusterOrderSignal, coordinateClusterSignal } from '../messages.ts';
+import { clusterOrderSignal, coordinateClusterSignal, signedOrdersSignal } from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { Children } from '../shared/children.ts';
+import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
 import { loseCluster, startAgain } from './results.ts';
@@ -52,6 +54,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             searchAttributes,
+            ...signedOf(state),
           },
         ],
         memo: { rolloutId, fleet },
@@ -102,6 +105,20 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     await Promise.all(members.map(ask));
   }
 
+  /** Takes the order of a repeated start, and sends it to the clusters that are running. */
+  passOn(given: Signed): void {
+    const { state } = this;
+    takeSigned(state, given);
+    if (state.signed === undefined) return;
+    for (const member of state.clusters) {
+      const to = clusterWorkflowId(member.cluster);
+      void this.outbox.inTurn(to, async () => {
+        if (member.absent || member.standing === 'foreign' || member.standing === 'ended') return;
+        await this.outbox.deliver(to, signedOrdersSignal, signedOf(state));
+      });
+    }
+  }
+
   /** Queries silent clusters, and restarts those whose workflows are gone. */
   async ask(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
@@ -134,7 +151,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   protected async send(to: string, order: Order): Promise<void> {
     const { state } = this;
     const by = workflowInfo().workflowId;
-    const sent = { ...order, operationId: uuid4(), by, rolloutId: state.request.rolloutId };
+    const { rolloutId } = state.request;
+    const sent = { ...order, operationId: uuid4(), by, rolloutId, ...signedFor(state, order) };
     const workflowId = clusterWorkflowId(to);
     const known = clusterNamed(state, to);
     const starts = known && this.#starts.get(known);

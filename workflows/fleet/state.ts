@@ -4,6 +4,7 @@
  */
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import type { SignedOrders } from '../../core/signed-orders.ts';
 import type {
   Decision,
   FleetCounts,
@@ -107,6 +108,8 @@ export class FleetState {
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;
   operationIds: readonly string[] = [];
+  /** To be passed on (shared/signed-orders.ts). */
+  signed?: SignedOrders;
   news = 0;
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
   /** To be recorded; their clusters are then forgotten here. */

@@ -10,16 +10,23 @@ import {
   condition,
   continueAsNew,
   patched,
+  setHandler,
   workflowInfo,
 } from '@temporalio/workflow';
 
 import { fleetWorkflowId } from '../../core/ids.ts';
-import type { MigrateFleetRequest, MigrateFleetResult, RolloutOutcome } from '../messages.ts';
+import {
+  signedOrdersSignal,
+  type MigrateFleetRequest,
+  type MigrateFleetResult,
+  type RolloutOutcome,
+} from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog, untilStored } from '../shared/audit-log.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { fleetActions } from './actions.ts';
 import { fleetLine } from './audit-lines.ts';
@@ -58,6 +65,7 @@ export async function migrateFleet(
     'state' in request
       ? unpackFleet(request.state, nowMs, patched('reports-handed-over'))
       : new FleetState(request, nowMs);
+  if ('fleet' in request) takeSigned(state, request);
   const log: FleetLog = new AuditLog(state, (asked) => applyRequest(state, fleetRequests, asked));
   // Reports may have come with the start.
   state.hasSecondRules = !patched('fleet-rules-3');
@@ -69,6 +77,7 @@ export async function migrateFleet(
 async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetResult> {
   const rollouts = new ClusterRollouts(state, new Outbox(signalInBatches()));
   const run = { state, rollouts, log };
+  setHandler(signedOrdersSignal, (given) => rollouts.passOn(given));
   const isShown = showFleet(state);
   void sendNotices(state);
   // An earlier run had not heard from these clusters. They report to this run when they are

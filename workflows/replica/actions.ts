@@ -11,7 +11,8 @@ import { replicaText } from '../../core/ids.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
-import { failureOf, requirePassed } from '../shared/failures.ts';
+import { failureOf, hasFailedWith, requirePassed, type Failure } from '../shared/failures.ts';
+import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
@@ -64,11 +65,24 @@ export async function attempt(
     else {
       await readAgain(run);
       const isResumed = state.resumes !== resumes;
-      afterFailure(state, failure, { isResumed, nowMs: Date.now() });
+      if (!isRefusedOrder(error)) afterFailure(state, failure, { isResumed, nowMs: Date.now() });
+      else if (!isResumed) dropRequest(state, action, failure);
     }
   }
   if (state.problem !== null && isTurning(state, action)) state.problem = null;
   return null;
+}
+
+function isRefusedOrder(error: unknown): boolean {
+  return hasFailedWith(error, ['order.refused']) && patched('signed-orders');
+}
+
+/** The machine has refused the request. An operator can now send it again, or resume without it. */
+function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failure): void {
+  if (action.do === 'change-direction') state[action.to] = null;
+  else if (action.do === 'accept') delete state.acceptance;
+  else Object.assign(state, { approval: null, complete: null });
+  state.problem = { kind: 'failed', reason: failure.reason, remedy: failure.remedy };
 }
 
 /** The other direction was requested while the step ran: its failure needs no operator. */
@@ -136,6 +150,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       // A repeated request under this name gets the same response from the machine.
       claim: `${workflowInfo().runId}/${run.claims}`,
       expectedLease: machine.found?.lease ?? 0,
+      ...signedOf(state),
     });
     if (answer.kind === 'ended') state.outcome = answer.result;
     else afterOwn(state, answer, Date.now());
@@ -143,7 +158,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
 
   async 'change-direction'({ state, calls }, { to }) {
     const decision = state[to] ?? { by: '', reason: '' };
-    const request = { ...nextStepRequest(state), ...decision };
+    const request = { ...nextStepRequest(state), ...decision, ...signedOf(state) };
     if (to === 'rollback') {
       afterStep(state, await calls.change.decideRollback(request), Date.now());
       return;
@@ -156,7 +171,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   },
 
   async accept({ state, calls }, { acceptance }) {
-    const answer = await calls.change.decideAccept({ ...nextStepRequest(state), ...acceptance });
+    const request = { ...nextStepRequest(state), ...acceptance, ...signedOf(state) };
+    const answer = await calls.change.decideAccept(request);
     delete state.acceptance;
     afterStep(state, answer, Date.now());
   },
@@ -165,7 +181,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   async step({ state, calls }, { phase }) {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
-    const request = { ...nextStepRequest(state), ...decidedBy(state, phase) };
+    const signed = phase === 'swap' || phase === 'finalize' ? signedOf(state) : {};
+    const request = { ...nextStepRequest(state), ...decidedBy(state, phase), ...signed };
     noteBeginning(state, phase, Date.now());
     const scope = new CancellationScope();
     const running = scope.run(() => calls.step(phase)(request));

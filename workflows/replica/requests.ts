@@ -23,6 +23,7 @@ import {
   serveUpdates,
   type RequestTable,
 } from '../shared/requests.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
@@ -204,6 +205,7 @@ function link(
 function obey(state: ReplicaState, order: MemberOrder): void {
   const { migrationId } = state.input;
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
+  takeSigned(state, order);
   state.rollout.asked += 1;
   // Before it owns the replica it is not known what is possible.
   const isOpen = state.view === null;

@@ -13,6 +13,7 @@ import {
   type Phase,
   type Position,
 } from '../../core/phases.ts';
+import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { TimedStep } from '../../core/view/replica-steps.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -62,6 +63,8 @@ export class ReplicaState {
   choices?: readonly Loss[];
 
   operationIds: readonly string[] = [];
+  /** To be passed on (shared/signed-orders.ts). */
+  signed?: SignedOrders;
   paused = false;
   bytesPerSecond: number | null;
   /** Raised by each pause and throttle: the machine is sent the newest. */

@@ -18,6 +18,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { failureOf } from '../shared/failures.ts';
 import { Outbox } from '../shared/outbox.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
 import { attempt } from './actions.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { keepControlled } from './control.ts';
@@ -32,6 +33,7 @@ export async function migrateReplica(
   request: MigrateReplicaRequest | { readonly state: ReplicaState },
 ): Promise<MigrateReplicaResult> {
   const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
+  if ('input' in request) takeSigned(state, request);
   const isSingle = 'input' in request && request.coordinator === undefined;
   const isAudited = isSingle && request.notifies === true && patched('replica-audit');
   if (isAudited) state.log = { lines: [], problem: null };

@@ -16,6 +16,7 @@ import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
+import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
@@ -69,10 +70,11 @@ async function start(
 ): Promise<ChildWorkflowHandle<typeof migrateFleet> | null> {
   const { fleet, schedule, snapshot, policy, searchAttributes = [] } = request;
   const requestedBy = `schedule ${schedule}`;
+  const signed = signedOf(request);
   try {
     return await startChild<typeof migrateFleet>('migrateFleet', {
       workflowId: fleetWorkflowId(fleet),
-      args: [{ fleet, rolloutId, snapshot, policy, requestedBy, searchAttributes }],
+      args: [{ fleet, rolloutId, snapshot, policy, requestedBy, searchAttributes, ...signed }],
       memo: { rolloutId, snapshot },
       typedSearchAttributes: attributePairs(searchAttributes, {
         QuorumshiftFleet: fleet,

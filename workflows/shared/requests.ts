@@ -6,13 +6,15 @@
 import { ApplicationFailure, defineUpdate, setHandler } from '@temporalio/workflow';
 
 import { fail, type ErrorCode, type ErrorDetails } from '../../core/errors.ts';
+import type { Signed } from '../../core/signed-orders.ts';
 import type { Accepted, Operation } from '../messages.ts';
+import { takeSigned, type Carrying } from './signed-orders.ts';
 
 /** Far more than an operator issues in one run. */
 const rememberedOperations = 500;
 
 /** The part of every workflow's state that concerns requests. */
-export interface Requestable {
+export interface Requestable extends Carrying {
   /** Ids of the newest operations: each counts once, in whichever run it arrives. */
   operationIds: readonly string[];
   /** Raised by anything that may change the next action. */
@@ -24,7 +26,7 @@ export interface RequestRow<State, Given> {
   /**
    * @throws {@link refuse} unless an operator may request it now. If absent, it is always allowed
    */
-  readonly check?: (state: State, given: Given) => void;
+  readonly check?: (state: State, given: Given & Signed) => void;
   readonly apply: (state: State, given: Given & Operation) => void;
 }
 
@@ -59,6 +61,7 @@ export function serveUpdates<State extends Requestable, Requests>(
     const update = defineUpdate<Accepted, [Given]>(name);
     const handler = (given: Given): Accepted => {
       if (!isNew(state, given)) return { fresh: false };
+      takeSigned(state, given);
       accept({ name, given });
       return { fresh: true, paused: state.paused && name !== 'resume' };
     };

@@ -110,7 +110,8 @@ function reportOf(
   if (info === null || startedAt === null || run === 'failed') return null;
   const status = payloadValue(answer.message(1)?.message(1)) as MigrationStatus | null;
   if (status === null) return null;
-  const pending = described.messages(3).find((one) => !isStoreCall(one.message(2)?.text(1))) ?? null;
+  const pending =
+    described.messages(3).find((one) => !isStoreCall(one.message(2)?.text(1))) ?? null;
   return {
     replica,
     migrationId: payloadValue(info.message(10)?.entry(1, 'migrationId')) as string | null,

@@ -109,6 +109,9 @@ export function proxyActivities(options: ActivityOptions): object {
   return new Proxy({}, { get: (_, name: string) => (request: unknown) => call(name, request) });
 }
 
+/** Only signed rollouts have local activities, and none is simulated. */
+export { proxyActivities as proxyLocalActivities };
+
 export function getExternalWorkflowHandle(workflowId: string) {
   const run = WorkflowRun.active;
   return {

@@ -1,0 +1,55 @@
+/** `doctor`'s checks of a machine's keys, and of whether it requires signed orders. */
+import type { MachineAnswer } from '../../activities/contract.ts';
+import {
+  keyId,
+  machineKeys,
+  orderKeys,
+  type TrustedKey,
+} from '../../control/signing/key-directory.ts';
+
+interface SigningCheck {
+  readonly check: string;
+  readonly ok: boolean;
+  readonly measured: string;
+  readonly remedy: string;
+}
+
+/** @param keys those of the control plane; null if they are not known here */
+export function signingChecks(
+  host: string,
+  { signing }: MachineAnswer,
+  keys: readonly TrustedKey[] | null,
+): SigningCheck[] {
+  const enforcement = {
+    check: `signed orders on ${host}`,
+    ok: true,
+    ...(signing?.isEnforced === true
+      ? { measured: 'required', remedy: '' }
+      : {
+          measured: 'not required, so anyone who can write to the namespace controls this machine',
+          remedy: 'In production, enforce them (docs/operate/security.md).',
+        }),
+  };
+  if (keys === null) return [enforcement];
+  const isEnrolled = signing !== undefined && machineKeys(keys, host).includes(signing.key);
+  const key = signing === undefined ? 'it has none' : keyId(signing.key);
+  const enrolment = {
+    check: `key of ${host}`,
+    ok: isEnrolled,
+    measured:
+      isEnrolled || signing === undefined ? key : `${key} is revoked or not enrolled for it`,
+    remedy: isEnrolled
+      ? ''
+      : `Run "quorumshift key enroll ${host}", and set "signing" in its agent’s configuration.`,
+  };
+  if (signing === undefined) return [enforcement, enrolment];
+  const idsOf = (some: readonly string[]) => [...new Set(some)].map(keyId).toSorted().join(', ');
+  const [there, here] = [idsOf(signing.orderKeys), idsOf(orderKeys(keys))];
+  const trust = {
+    check: `keys that ${host} takes orders from`,
+    ok: there === here,
+    measured: there === here ? there : `${there || 'none'}, but here ${here || 'none'}`,
+    remedy: there === here ? '' : 'Copy the file "trusted-keys" to its key directory.',
+  };
+  return [enforcement, enrolment, trust];
+}

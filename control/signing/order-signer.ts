@@ -1,0 +1,68 @@
+/**
+ * Signs orders for a client. Only clients sign, and only what their caller has asked for. No worker
+ * does, because anyone who can write to the Temporal namespace can make a worker run an activity.
+ */
+import type { SignedOrders } from '../../core/signed-orders.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import type { DecisionOrder, Order, RolloutOrder } from '../../schemas/order.ts';
+import { readSigningKey } from './key-directory.ts';
+import { ClusterTree, type OrderedCluster } from './membership.ts';
+import { signatureOf } from './signatures.ts';
+
+type Unissued<Kind> = Kind extends unknown ? Omit<Kind, 'by' | 'atMs'> : never;
+
+export type Decided = Unissued<DecisionOrder>;
+
+/** Each method reads the key anew. @throws `key.unusable` */
+export class OrderSigner {
+  readonly #keyDir: string;
+  readonly #by: string;
+  readonly #nowMs: () => number;
+
+  constructor(given: {
+    readonly keyDir: string;
+    readonly by: string;
+    readonly nowMs?: () => number;
+  }) {
+    this.#keyDir = given.keyDir;
+    this.#by = given.by;
+    this.#nowMs = given.nowMs ?? Date.now;
+  }
+
+  async migration(inputDigest: string): Promise<SignedOrders> {
+    return { 'replica.start': await this.#sign({ kind: 'migration', inputDigest }) };
+  }
+
+  async cluster(rollout: OrderedCluster & { readonly rolloutId: string }): Promise<SignedOrders> {
+    const { cluster, rolloutId } = rollout;
+    const tree = new ClusterTree([rollout]);
+    const order = { fleet: null, rolloutId, clusters: 1, root: tree.root };
+    return {
+      'cluster.start': await this.#sign({ kind: 'rollout', ...order }),
+      'cluster.members': tree.membershipOf(cluster),
+    };
+  }
+
+  /** @param clusters in the order of the pinned configuration */
+  async fleet(
+    name: Pick<RolloutOrder, 'rolloutId'> & { readonly fleet: string },
+    clusters: readonly OrderedCluster[],
+  ): Promise<SignedOrders> {
+    const { fleet, rolloutId } = name;
+    const { root } = new ClusterTree(clusters);
+    const order = { fleet, rolloutId, clusters: clusters.length, root };
+    return { 'fleet.start': await this.#sign({ kind: 'rollout', ...order }) };
+  }
+
+  async decision(decided: Decided): Promise<SignedOrders> {
+    const { subject, kind, member = [] } = decided;
+    const name = [subject.split('/')[0], kind, member].flat().join('.');
+    return { [name]: await this.#sign(decided) };
+  }
+
+  async #sign(order: Unissued<Order>): Promise<string> {
+    const key = await readSigningKey(this.#keyDir);
+    const text = canonicalJson({ ...order, by: this.#by, atMs: this.#nowMs() });
+    return `${signatureOf({ purpose: 'quorumshift-order/1', text }, key)} ${text}`;
+  }
+}

@@ -1,0 +1,17 @@
+/** Errors of signed orders and their keys. */
+import { away, refused, type ErrorDefinition } from './definition.ts';
+
+export const signingErrors = {
+  'order.refused': {
+    ...refused,
+    message: 'Machine {host} refuses to {action} {replica}: {reason}',
+    remedy:
+      'Repeat the request through the API, or with a signing key in QUORUMSHIFT_KEY_DIR. A run that waits also needs "resume". See "When an order is refused" in docs/operate/security.md.',
+  },
+  'key.unusable': {
+    ...away,
+    message: 'Cannot use the key file {file}: {reason}',
+    remedy:
+      'Check the path and its permissions. "quorumshift key create" and "quorumshift key enroll" write a key directory.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;

@@ -1,0 +1,25 @@
+/** How a workflow keeps the signed orders that it receives, and passes them on. It reads none. */
+import { patched } from '@temporalio/workflow';
+
+import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
+
+/** The part of a workflow's state that holds them; absent while it has received none. */
+export interface Carrying {
+  signed?: SignedOrders;
+}
+
+export function takeSigned(state: Carrying, { signed }: Signed): void {
+  // A worker of an earlier release may have received them, and ignored them.
+  if (signed === undefined || !patched('signed-orders')) return;
+  state.signed = { ...state.signed, ...signed };
+}
+
+/** The field for a message. */
+export function signedOf({ signed }: Signed): Signed {
+  return signed === undefined ? {} : { signed };
+}
+
+/** The same for a message to a child. An emergency stop sends thousands, and needs no order. */
+export function signedFor(state: Signed, { order }: { readonly order: string }): Signed {
+  return order === 'pause' || order === 'throttle' ? {} : signedOf(state);
+}
