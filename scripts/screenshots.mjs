@@ -1,4 +1,4 @@
-// npm run screenshots: pictures of the web page with a real fleet, by the build and Chromium. All
+// npm run screenshots: pictures of the web page from the demo, by the build and Chromium. All
 // are in .cache/screenshots, to be looked at; docs/images gets those that the documentation shows.
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import {
 } from './prepare.mjs';
 
 const made = join(root, '.cache', 'screenshots');
-const shown = ['overview-light.png', 'cluster-dark.png'];
+const shown = ['fleet-light.png', 'plan-light.png', 'charts-dark.png'];
 
 await launch(async () => {
   await build();

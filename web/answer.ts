@@ -1,7 +1,7 @@
 /** What is asked for once, or again and again while the tab is visible. */
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 
-import { Refusal } from './api.ts';
+import { change, newKey, refusalOf, type Refusal } from './api.ts';
 
 export interface Answer<Data> {
   readonly data: Data | null;
@@ -35,7 +35,7 @@ export function useAnswer<Data>(
           (data) => ({ data, refusal: null }),
           (error: unknown) => ({
             data: null,
-            refusal: error instanceof Refusal ? error : new Refusal(null),
+            refusal: refusalOf(error),
           }),
         );
         if (isOver) return;
@@ -51,4 +51,39 @@ export function useAnswer<Data>(
     };
   }, [about, round]);
   return { ...answer, again: () => setRound((before) => before + 1) };
+}
+
+export interface Task<Data> {
+  readonly data: Data | null;
+  readonly refusal: Refusal | null;
+  readonly isRunning: boolean;
+  readonly run: (work: () => Promise<Data>) => void;
+}
+
+/** What a button asks for. */
+export function useTask<Data>(): Task<Data> {
+  const idle = { data: null, refusal: null, isRunning: false };
+  const [state, setState] = useState<Omit<Task<Data>, 'run'>>(idle);
+  const run = (work: () => Promise<Data>) => {
+    setState({ ...idle, isRunning: true });
+    work().then(
+      (data) => setState({ ...idle, data }),
+      (error: unknown) => setState({ ...idle, refusal: refusalOf(error) }),
+    );
+  };
+  return { ...state, run };
+}
+
+/**
+ * Sends a change, and sends it again after a failure. The key stays while no answer has come, so
+ * that the change counts once. After a refusal it is new, or the server would repeat that refusal.
+ */
+export function useChange() {
+  const key = useRef(newKey());
+  return ({ path, ...given }: { path: string; body?: unknown; method?: string }) =>
+    change(path, { key: key.current, ...given }).catch((error: unknown) => {
+      const { problem } = refusalOf(error);
+      if (problem !== null && problem.code !== 'idempotency.in-progress') key.current = newKey();
+      throw error;
+    });
 }

@@ -28,6 +28,11 @@ export class Refusal extends Error {
   }
 }
 
+/** Any other error means that no answer came. */
+export function refusalOf(error: unknown): Refusal {
+  return error instanceof Refusal ? error : new Refusal(null);
+}
+
 export const calls = createClient<paths>({ baseUrl: place, fetch: authorized });
 
 /** The answer of a call. @throws {Refusal} */
@@ -61,11 +66,12 @@ export function isProblem(value: unknown): value is Problem {
 /** A change of any kind, once it has ended; with the same key it counts once. @throws {Refusal} */
 export async function change(
   path: string,
-  given: { readonly key: string; readonly body: unknown; readonly method?: string },
+  given: { readonly key: string; readonly body?: unknown; readonly method?: string },
 ): Promise<Schemas['Operation']> {
   const { key, body, method = 'POST' } = given;
-  const headers = { 'content-type': 'application/json', 'idempotency-key': key };
-  const init = { method, headers, body: JSON.stringify(body) };
+  const type = body === undefined ? {} : { 'content-type': 'application/json' };
+  const headers = { ...type, 'idempotency-key': key };
+  const init = { method, headers, body: body === undefined ? null : JSON.stringify(body) };
   let operation = await operationOf(request(path, init));
   while (operation.state === 'running') {
     await new Promise((resolve) => setTimeout(resolve, 500));

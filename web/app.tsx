@@ -6,17 +6,21 @@ import { Audit } from './pages/audit.tsx';
 import { Cluster } from './pages/cluster.tsx';
 import { Fleet } from './pages/fleet.tsx';
 import { Inventory } from './pages/inventory.tsx';
+import { Machines } from './pages/machines.tsx';
 import { Overview } from './pages/overview.tsx';
 import { Replica } from './pages/replica.tsx';
 import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
+import { Toast } from './parts/toast.tsx';
 import { route, type Route } from './route.ts';
 import { identity, sessionToken, signInReason, signOut } from './session.ts';
+import { Start } from './start/start.tsx';
 
 const sections = [
   { page: 'overview', link: '#/', text: 'Overview' },
-  { page: 'schedules', link: '#/schedules', text: 'Schedules' },
   { page: 'inventory', link: '#/inventory', text: 'Inventory' },
+  { page: 'machines', link: '#/machines', text: 'Machines' },
+  { page: 'schedules', link: '#/schedules', text: 'Schedules' },
   { page: 'audit', link: '#/audit', text: 'Audit log' },
 ] as const;
 
@@ -39,18 +43,21 @@ export function App() {
             </a>
           ))}
         </nav>
-        <ConnectionState />
-        <span class="who">
-          {who.name} <small>{who.role}</small>
-        </span>
-        {sessionToken() !== null && (
-          <button type="button" class="quiet" onClick={() => signOut('You have signed out.')}>
-            Sign out
-          </button>
-        )}
+        <div class="account">
+          <ConnectionState />
+          <span class="who">
+            {who.name} <small>{who.role}</small>
+          </span>
+          {sessionToken() !== null && (
+            <button type="button" class="link" onClick={() => signOut('You have signed out.')}>
+              Sign out
+            </button>
+          )}
+        </div>
       </header>
       <main id="main" tabIndex={-1}>
         {pageOf(route.value)}
+        <Toast />
       </main>
     </>
   );
@@ -66,6 +73,10 @@ function pageOf(at: Route): ComponentChildren {
       return <Cluster key={at.name} name={at.name} />;
     case 'replica':
       return <Replica key={`${at.cluster}/${at.member}`} cluster={at.cluster} member={at.member} />;
+    case 'start':
+      return <Start key={at.names.join('/')} names={at.names} />;
+    case 'machines':
+      return <Machines />;
     case 'schedules':
       return <Schedules />;
     case 'inventory':
@@ -81,7 +92,9 @@ function pageOf(at: Route): ComponentChildren {
 function Unknown() {
   return (
     <>
-      <h1>There is no such page</h1>
+      <div class="page-head">
+        <h1>There is no such page</h1>
+      </div>
       <p>
         <a href="#/">Go to the overview</a>
       </p>
@@ -90,7 +103,7 @@ function Unknown() {
 }
 
 function sectionOf({ page }: Route): Route['page'] {
-  return page === 'fleet' || page === 'cluster' || page === 'replica' ? 'overview' : page;
+  return ['fleet', 'cluster', 'replica', 'start'].includes(page) ? 'overview' : page;
 }
 
 /** The address names where the page is, so it cannot name a place in it. */

@@ -71,7 +71,8 @@ class LiveStream<State> {
       // So ends the stream of a run that is over, too: the next answer says which it is.
       isSecond = outcome === 'closed' && !isSecond;
       if (isSecond) continue;
-      if (!document.hidden) connection.value = outcome === 'ended' ? 'ended' : 'lost';
+      const ended = this.#last === null ? 'none' : 'ended';
+      if (!document.hidden) connection.value = outcome === 'ended' ? ended : 'lost';
       if (outcome === 'ended') return;
       if (!document.hidden) await new Promise((resolve) => setTimeout(resolve, retryMs));
     }

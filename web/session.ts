@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 
 import type { components } from '../client/http/gen/paths.ts';
+import { roles, type Role } from '../core/roles.ts';
 
 type Identity = components['schemas']['Identity'];
 
@@ -28,6 +29,11 @@ function takeToken(): boolean {
   sessionStorage.setItem(storedAs, given);
   history.replaceState(null, '', `${location.pathname}#/`);
   return true;
+}
+
+/** Whether the user has this role or a higher one. */
+export function mayUse(role: Role): boolean {
+  return roles.indexOf(identity.value?.role ?? 'view') >= roles.indexOf(role);
 }
 
 export function sessionToken(): string | null {

@@ -4,14 +4,25 @@ import { z } from 'zod';
 import { OverviewReader } from '../../client/temporal/overview.ts';
 import { identitySchema, overviewSchema } from '../../schemas/http/overview.ts';
 import { principalOf } from '../auth/authentication.ts';
-import { answer, type ApiApp, type ApiContext } from '../context.ts';
+import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
+import { OverviewProgress } from '../events/overview-progress.ts';
+import { sharedReading } from '../events/shared-reading.ts';
 import { addEvents } from './events.ts';
 
 const tags = ['overview'];
 
+/**
+ * Temporal allows a namespace 10 visibility calls a second by default, and a reading takes three.
+ * All viewers, requests and scrapes of this server share one reading for this long.
+ */
+const freshMs = 2_000;
+
 export function addOverview(app: ApiApp, context: ApiContext): void {
-  const reader = new OverviewReader(context.temporal);
-  context.metrics.showRuns(() => reader.read());
+  const overview = new OverviewReader(context.temporal);
+  const listed = sharedReading(() => overview.read(), freshMs);
+  const progress = new OverviewProgress(context.clients(reader));
+  const read = async () => progress.addTo(await listed());
+  context.metrics.showRuns(listed);
   app.get(
     '/v1/overview',
     {
@@ -24,7 +35,7 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
         response: { 200: overviewSchema },
       },
     },
-    async () => answer(await reader.read()),
+    async () => answer(await read()),
   );
   addEvents(app, context, {
     url: '/v1/overview/events',
@@ -32,7 +43,7 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
     tags,
     params: z.strictObject({}),
     subject: () => 'overview',
-    read: async () => ({ state: await reader.read(), ended: false }),
+    read: async () => ({ state: await read(), ended: false }),
   });
   app.get(
     '/v1/identity',

@@ -1,11 +1,16 @@
-/** Information about a replica, queried from its machine's agent for each request. */
+/** Information about a replica, queried from its machine's agent. */
+import { hasCode } from '../../core/errors.ts';
+import type { ReplicaName } from '../../core/ids.ts';
 import { replicaParamsSchema } from '../../schemas/http/migration.ts';
 import {
+  historyFilterSchema,
+  historySchema,
   journalFilterSchema,
   journalPageSchema,
   latencySchema,
 } from '../../schemas/http/replica.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
+import { ReplicaHistory, type Measurement } from '../events/replica-history.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 
 const tags = ['migrations'];
@@ -48,4 +53,48 @@ export function addReplicas(app: ApiApp, context: ApiContext): void {
       return { latency: await machines.latency(await hostOf(context, replica), replica) };
     },
   );
+  addHistory(app, context);
+}
+
+function addHistory(app: ApiApp, context: ApiContext): void {
+  const history = new ReplicaHistory((replica) => measure(context, replica));
+  app.addHook('onClose', async () => history.close());
+  app.get(
+    '/v1/migrations/:cluster/:member/history',
+    {
+      config: { role: 'view' },
+      schema: {
+        tags,
+        summary: 'List recent samples of a replica’s latency, write rate, mirror lag and copy rate',
+        description:
+          'The server measures a replica from the first request until 15 minutes after the last, ' +
+          'and keeps the newest 720 samples in its memory.',
+        operationId: 'getHistory',
+        params: replicaParamsSchema,
+        querystring: historyFilterSchema,
+        response: { 200: historySchema },
+      },
+    },
+    async (request) => {
+      const replica = request.params;
+      // A replica that does not exist must not displace one that does.
+      if (!history.has(replica)) await hostOf(context, replica);
+      const { samples, problem } = history.read(replica);
+      return answer({ samples: samples.filter(({ atMs }) => atMs > request.query.after), problem });
+    },
+  );
+}
+
+async function measure(context: ApiContext, replica: ReplicaName): Promise<Measurement> {
+  const { migrations, machines } = context.clients(reader);
+  const report = await migrations.status(replica).catch((error: unknown) => {
+    if (hasCode(error, 'migration.not-found')) return null;
+    throw error;
+  });
+  const { progress = null, status = null } = report ?? {};
+  const view = report?.run === 'running' ? (status?.view ?? null) : null;
+  const copyBytesPerSecond = progress && (progress.paused ? 0 : progress.bytesPerSecond);
+  if (view !== null && view.mode !== 'live') return { latency: null, copyBytesPerSecond };
+  const host = status?.input.host ?? (await hostOf(context, replica));
+  return { latency: await machines.latency(host, replica), copyBytesPerSecond };
 }

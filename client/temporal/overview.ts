@@ -24,6 +24,12 @@ const askedAtOnce = 8;
 /** A reason is read again after this, or when the workflow waits for something else. */
 const reasonMs = 5_000;
 
+/**
+ * The ended runs are listed again after `changedMs` if the open runs have changed, and otherwise
+ * after `unchangedMs`, because a short run may begin and end between two readings.
+ */
+const relistEnded = { changedMs: 4_000, unchangedMs: 20_000 };
+
 const kinds = {
   fleet: { type: 'migrateFleet', query: 'fleetStatus', id: 'rolloutId', prefix: 'fleet/' },
   cluster: { type: 'migrateCluster', query: 'clusterStatus', id: 'rolloutId', prefix: 'cluster/' },
@@ -104,6 +110,8 @@ export class OverviewReader {
   #reasons = new Map<string, Reason>();
   /** The outcomes of the recently ended runs, by run id. */
   #outcomes = new Map<string, string>();
+  /** The last list of ended runs, and the runs that were open then. */
+  #lastEnded: { ended: Overview['ended']; open: string; readMs: number } | null = null;
 
   constructor(client: Client) {
     this.#client = client;
@@ -113,18 +121,32 @@ export class OverviewReader {
   async read(): Promise<Overview> {
     const [fleets, clusters] = await Promise.all([this.#open('fleet'), this.#open('cluster')]);
     const rolledOut = new Set(clusters.runs.map(({ name }) => name));
-    const [replicas, ended] = await Promise.all([
-      this.#open('replica', rolledOut),
-      this.#endedLast(rolledOut),
-    ]);
+    const replicas = await this.#open('replica', rolledOut);
     const alone = replicas.runs.filter(({ name }) => !rolledOut.has(clusterOf(name)));
     const runs = [...fleets.runs, ...clusters.runs, ...alone];
+    const [waiting, ended] = await Promise.all([
+      this.#waiting(runs),
+      this.#endedSince(runs, rolledOut),
+    ]);
     return {
-      waiting: await this.#waiting(runs),
+      waiting,
       runs,
       isWhole: fleets.isWhole && clusters.isWhole && replicas.isWhole,
       ended,
     };
+  }
+
+  async #endedSince(
+    runs: readonly OverviewRun[],
+    rolledOut: ReadonlySet<string>,
+  ): Promise<Overview['ended']> {
+    const open = runs.map(({ kind, name, id }) => `${kind}/${name} ${id}`).join();
+    const [last, readMs] = [this.#lastEnded, performance.now()];
+    const keptMs = last?.open === open ? relistEnded.unchangedMs : relistEnded.changedMs;
+    if (last !== null && readMs - last.readMs < keptMs) return last.ended;
+    const ended = await this.#endedLast(rolledOut);
+    this.#lastEnded = { ended, open, readMs };
+    return ended;
   }
 
   async #endedLast(rolledOut: ReadonlySet<string>): Promise<Overview['ended']> {

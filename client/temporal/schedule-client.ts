@@ -229,7 +229,8 @@ function refusedTimes(schedule: string, why: string, cause?: unknown): Error {
 }
 
 /** @throws `usage.invalid` */
-function specOf({ schedule, when, timeZone }: FleetSchedule): ScheduleSpec {
+export function specOf(given: Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>): ScheduleSpec {
+  const { schedule, when, timeZone } = given;
   if ('cron' in when) {
     const cronExpressions = when.cron.flatMap((expression) => {
       const cron = parseCron(expression);

@@ -3,7 +3,7 @@ import { countText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 
 /** In the order in which they are shown. */
-const tallyTexts = {
+export const tallyTexts = {
   finalized: 'finalized',
   soaking: 'soaking',
   moving: 'in progress',

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import { roles } from '../../core/roles.ts';
+import { tones } from '../../core/view/headlines.ts';
 import { runFields } from './migration.ts';
 
 const kind = z.enum(['fleet', 'cluster', 'replica']);
@@ -11,6 +12,16 @@ const runNames = {
   name: z.string().describe('a fleet or cluster, or `<cluster>/<member>`'),
   id: z.string().nullable().describe('id of the rollout or migration'),
 };
+
+const progress = z
+  .object({
+    to: z.string().nullable().describe('the target'),
+    parts: z
+      .array(z.object({ tone: z.enum(tones), count: z.number().int() }))
+      .describe('its clusters, members or steps, by state'),
+    text: z.string(),
+  })
+  .meta({ id: 'RunProgress' });
 
 export const overviewSchema = z
   .object({
@@ -37,6 +48,9 @@ export const overviewSchema = z
             .describe('its stage, or `waiting-<kind>`; null without search attributes'),
           phase: z.string().nullable().describe('of a replica'),
           fleet: z.string().nullable().describe('that a cluster belongs to'),
+          progress: progress
+            .nullable()
+            .describe('of the newest runs, once their workflows have answered an earlier request'),
         }),
       )
       .describe('runs in progress, without the members of cluster rollouts'),

@@ -27,16 +27,39 @@ export const journalPageSchema = z
   })
   .meta({ id: 'JournalPage' });
 
-export const latencySchema = z
+/** Null where no storage host serves the replica. */
+const latency = z
   .object({
-    /** Null where no storage host serves the replica. */
-    latency: z
-      .object({
-        appendP50Ms: z.number(),
-        appendP99Ms: z.number(),
-        mirrorLagP99Ms: z.number().describe('how much longer the mirror took; 0 without one'),
-        entriesPerSecond: z.number(),
-      })
-      .nullable(),
+    appendP50Ms: z.number(),
+    appendP99Ms: z.number(),
+    mirrorLagP99Ms: z.number().describe('how much longer the mirror took; 0 without one'),
+    entriesPerSecond: z.number(),
   })
-  .meta({ id: 'ReplicaLatency' });
+  .nullable();
+
+export const latencySchema = z.object({ latency }).meta({ id: 'ReplicaLatency' });
+
+export const historyFilterSchema = z.strictObject({
+  after: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .max(Number.MAX_SAFE_INTEGER)
+    .default(0)
+    .describe('only samples with a later `atMs`'),
+});
+
+export const historySchema = z
+  .object({
+    samples: z
+      .array(
+        z.object({
+          atMs: z.number().describe('milliseconds since 1970'),
+          latency,
+          copyBytesPerSecond: z.number().nullable().describe('of a running copy or comparison'),
+        }),
+      )
+      .describe('the oldest first'),
+    problem: z.string().nullable().describe('why the last measurement failed'),
+  })
+  .meta({ id: 'ReplicaHistory' });

@@ -5,7 +5,7 @@ import { fleetScheduleSchema, scheduleTimesSchema } from '../fleet-schedule.ts';
 import { nameSchema } from '../names.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import { operationOf, reasonSchema } from './operation.ts';
-import { selectionSchema } from './rollout.ts';
+import { fleetPlanSchema, selectionSchema } from './rollout.ts';
 
 export const scheduleParamsSchema = z.strictObject({ schedule: nameSchema });
 
@@ -54,6 +54,15 @@ export const scheduleFilterSchema = z.strictObject({
 export const scheduleOperationSchema = operationOf(
   'ScheduleOperation',
   z.object({ schedule: z.string() }),
+);
+
+export const schedulePlanOperationSchema = operationOf(
+  'SchedulePlanOperation',
+  z.object({
+    ...fleetPlanSchema.shape,
+    next: z.array(z.string()).describe('the first runs; of a cron expression, within two months'),
+    notes: z.array(z.string()).describe('runs that a clock change skips or repeats'),
+  }),
 );
 
 export type CreateSchedule = z.infer<typeof createScheduleSchema>;

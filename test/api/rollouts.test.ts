@@ -185,9 +185,15 @@ describe.skipIf(missing('temporal'))('rollouts through the API', () => {
       body: { ...body, when: { cron: ['never'] } },
     });
     expect(wrong.status).toBe(400);
+    const operator = await api.token('operate');
+    const planned = await api.change('POST', '/v1/schedule-plans', { body, token: operator });
+    const { result: plan } = await api.ended(planned.body.id);
     const made = await api.change('POST', '/v1/schedules', { body });
     expect((await api.ended(made.body.id)).result).toEqual({ schedule });
     const path = `/v1/schedules/${schedule}`;
+    expect(plan).toMatchObject({ next: (await api.get(path)).body['next'] });
+    const taken = await api.problem('POST', '/v1/schedule-plans', { body });
+    expect(taken.body.code).toBe('schedule.exists');
     expect((await api.get(path)).body).toMatchObject({ paused: false, timeZone: 'Europe/Berlin' });
     await api.change('POST', `${path}/pause`, { body: { reason: 'holidays' } });
     expect((await api.get(path)).body).toMatchObject({ paused: true, note: 'holidays' });

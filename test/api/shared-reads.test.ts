@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { EventStreams } from '../../api/events/event-stream.ts';
 import type { Seen } from '../../api/events/event-subject.ts';
+import { sharedReading } from '../../api/events/shared-reading.ts';
 import { serverSentEvents } from '../../client/http/server-sent-events.ts';
 
 /** A server with one stream, of what `read` says. */
@@ -49,4 +50,14 @@ test('a run that is over, and of which no worker has said what it came to, is as
   const states: unknown[] = [];
   for await (const state of statesOf(url)) states.push(state);
   expect(states).toEqual(['silent', 'finalized']);
+});
+
+test('a reading is shared while it runs and while it is fresh, and not afterwards', async () => {
+  let reads = 0;
+  const read = async () => (reads += 1);
+  const stale = sharedReading(read, 0);
+  expect(await Promise.all([stale(), stale()])).toEqual([1, 1]);
+  expect(await stale()).toBe(2);
+  const fresh = sharedReading(read, Infinity);
+  expect([await fresh(), await fresh()]).toEqual([3, 3]);
 });

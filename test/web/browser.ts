@@ -29,7 +29,7 @@ export class TestBrowser {
     const launched = await chromium.launch({
       executablePath,
       // Tests run as root, and in sandboxes of their own.
-      args: ['--no-sandbox'],
+      args: ['--no-sandbox', '--disable-lcd-text'],
     });
     return new TestBrowser(launched);
   }
@@ -60,9 +60,10 @@ export class TestBrowser {
 
 /** What axe finds wrong with the page as it is now. */
 export async function accessibilityProblems(page: Page): Promise<string[]> {
-  await page.evaluate(await readFile(axe, 'utf8'));
+  const isLoaded = await page.evaluate<boolean>(`typeof axe !== 'undefined'`);
+  if (!isLoaded) await page.evaluate(await readFile(axe, 'utf8'));
   const found: { violations: { id: string; help: string; nodes: { html: string }[] }[] } =
-    await page.evaluate('axe.run()');
+    await page.evaluate(`axe.run({ resultTypes: ['violations'] })`);
   return found.violations.map(
     ({ id, help, nodes }) => `${id}: ${help}: ${nodes.map(({ html }) => html).join(' ')}`,
   );

@@ -1,85 +1,133 @@
-/** Pictures of the page for the documentation: only `npm run screenshots` makes them. */
+/** Pictures of every view, from the demo: only `npm run screenshots` makes them. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { expect, test } from 'vitest';
+import type { Page } from 'playwright-core';
+import { expect, onTestFinished, test } from 'vitest';
 
-import { openControlStore } from '../../control/store/control-store.ts';
-import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { startDemo } from '../e2e/support/running-demo.ts';
 import { missing } from '../setup/toolchain.ts';
-import { TestBrowser } from './browser.ts';
+import { accessibilityProblems, TestBrowser } from './browser.ts';
 
 const directory = process.env['QUORUMSHIFT_SCREENSHOTS'] ?? '';
 const isWanted = directory !== '' && !missing('temporal') && !missing('chromium');
 
-const looks = {
-  light: { colorScheme: 'light', viewport: { width: 1100, height: 760 } },
-  dark: { colorScheme: 'dark', viewport: { width: 1100, height: 760 } },
-  phone: { colorScheme: 'light', viewport: { width: 390, height: 800 }, isMobile: true },
-  'phone-dark': { colorScheme: 'dark', viewport: { width: 390, height: 800 }, isMobile: true },
-} as const;
+const wide = { width: 1200, height: 640 };
+const narrow = { width: 390, height: 800 };
 
-/** With what each shows once it is there. Some are in the documentation; look at the others. */
-const pages = {
-  overview: ['/', 'What to do'],
-  fleet: ['/fleets/prod', 'What to do'],
-  cluster: ['/clusters/orders', 'What to do'],
-  replica: ['/replicas/orders/n2', 'finish'],
-  schedules: ['/schedules', 'There are no schedules'],
-  inventory: ['/inventory', 'No inventory is stored'],
-  audit: ['/audit', 'approve'],
-  unknown: ['/clusters/nobody', 'What to do'],
-} as const;
+/** The last is the one that the page is used in. */
+const looks = [
+  ['phone-dark', 'dark', narrow],
+  ['phone', 'light', narrow],
+  ['dark', 'dark', wide],
+  ['light', 'light', wide],
+] as const;
+
+class Camera {
+  /** What axe finds in either colour scheme, and views that are wider than the window. */
+  readonly problems: string[] = [];
+  readonly #page: Page;
+
+  constructor(page: Page) {
+    this.#page = page;
+  }
+
+  /** @param text what the view shows once it is complete */
+  async shoot(view: string, text: string | RegExp): Promise<void> {
+    const page = this.#page;
+    await page.getByText(text).first().waitFor();
+    const fullPage = (await page.getByRole('dialog').count()) === 0;
+    for (const [look, colorScheme, viewport] of looks) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize(fullPage ? viewport : { ...viewport, height: 800 });
+      await page.evaluate('new Promise(requestAnimationFrame)');
+      await page.screenshot({ path: join(directory, `${view}-${look}.png`), fullPage });
+      const width = await page.evaluate<number>('document.documentElement.scrollWidth');
+      if (width > viewport.width) this.problems.push(`${view}-${look} is ${width} pixels wide`);
+      if (look !== 'phone-dark' && look !== 'light') continue;
+      const found = await accessibilityProblems(page);
+      this.problems.push(...found.map((problem) => `${view}-${look}: ${problem}`));
+    }
+  }
+}
 
 test.runIf(isWanted)(
-  'pictures in both colours and at the width of a phone',
+  'pictures in both colour schemes and at the width of a phone',
   { timeout: 900_000 },
   async () => {
     await mkdir(directory, { recursive: true });
-    const clusters = ['billing', 'orders', 'search', 'sessions'];
-    const fleet = await FleetEnvironment.create({ machines: 3, clusters });
-    const browser = await TestBrowser.start();
-    try {
-      await fleet.run([...fleet.processes, 'api']);
-      await fleet.startCluster('orders', { approval: 'per-cluster' });
-      const waves = [
-        { name: 'canary', clusters: 1 },
-        { name: 'rest', clusters: '100%' },
-      ];
-      const policy = { waves, approval: 'per-wave', finalize: 'manual' };
-      const files = await fleet.files(policy);
-      const of = ['--clusters', 'billing,search,sessions', '--id', 'prod-2026-11'];
-      await fleet.cli('fleet', 'start', 'prod', ...files, ...of);
-      await fleet.untilCluster('orders', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
-      await fleet.until('prod', 'it asks', ({ waiting }) => waiting?.kind === 'wave-approval');
-      const store = await openControlStore({ controlDir: fleet.controlDir });
-      const token = { name: 'ada', role: 'approve', createdBy: 'test', expiresAt: null } as const;
-      const { secret } = await store.tokens.create(token);
-      await store.close();
-      for (const [look, options] of Object.entries(looks)) {
-        const page = await browser.open(`${fleet.apiUrl}/#token=${secret}`, options);
-        await page.getByText('Next wave needs approval').first().waitFor();
-        const shoot = (name: string) =>
-          page.screenshot({ path: join(directory, `${name}-${look}.png`) });
-        for (const [name, [path, text]] of Object.entries(pages)) {
-          await page.goto(`${fleet.apiUrl}/#${path}`);
-          await page.getByText(text).first().waitFor();
-          await shoot(name);
-        }
-        await page.goto(`${fleet.apiUrl}/#/clusters/orders`);
-        await page.getByRole('button', { name: 'Roll back' }).click();
-        await shoot('dialog');
-        await page.goto(`${fleet.apiUrl}/#/`);
-        await page.getByRole('button', { name: 'Sign out' }).click();
-        await page.getByLabel('API token').waitFor();
-        await shoot('sign-in');
-      }
-      // The browser itself tells of the cluster that is not there.
-      const missingPage = 'Failed to load resource: the server responded with a status of 404';
-      expect(browser.complaints.filter((text) => !text.startsWith(missingPage))).toEqual([]);
-    } finally {
-      await browser.close();
-      await fleet.close();
-    }
+    const [demo, browser] = await Promise.all([startDemo(), TestBrowser.start()]);
+    onTestFinished(() => browser.close());
+    const page = await browser.open(demo.address, { viewport: wide, timezoneId: 'Europe/Berlin' });
+    const camera = new Camera(page);
+    const go = (path: string) => page.goto(`${demo.url}/#${path}`);
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
+
+    // The server measures the canary's members once its page has been open.
+    await page.getByRole('link', { name: /^prod/ }).click();
+    await page.getByRole('link', { name: 'n2', exact: true }).waitFor();
+    await go('/inventory');
+    await camera.shoot('inventory', 'sandbox');
+    await page.getByRole('link', { name: 'Plan a rollout for sandbox' }).click();
+    await camera.shoot('start', 'Backend family');
+    await press('Run the checks');
+    await camera.shoot('plan', 'Ready to start');
+    await press('Edit');
+    await page.getByRole('radio', { name: 'In place' }).check();
+    await page.getByLabel('Backend family').selectOption('wal');
+    await page.getByRole('radio', { name: 'Replica' }).check();
+    await press('Run the checks');
+    await camera.shoot('plan-refused', 'It cannot start');
+
+    await go('/start/schedule');
+    await page.getByLabel('Fleet name').fill('staging');
+    await page.getByLabel('Clusters with the label').selectOption('env=staging');
+    await page.getByLabel('Schedule name').fill('weekly');
+    await camera.shoot('start-schedule', '1 cluster, in this order');
+    await press('Run the checks');
+    await camera.shoot('plan-schedule', 'Ready to start');
+    await press('Create the schedule');
+    await camera.shoot('schedules', 'Next runs');
+
+    await demo.said(/Next wave needs approval/);
+    await go('/');
+    await camera.shoot('overview', 'What to do: approve');
+    await go('/replicas/sessions/n1');
+    await camera.shoot('replica', 'Append latency');
+    await page.emulateMedia({ colorScheme: 'dark' });
+    const charts = page.locator('.panel', { hasText: 'Append latency' });
+    await charts.locator('.u-over').first().hover();
+    await charts.screenshot({ path: join(directory, 'charts-dark.png') });
+    await go('/fleets/prod');
+    await press('Finalize');
+    await camera.shoot('finalize', 'This cannot be undone');
+    await press('Close');
+    await press('Approve next wave');
+    await camera.shoot('approve', 'Wave early starts these clusters');
+    await press('Approve next wave');
+    await demo.until('a member of the second wave has moved', ({ waves }) =>
+      Boolean(waves[1]?.clusters.every(({ moved }) => moved?.members)),
+    );
+    // The rollout then stays about where it is.
+    const throttle = { path: { fleet: 'prod' }, body: { bytesPerSecond: 32 * 1024 } };
+    await demo.api.steer('/v1/fleets/{fleet}/throttle', throttle);
+    await camera.shoot('fleet', '32.0 KiB/s');
+    await go('/clusters/search');
+    await camera.shoot('cluster', /% of/);
+    await go('/audit');
+    await press('Verify the whole log');
+    await camera.shoot('audit', 'is intact');
+    demo.type('agent m3');
+    await go('/machines');
+    await camera.shoot('machines', 'Agent unreachable');
+    await go('/clusters/nobody');
+    await camera.shoot('unknown', 'What to do');
+    await press('Sign out');
+    await camera.shoot('sign-in', 'API token');
+
+    // The browser itself reports the cluster that is not there.
+    const missingPage = 'Failed to load resource: the server responded with a status of 404';
+    const complaints = browser.complaints.filter((text) => !text.startsWith(missingPage));
+    expect([...camera.problems, ...complaints]).toEqual([]);
   },
 );

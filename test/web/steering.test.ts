@@ -17,7 +17,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
 
     beforeAll(async () => {
       [fleet, browser] = await Promise.all([
-        FleetEnvironment.create({ machines: 3, clusters: ['kv', 'orders'] }),
+        FleetEnvironment.create({ machines: 3, clusters: ['kv', 'orders', 'users'] }),
         TestBrowser.start(),
       ]);
       await fleet.run([...fleet.processes, 'api']);
@@ -78,7 +78,11 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       await fleet.untilCluster('kv', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
       const member = await open('/replicas/kv/n2', 'approve');
       await member.getByText('approve it for all members, on the page of cluster kv').waitFor();
-      await act(page, 'Approve cutovers');
+      await page.getByRole('button', { name: 'Approve cutovers' }).click();
+      const asked = page.getByRole('dialog');
+      for (const text of ['n3 on ', '{cluster}-{member}-new', 'per-cluster'])
+        await asked.getByText(text).waitFor();
+      await asked.getByRole('button', { name: 'Approve cutovers' }).click();
       const finalize = page.getByRole('button', { name: 'Finalize', exact: true });
       await page.getByText('Finalize or roll back').waitFor();
 
@@ -102,7 +106,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     test('shows the journal and the proofs of a replica, as its machine has them', async () => {
       const page = await open('/replicas/kv/n1', 'view');
       await page.getByText('Rollback is possible until here').waitFor();
-      await page.getByRole('listitem').filter({ hasText: 'ended finalize' }).first().waitFor();
+      await page.getByRole('listitem').filter({ hasText: 'Migration ended' }).first().waitFor();
       await page
         .getByRole('button', { name: /\.json$/ })
         .first()
@@ -124,6 +128,41 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       const page = await open('/inventory', 'operate');
       await page.getByRole('button', { name: 'Compare with the machines' }).click();
       await page.getByText('3 replicas contradict the inventory.').waitFor();
+      expect(await accessibilityProblems(page)).toEqual([]);
+    });
+
+    test('is planned, refused for a failed check, corrected and started; its throttle stays', async () => {
+      const page = await open('/start/cluster/users', 'operate');
+      const button = (name: string) => page.getByRole('button', { name, exact: true });
+      await page.getByLabel('Target URI').fill('sqlite:///outside/{member}');
+      await page.getByLabel('Throttle').fill('1536KiB');
+      expect(await accessibilityProblems(page)).toEqual([]);
+      await button('Run the checks').click();
+      await page.getByText('It cannot start').waitFor();
+      await page.getByText('Paths allowed').first().waitFor();
+      expect(await button('Start the rollout').isDisabled()).toBe(true);
+      expect(await accessibilityProblems(page)).toEqual([]);
+      await button('Edit').click();
+      await page.getByLabel('Target URI').fill('sqlite://{path}-new');
+      await button('Run the checks').click();
+      await button('Start the rollout').click();
+      await page.getByRole('heading', { name: 'Cluster users' }).waitFor();
+
+      await act(page, 'Throttle');
+      const status = await fleet.untilCluster('users', 'it asks', ({ waiting }) => {
+        return waiting?.kind === 'approval';
+      });
+      expect(status.bytesPerSecond).toBe(1536 * 1024);
+      expect(status.rollout.members[0]?.target?.log).toMatch(/^sqlite:.*-new$/);
+      await button('Throttle').waitFor();
+      await page.getByText('Throttle: accepted').waitFor({ state: 'detached' });
+      await page.getByRole('link', { name: 'Overview' }).first().click();
+      await page.getByText('0 of 3 members migrated to sqlite').waitFor();
+      await page.getByRole('link', { name: 'Machines' }).click();
+      await page
+        .getByRole('link', { name: /^users\/n/ })
+        .first()
+        .waitFor();
       expect(await accessibilityProblems(page)).toEqual([]);
     });
 

@@ -1,7 +1,10 @@
 /** What may be requested of a migration or rollout: what it does, who may, and by which command. */
+import type { ComponentChildren } from 'preact';
+
 import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import type { GoalShown } from '../parts/goal.tsx';
 
 export type SubjectKind = 'replica' | 'cluster' | 'fleet' | 'schedule';
 
@@ -26,8 +29,16 @@ export interface ActionContext {
   readonly subject: Subject;
   /** What the status allows now. */
   readonly allowed: readonly string[];
-  /** Members or clusters that an action may be about. */
-  readonly parts?: readonly string[];
+  /** From where to where it migrates, and its policy. */
+  readonly goal?: GoalShown;
+  /** The command that lets it continue, as in its view. */
+  readonly next?: string | null;
+  /** By action: the members or clusters that may be chosen. */
+  readonly parts?: Readonly<Record<string, readonly string[]>>;
+  /** Whether there are more parts than the page knows by name. */
+  readonly hasMoreParts?: boolean;
+  /** By action: the members or clusters that it concerns. */
+  readonly concerns?: Readonly<Record<string, ComponentChildren>>;
   readonly proof?: Given['proof'];
   /** What a finalize moves aside, as the page knows it. */
   readonly loses?: string;
@@ -45,6 +56,8 @@ export interface Action {
   readonly loses?: string;
   /** The most likely next step. */
   readonly isMain?: true;
+  /** It interrupts, reverts or ends what is running. */
+  readonly isDangerous?: true;
 }
 
 const resume: Action = {
@@ -89,12 +102,14 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     throttle,
     rollback: {
       label: 'Roll back',
+      isDangerous: true,
       role: 'approve',
       says: 'The replica returns to its old storage, with everything written since the cutover. Nothing is lost.',
       reason: 'required',
     },
     'rollback --cancel': {
       label: 'Cancel rollback',
+      isDangerous: true,
       role: 'approve',
       says: 'The replica stays on the new storage, provided that it has lost no data.',
       reason: 'required',
@@ -103,11 +118,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage is moved aside.',
+      says: 'The old storage is moved aside, or deleted if the policy says so.',
       loses: finalizes,
     },
     abandon: {
       label: 'Abandon',
+      isDangerous: true,
       role: 'approve',
       says: 'Ends the workflow and leaves the machine unchanged. "quorumshift resume --from-record" continues the migration.',
       reason: 'required',
@@ -135,6 +151,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     },
     rollback: {
       label: 'Roll back',
+      isDangerous: true,
       role: 'approve',
       says: 'Members return to their old storage, the most recent first. No write is lost.',
       asks: 'part-or-all',
@@ -143,11 +160,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking member is moved aside.',
+      says: 'The old storage of every soaking member is moved aside, or deleted if the policy says so.',
       loses: finalizes,
     },
     abandon: {
       label: 'Abandon',
+      isDangerous: true,
       role: 'approve',
       says: "Ends the rollout and leaves a mixed cluster. Its members' migrations continue independently.",
       reason: 'required',
@@ -156,6 +174,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
   fleet: {
     stop: {
       label: 'Emergency stop',
+      isDangerous: true,
       role: 'operate',
       says: 'Nothing new starts, and everything in progress pauses within seconds, until you resume.',
       reason: 'required',
@@ -181,6 +200,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     },
     rollback: {
       label: 'Roll back',
+      isDangerous: true,
       role: 'approve',
       says: 'Every cluster that is not finalized rolls back, the most recent first. No write is lost.',
       reason: 'required',
@@ -188,7 +208,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking cluster is moved aside.',
+      says: 'The old storage of every soaking cluster is moved aside, or deleted if the policy says so.',
       loses: finalizes,
     },
   },
@@ -204,8 +224,19 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       role: 'admin',
       says: 'Starts a run, subject to the overlap policy.',
     },
+    delete: {
+      label: 'Delete',
+      role: 'admin',
+      says: 'Deletes the schedule. A rollout that it has started continues.',
+      loses: 'You would have to create it again.',
+    },
   },
 };
+
+/** What cannot be undone is dangerous too. */
+export function isDangerous(action: Action): boolean {
+  return action.isDangerous === true || action.loses !== undefined;
+}
 
 export function actionOf({ kind }: Subject, name: string): Action | undefined {
   return actions[kind][name];
@@ -227,7 +258,8 @@ export function requestOf({ kind, name }: Subject, action: string, given: Given)
     ...(asks === 'part-or-all' && { member: part === '' ? null : part }),
     ...(kind === 'replica' && action === 'approve' && { proof }),
   };
-  return { path: `/v1/${resource}/${subject}/${route}`, body };
+  const path = `/v1/${resource}/${subject}`;
+  return verb === 'delete' ? { path, method: 'DELETE' } : { path: `${path}/${route}`, body };
 }
 
 /** The command that does the same. */
@@ -242,7 +274,7 @@ export function commandOf({ kind, name }: Subject, action: string, given: Given)
     verb === 'complete' ? 'finalize' : verb,
     name,
     ...options,
-    ...(asks === 'rate' ? [rate === null ? 'none' : String(rate)] : []),
+    ...(asks === 'rate' ? [writtenRate(rate)] : []),
     ...(asks === 'part'
       ? [part === '' ? `<${kind === 'fleet' ? 'cluster' : 'member'}>` : part]
       : []),
@@ -251,4 +283,12 @@ export function commandOf({ kind, name }: Subject, action: string, given: Given)
     ...(takesReason && reason !== '' ? ['--reason', quoted(reason)] : []),
   ];
   return words.join(' ');
+}
+
+/** Exactly this rate, as the command line takes it: `50MiB`, `none`. */
+export function writtenRate(rate: number | null): string {
+  if (rate === null) return 'none';
+  const units = ['', 'KiB', 'MiB', 'GiB'];
+  const power = units.findLastIndex((_unit, i) => rate % 1024 ** i === 0);
+  return `${rate / 1024 ** power}${units[power]}`;
 }

@@ -1,97 +1,115 @@
-/** Says what an action does, asks for what it needs, and shows the command that does the same. */
-import type { ComponentChildren } from 'preact';
+/** Says what an action does and to what, asks for what it needs, and shows the same command. */
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
-import { change, newKey, Refusal } from '../api.ts';
+import { bytesOf } from '../../core/text/written-amounts.ts';
+import { useChange, useTask } from '../answer.ts';
+import { SelectField, TextField } from '../parts/field.tsx';
+import { Goal, rateText } from '../parts/goal.tsx';
+import { Refused } from '../parts/refused.tsx';
 import {
   commandOf,
+  isDangerous,
   requestOf,
+  writtenRate,
   type Action,
   type ActionContext,
   type Given,
 } from './definitions.ts';
 
-const bytesPerMebibyte = 1024 * 1024;
-
 interface DialogOptions extends ActionContext {
   readonly name: string;
   readonly action: Action;
-  /** With what came of it; null: nothing was done. */
-  readonly close: (outcome: string | null) => void;
+  readonly close: () => void;
+  /** The server has accepted the request. */
+  readonly done: () => void;
 }
 
 export function ActionDialog(options: DialogOptions) {
-  const { subject, name, action, parts = [], proof = null, loses, close } = options;
+  const { subject, name, action, goal, concerns, loses, close, done } = options;
   const dialog = useRef<HTMLDialogElement>(null);
   const title = useId();
-  // The same for every attempt: a call whose answer was lost counts once.
-  const [key] = useState(newKey);
-  const [given, setGiven] = useState<Given>({ reason: '', rate: null, part: '', proof });
+  const send = useChange();
+  const sending = useTask();
+  // The proof that the user has read is approved, even if a newer one arrives meanwhile.
+  const [proof] = useState(options.proof ?? null);
+  const limit = goal?.bytesPerSecond ?? null;
+  const [rateGiven, setRate] = useState(writtenRate(limit));
+  const [part, setPart] = useState('');
+  const [reason, setReason] = useState('');
   const [typed, setTyped] = useState('');
-  const [state, setState] = useState<'asking' | 'sending' | Refusal>('asking');
   useEffect(() => dialog.current?.showModal(), []);
 
-  const isNamed = action.loses === undefined || typed.trim() === subject.name;
+  const rate = rateGiven.trim() === 'none' ? null : (bytesOf(rateGiven) ?? 0);
+  const given: Given = { reason: reason.trim(), rate: rate === 0 ? limit : rate, part, proof };
   const isWhole =
-    isNamed &&
-    (action.reason !== 'required' || given.reason.trim() !== '') &&
-    (action.asks !== 'part' || given.part !== '');
-  const submit = async (event: Event): Promise<void> => {
+    (action.loses === undefined || typed.trim() === subject.name) &&
+    (action.reason !== 'required' || given.reason !== '') &&
+    (action.asks !== 'part' || part !== '') &&
+    (action.asks !== 'rate' || rate !== 0);
+  const submit = (event: Event) => {
     event.preventDefault();
-    if (!isWhole || state === 'sending') return;
-    setState('sending');
-    try {
-      const { path, body } = requestOf(subject, name, given);
-      await change(path, { key, body });
-      close(`${action.label}: accepted. The status will update in a moment.`);
-    } catch (error) {
-      setState(error instanceof Refusal ? error : new Refusal(null));
-    }
+    if (!isWhole || sending.isRunning) return;
+    sending.run(async () => {
+      await send(requestOf(subject, name, given));
+      close();
+      done();
+    });
   };
-  const fill = (part: Partial<Given>) => setGiven({ ...given, ...part });
+  const request = requestOf(subject, name, given);
+  const isDecision = action.role === 'approve' && action.asks !== 'part';
+  const shownProof = name === 'approve' && proof !== null ? <code>{proof.digest}</code> : null;
 
   return (
-    <dialog ref={dialog} aria-labelledby={title} onClose={() => close(null)}>
-      <form onSubmit={(event) => void submit(event)}>
+    <dialog ref={dialog} aria-labelledby={title} onClose={close}>
+      <form onSubmit={submit}>
         <h2 id={title}>
           {action.label}: {subject.name}
         </h2>
         <p>{action.says}</p>
         {action.loses !== undefined && (
-          <p class="loses">
-            <strong>This cannot be undone.</strong> {loses} {action.loses}
+          <p class="callout tone-failed">
+            <strong>This cannot be undone.</strong> {name === 'complete' && loses} {action.loses}
           </p>
         )}
-        <Asked asks={action.asks} given={given} parts={parts} fill={fill} />
-        <Field label={action.reason === 'required' ? 'Reason' : 'Reason (optional)'}>
-          <input
-            maxLength={500}
-            required={action.reason === 'required'}
-            value={given.reason}
-            onInput={({ currentTarget }) => fill({ reason: currentTarget.value })}
-          />
-        </Field>
-        {action.loses !== undefined && (
-          <Field label={`Type ${subject.name} to confirm`}>
-            <input
-              autocomplete="off"
-              value={typed}
-              onInput={({ currentTarget }) => setTyped(currentTarget.value)}
-            />
-          </Field>
-        )}
-        <p class="soft">
-          Equivalent command: <code>{commandOf(subject, name, given)}</code>
-        </p>
-        {state instanceof Refusal && (
-          <div class="refused" role="alert">
-            <p>{state.message}</p>
-            <p>What to do: {state.remedy}</p>
+        {isDecision && goal !== undefined && (
+          <div class="concerns">
+            {part === '' && concerns?.[name]}
+            <Goal summary={goal} more={{ Proof: shownProof }} />
           </div>
         )}
+        {action.asks === 'rate' && (
+          <TextField
+            label="Limit per second"
+            hint={`The current limit is ${rateText(limit)}. Enter a size such as 50MiB, or none.`}
+            required
+            value={rateGiven}
+            set={setRate}
+          />
+        )}
+        {action.asks?.startsWith('part') && <PartField {...options} value={part} set={setPart} />}
+        {request.body !== undefined && (
+          <TextField
+            label={action.reason === 'required' ? 'Reason' : 'Reason (optional)'}
+            required={action.reason === 'required'}
+            value={reason}
+            set={setReason}
+          />
+        )}
+        {action.loses !== undefined && (
+          <TextField label={`Type ${subject.name} to confirm`} value={typed} set={setTyped} />
+        )}
+        <p class="command">
+          <span class="hidden">Equivalent command: </span>
+          <code>{commandOf(subject, name, given)}</code>
+        </p>
+        {sending.refusal !== null && <Refused refusal={sending.refusal} />}
         <div class="buttons">
-          <button type="submit" class="main" disabled={!isWhole || state === 'sending'}>
-            {state === 'sending' ? 'Sending …' : action.label}
+          <button
+            type="submit"
+            class={isDangerous(action) ? 'main danger' : 'main'}
+            disabled={!isWhole || sending.isRunning}
+          >
+            {sending.isRunning ? 'Sending …' : action.label}
           </button>
           <button type="button" onClick={() => dialog.current?.close()}>
             Close
@@ -102,74 +120,23 @@ export function ActionDialog(options: DialogOptions) {
   );
 }
 
-function Field({
-  label,
-  children,
-}: {
-  readonly label: string;
-  readonly children: ComponentChildren;
-}) {
-  return (
-    <label>
-      {label}
-      {children}
-    </label>
-  );
-}
-
-/** What an action needs to know besides the reason. */
-function Asked({
-  asks,
-  given,
+/** The member or cluster that the action is about. */
+function PartField({
+  subject,
+  name,
+  action,
   parts,
-  fill,
-}: {
-  readonly asks: Action['asks'];
-  readonly given: Given;
-  readonly parts: readonly string[];
-  readonly fill: (part: Partial<Given>) => void;
-}) {
-  if (asks === undefined) return null;
-  if (asks === 'rate') {
-    return (
-      <Field label="MiB per second; empty for no limit">
-        <input
-          type="number"
-          min="1"
-          inputMode="numeric"
-          onInput={({ currentTarget }) => {
-            const mebibytes = currentTarget.valueAsNumber;
-            const rate = Math.round(mebibytes * bytesPerMebibyte);
-            fill({ rate: Number.isFinite(rate) && rate > 0 ? rate : null });
-          }}
-        />
-      </Field>
-    );
+  hasMoreParts = false,
+  value,
+  set,
+}: DialogOptions & { readonly value: string; readonly set: (part: string) => void }) {
+  const label = subject.kind === 'fleet' ? 'Cluster' : 'Member';
+  const names = parts?.[name] ?? [];
+  if (hasMoreParts) {
+    const hint = 'The list has only the first clusters. You can type the name of any other.';
+    return <TextField {...{ label, value, set, hint }} required suggestions={names} />;
   }
-  if (parts.length === 0) {
-    return (
-      <Field label="Name">
-        <input
-          required
-          value={given.part}
-          onInput={({ currentTarget }) => fill({ part: currentTarget.value.trim() })}
-        />
-      </Field>
-    );
-  }
-  return (
-    <Field label="Which">
-      <select
-        value={given.part}
-        onChange={({ currentTarget }) => fill({ part: currentTarget.value })}
-      >
-        <option value="">{asks === 'part' ? 'Choose one' : 'All'}</option>
-        {parts.map((name) => (
-          <option key={name} value={name}>
-            {name}
-          </option>
-        ))}
-      </select>
-    </Field>
-  );
+  const none = ['', action.asks === 'part' ? 'Choose one' : 'All members'] as const;
+  const choices = [none, ...names.map((one) => [one, one] as const)];
+  return <SelectField<string> {...{ label, value, set }} options={choices} />;
 }

@@ -1,21 +1,26 @@
 /** The rollout of a cluster: its members in their order, who is next, and why it waits. */
 import { phases } from '../../core/phases.ts';
-import { bytesText } from '../../core/text/amount-text.ts';
+import { bytesText, countText } from '../../core/text/amount-text.ts';
+import type { MemberView } from '../../core/view/cluster-view.ts';
+import { clusterProgress } from '../../core/view/run-progress.ts';
 import { Actions } from '../actions/actions.tsx';
+import { Concerned } from '../actions/concerned.tsx';
 import type { Schemas } from '../api.ts';
-import { timeText } from '../clock.ts';
+import { useMeasured } from '../history.ts';
 import { useLive } from '../live.ts';
-import { Aim } from '../parts/aim.tsx';
+import { Goal } from '../parts/goal.tsx';
 import { Mark } from '../parts/mark.tsx';
 import { NotYet } from '../parts/not-yet.tsx';
-import { Progress } from '../parts/progress.tsx';
-import { RunHead, Silent } from '../parts/run-head.tsx';
+import { Panel } from '../parts/panel.tsx';
+import { Bar, Progress } from '../parts/progress.tsx';
+import { RunHead } from '../parts/run-head.tsx';
+import { SoakLeft, Time } from '../parts/time.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { linkTo } from '../route.ts';
-import { headlineShown } from '../state-text.ts';
+import { capitalized } from '../wording.ts';
 
 type ClusterRollout = Schemas['ClusterRollout'];
-type Member = Schemas['ClusterSummary']['members'][number];
+type ClusterStatus = Schemas['ClusterStatus'];
 
 export function Cluster({ name }: { readonly name: string }) {
   const path = `/v1/clusters/${encodeURIComponent(name)}/events`;
@@ -24,128 +29,164 @@ export function Cluster({ name }: { readonly name: string }) {
   const { status, summary, rolloutId } = state;
   return (
     <>
-      <RunHead name={`Cluster ${name}`} summary={summary} report={state} />
-      {status === null ? <Silent summary={summary} /> : <Status cluster={state} status={status} />}
-      <p class="soft">Rollout {rolloutId}</p>
+      <RunHead name={`Cluster ${name}`} id={rolloutId} summary={summary} report={state}>
+        {status !== null && <ClusterActions cluster={state} status={status} />}
+      </RunHead>
+      {status !== null && <Status cluster={state} status={status} />}
     </>
   );
 }
 
-function Status({
-  cluster,
-  status,
-}: {
+interface Answered {
   readonly cluster: ClusterRollout;
-  readonly status: Schemas['ClusterStatus'];
-}) {
-  const { members, refusals } = status;
+  readonly status: ClusterStatus;
+}
+
+function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
+  const at = (...stages: string[]) =>
+    summary.members.filter(({ member }) =>
+      status.members.some((one) => one.member === member && stages.includes(one.stage)),
+    );
+  const names = (members: readonly MemberView[]) => members.map(({ member }) => member);
+  const listed = (title: string, members: readonly MemberView[]) => (
+    <Concerned title={title} names={members.map(({ member, host }) => `${member} on ${host}`)} />
+  );
+  const [begun, soaking] = [at('moving', 'soaking', 'failed'), at('soaking')];
+  return (
+    <Actions
+      subject={{ kind: 'cluster', name: cluster }}
+      allowed={summary.actions}
+      goal={summary}
+      next={summary.next}
+      parts={{ skip: names(at('pending', 'failed', 'rolled-back')), rollback: names(begun) }}
+      loses={`The old storage of ${names(soaking).join(', ')} will no longer be usable.`}
+      concerns={{
+        approve: listed('Members that cut over', at('moving', 'pending', 'failed')),
+        complete: listed('Soaking members', soaking),
+        rollback: listed('Members that roll back', begun),
+      }}
+    />
+  );
+}
+
+function Status({ cluster, status }: Answered) {
   const { summary } = cluster;
-  const { waiting, actions, members: inOrder } = summary;
+  const { members, waiting } = summary;
   const isRunning = cluster.run === 'running';
-  const next = inOrder.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
-  const checkedMs = Math.max(...members.map(({ standing }) => standing?.atMs ?? 0));
-  const soaking = members.filter(({ stage }) => stage === 'soaking').map(({ member }) => member);
+  const next = members.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
+  const progress = clusterProgress(summary);
+  const isMoving = isRunning && status.stage === 'moving';
+  useMeasured(isMoving ? members.map(({ member }) => ({ cluster: cluster.cluster, member })) : []);
   return (
     <>
-      {isRunning && <Waiting waiting={waiting} />}
-      {isRunning && (
-        <Actions
-          subject={{ kind: 'cluster', name: cluster.cluster }}
-          allowed={actions}
-          parts={members.map(({ member }) => member)}
-          loses={`The old storage of ${soaking.join(', ')} will no longer be usable.`}
-        />
-      )}
-      {isRunning && refusals.length > 0 && (
-        <section>
-          <h2>The group cannot safely lose a member now</h2>
-          <ul>
-            {refusals.map(({ member, reason }) => (
-              <li key={`${member}${reason}`}>
-                {member !== null && <strong>{member}: </strong>}
-                {reason}
-              </li>
+      <Waiting waiting={waiting} />
+      <div class="columns">
+        <Panel title="Members, in migration order" note={progress?.text}>
+          {progress !== null && <Bar parts={progress.parts} />}
+          <ol class="members">
+            {members.map((view) => (
+              <Member
+                key={view.member}
+                view={view}
+                cluster={cluster}
+                isNext={view.member === next}
+              />
             ))}
-          </ul>
-        </section>
-      )}
-      {isRunning && refusals.length === 0 && checkedMs > 0 && (
-        <p>
-          <Mark shape="done" text="The group was healthy at its last check" />{' '}
-          <small>checked {timeText(checkedMs)}</small>
-        </p>
-      )}
-      <Aim summary={summary} />
-      <h2>Members, in migration order</h2>
-      <ol class="members">
-        {inOrder.map((member) => (
-          <MemberItem
-            key={member.member}
-            member={member}
-            cluster={cluster}
-            isNext={member.member === next}
-          />
-        ))}
-      </ol>
+          </ol>
+        </Panel>
+        <div>
+          {isRunning && <Health status={status} />}
+          <Panel title="Rollout">
+            <Goal summary={summary} />
+          </Panel>
+        </div>
+      </div>
     </>
+  );
+}
+
+function Health({ status: { members, refusals } }: { readonly status: ClusterStatus }) {
+  const checkedMs = Math.max(...members.map(({ standing }) => standing?.atMs ?? 0));
+  if (refusals.length === 0 && checkedMs <= 0) return null;
+  const checked = (
+    <>
+      checked <Time at={checkedMs} seconds />
+    </>
+  );
+  return (
+    <Panel title="Raft group" note={checkedMs > 0 ? checked : null}>
+      {refusals.length === 0 ? (
+        <Mark tone="done" text="Healthy at its last check" />
+      ) : (
+        <Mark tone="failed" text="It cannot safely lose a member now" />
+      )}
+      {refusals.map(({ member, reason }) => (
+        <p key={`${member}${reason}`} class="soft">
+          {member !== null && <strong>{member}: </strong>}
+          {reason}
+        </p>
+      ))}
+    </Panel>
   );
 }
 
 const modeTexts = {
-  live: 'migrates while it runs',
-  stopped: 'is stopped for the migration',
-  binary: 'is stopped for the upgrade',
+  live: 'keeps running',
+  stopped: 'stops for the migration',
+  binary: 'stops for the upgrade',
 } as const;
 
-function MemberItem({
-  member,
+function Member({
+  view,
   cluster,
   isNext,
 }: {
-  readonly member: Member;
+  readonly view: MemberView;
   readonly cluster: ClusterRollout;
   readonly isNext: boolean;
 }) {
-  const { member: name, host, headline, phase, progress, waiting, reason } = member;
-  const own = cluster.status?.members.find((one) => one.member === name);
+  const { member, host, headline, phase, progress, waiting, reason, soakEndsMs } = view;
+  const own = cluster.status?.members.find((one) => one.member === member);
   const { report, size, standing, step, migrationId = null } = own ?? {};
-  const full = `${cluster.cluster}/${name}`;
+  const link = linkTo('replica', `${cluster.cluster}/${member}`);
   return (
     <li>
-      <div class="member">
-        <span class="name">
-          {migrationId === null ? name : <a href={linkTo('replica', full)}>{name}</a>}
-          <small> on {host}</small>
-        </span>
-        <Mark {...headlineShown(headline)} />
-        <small>
-          {[
-            standing == null ? '' : roleText(standing),
-            size == null ? '' : `${bytesText(size.bytes)}, ${modeTexts[size.mode]}`,
-          ]
-            .filter((text) => text !== '')
-            .join(' · ')}
-        </small>
-        {isNext && <small class="next">next</small>}
+      <div>
+        {migrationId === null ? <strong>{member}</strong> : <a href={link}>{member}</a>}
+        {isNext && <small class="tag">next</small>}
+        <p class="meta">
+          <span>{host}</span>
+          {standing != null && <span>{roleText(standing)}</span>}
+          {size != null && <span>{bytesText(size.bytes)}</span>}
+          {size != null && <span>{modeTexts[size.mode]}</span>}
+        </p>
       </div>
-      {phase !== null && (
-        <p>
-          {step === 'binary' && 'Program upgrade: '}
-          {phases[phase].says}
-        </p>
-      )}
-      <Progress progress={progress} />
-      {reason !== null && reason !== waiting?.reason && <p>{reason}</p>}
-      {report?.soakProblem != null && <p>{report.soakProblem}</p>}
-      {waiting !== null && (
-        <p class="soft">
-          {waiting.reason}. What to do: {waiting.remedy}
-        </p>
-      )}
+      <div>
+        <Mark {...headline} />
+        {phase !== null && (
+          <p class="soft">
+            {step === 'binary' && 'Program upgrade: '}
+            {soakEndsMs === null ? (
+              capitalized(phases[phase].says)
+            ) : (
+              <SoakLeft endsMs={soakEndsMs} />
+            )}
+          </p>
+        )}
+        <Progress progress={progress} />
+        {reason !== null && reason !== waiting?.reason && <p>{reason}</p>}
+        {report?.soakProblem != null && <p>{report.soakProblem}</p>}
+        {waiting !== null && (
+          <p>
+            {waiting.reason}. What to do: {waiting.remedy}
+          </p>
+        )}
+      </div>
     </li>
   );
 }
 
 function roleText({ role, lag }: { readonly role: string; readonly lag: string | null }): string {
-  return lag === null || lag === '0' ? role : `${role}, ${lag} entries behind`;
+  if (lag === null || lag === '0') return role;
+  return `${role}, ${countText(Number(lag), 'entry', 'entries')} behind`;
 }

@@ -1,22 +1,24 @@
-/** The rollout of a fleet: waves, budget, slots, windows, and the clusters under way. */
+/** The rollout of a fleet: its clusters by wave, with each member's state. */
 import { countText } from '../../core/text/amount-text.ts';
-import { tallyText } from '../../core/view/wave-view.ts';
+import type { FleetClusterView, FleetView, WaveView } from '../../core/view/fleet-view.ts';
+import { fleetProgress, tallyTones } from '../../core/view/run-progress.ts';
+import { tallyTexts, type Tally } from '../../core/view/wave-view.ts';
 import { Actions } from '../actions/actions.tsx';
+import { Concerned } from '../actions/concerned.tsx';
 import type { Schemas } from '../api.ts';
+import { useMeasured } from '../history.ts';
 import { useLive } from '../live.ts';
-import { Aim } from '../parts/aim.tsx';
-import { Facts } from '../parts/facts.tsx';
-import { Mark } from '../parts/mark.tsx';
+import { Goal } from '../parts/goal.tsx';
+import { Mark, Shape } from '../parts/mark.tsx';
 import { NotYet } from '../parts/not-yet.tsx';
-import { RunHead, Silent } from '../parts/run-head.tsx';
-import { VirtualList } from '../parts/virtual-list.tsx';
+import { Panel } from '../parts/panel.tsx';
+import { Bar } from '../parts/progress.tsx';
+import { RunHead } from '../parts/run-head.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { linkTo } from '../route.ts';
-import { headlineShown } from '../state-text.ts';
 
 type FleetRollout = Schemas['FleetRollout'];
 type FleetStatus = Schemas['FleetStatus'];
-type Summary = Schemas['FleetSummary'];
 
 export function Fleet({ name }: { readonly name: string }) {
   const path = `/v1/fleets/${encodeURIComponent(name)}/events`;
@@ -25,86 +27,185 @@ export function Fleet({ name }: { readonly name: string }) {
   const { status, summary, rolloutId } = state;
   return (
     <>
-      <RunHead name={`Fleet ${name}`} summary={summary} report={state} />
-      {status === null ? (
-        <Silent summary={summary} />
-      ) : (
-        <Status summary={summary} status={status} />
-      )}
-      <p class="soft">Rollout {rolloutId}</p>
+      <RunHead name={`Fleet ${name}`} id={rolloutId} summary={summary} report={state}>
+        <FleetActions name={name} summary={summary} />
+      </RunHead>
+      {status !== null && <Status summary={summary} status={status} />}
     </>
   );
 }
 
-function Status({ summary, status }: { readonly summary: Summary; readonly status: FleetStatus }) {
-  const { waiting, actions, waves } = summary;
+function FleetActions({ name, summary }: { readonly name: string; readonly summary: FleetView }) {
+  const { waves, counts, total, actions, next } = summary;
   const clusters = waves.flatMap((wave) => wave.clusters);
-  const soaking = countText(status.counts.soaking, 'soaking cluster');
+  const namesOf = (some: readonly FleetClusterView[]) => some.map(({ cluster }) => cluster);
+  const { soaking = 0, moving = 0, failed = 0 } = counts ?? {};
+  const open = clusters.filter(({ headline }) => !isSettled(headline.state));
+  const soaked = open.filter(({ moved }) => moved !== null && moved.members === moved.of);
+  const wave = waves.find(({ headline }) => headline.state === 'waiting-approval');
+  return (
+    <Actions
+      subject={{ kind: 'fleet', name }}
+      allowed={actions}
+      goal={summary}
+      next={next}
+      parts={{ skip: namesOf(clusters.filter(({ canSkip }) => canSkip)) }}
+      hasMoreParts={clusters.length < (waves.at(-1)?.last ?? total)}
+      loses={`The old storage of ${countText(soaking, 'soaking cluster')} will no longer be usable.`}
+      concerns={{
+        approve: wave && (
+          <Concerned
+            title={`Wave ${wave.name} starts these clusters`}
+            names={namesOf(wave.clusters.filter(({ headline }) => headline.state !== 'skipped'))}
+            count={sizeOf(wave) - wave.clusters.filter(isSkipped).length}
+          />
+        ),
+        complete: <Concerned title="Soaking clusters" names={namesOf(soaked)} count={soaking} />,
+        rollback: (
+          <Concerned
+            title="Clusters that roll back"
+            names={namesOf(open)}
+            count={soaking + moving + failed}
+          />
+        ),
+      }}
+    />
+  );
+}
+
+/** It has not begun, or it has ended. */
+function isSettled(state: string): boolean {
+  const ended = ['finalized', 'rolled-back', 'partly', 'abandoned', 'skipped'];
+  return ['pending', 'unknown', ...ended].includes(state);
+}
+
+function isSkipped({ headline }: FleetClusterView): boolean {
+  return headline.state === 'skipped';
+}
+
+function sizeOf({ first, last }: WaveView): number {
+  return last - first + 1;
+}
+
+function Status({
+  summary,
+  status,
+}: {
+  readonly summary: FleetView;
+  readonly status: FleetStatus;
+}) {
+  const { waiting, waves, counts, outcome } = summary;
+  const progress = fleetProgress(summary);
+  const moving = waves
+    .flatMap((wave) => wave.clusters)
+    .filter(({ headline }) => headline.tone === 'moving' && outcome === null);
+  useMeasured(
+    moving.flatMap(({ cluster, members }) => members.map(({ member }) => ({ cluster, member }))),
+  );
   return (
     <>
       <Waiting waiting={waiting} />
-      {actions.length > 0 && (
-        <Actions
-          subject={{ kind: 'fleet', name: status.fleet }}
-          allowed={actions}
-          loses={`The old storage of ${soaking} will no longer be usable.`}
-        />
-      )}
-      <Aim summary={summary} />
-      <h2>Progress</h2>
-      <Counts summary={summary} />
-      <Facts facts={limitsOf(status)} />
-      <h2>Waves</h2>
-      <ol class="waves">
-        {waves.map(({ name, first, last, headline, isCurrent }) => (
-          <li key={name} aria-current={isCurrent && 'step'}>
-            <strong>{name}</strong>
-            <small>{countText(last - first + 1, 'cluster')}</small>
-            <Mark {...headlineShown(headline)} />
-          </li>
+      <div class="columns">
+        <Panel title="Waves" note={progress?.text}>
+          {progress !== null && <Bar parts={progress.parts} />}
+          {counts !== null && <Counts counts={counts} />}
+          <ol class="waves">
+            {waves.map((wave) => (
+              <Wave key={wave.name} wave={wave} />
+            ))}
+          </ol>
+        </Panel>
+        <Panel title="Rollout">
+          <Goal summary={summary} more={limitsOf(status)} />
+        </Panel>
+      </div>
+    </>
+  );
+}
+
+function Counts({ counts }: { readonly counts: Tally }) {
+  const names = (Object.keys(tallyTones) as (keyof Tally)[]).filter((name) => counts[name] > 0);
+  return (
+    <p class="counts">
+      {names.map((name) => (
+        <Mark key={name} tone={tallyTones[name]} text={`${counts[name]} ${tallyTexts[name]}`} />
+      ))}
+    </p>
+  );
+}
+
+function Wave({ wave }: { readonly wave: WaveView }) {
+  const { name, headline, isCurrent, clusters } = wave;
+  const unnamed = sizeOf(wave) - clusters.length;
+  return (
+    <li aria-current={isCurrent && 'step'}>
+      <div class="wave-head">
+        <h3>{name}</h3>
+        <small>{countText(sizeOf(wave), 'cluster')}</small>
+        <Mark {...headline} />
+      </div>
+      <ul class="tiles">
+        {clusters.map((cluster) => (
+          <Tile key={cluster.cluster} view={cluster} />
         ))}
-      </ol>
-      {clusters.length > 0 && (
-        <>
-          <h2>Clusters</h2>
-          <VirtualList items={clusters} label="Clusters" keyOf={({ cluster }) => cluster}>
-            {(cluster) => <ClusterRow {...cluster} />}
-          </VirtualList>
-        </>
+      </ul>
+      {unnamed > 0 && <small>{countText(unnamed, 'cluster is', 'clusters are')} not shown.</small>}
+    </li>
+  );
+}
+
+function Tile({ view }: { readonly view: FleetClusterView }) {
+  const { cluster, headline, reason, members, moved } = view;
+  // Such a cluster has no page, or that of an earlier rollout.
+  const hasPage = !['pending', 'skipped'].includes(headline.state);
+  const isCounted = moved !== null && members.every((one) => one.headline === null);
+  return (
+    <li class={`tile tone-${headline.tone}`}>
+      <div class="tile-head">
+        {hasPage ? <a href={linkTo('cluster', cluster)}>{cluster}</a> : <strong>{cluster}</strong>}
+        <small>{headline.text}</small>
+      </div>
+      <ul class="chips">
+        {members
+          .toSorted((a, b) => a.member.localeCompare(b.member))
+          .map((member) => (
+            <MemberChip key={member.member} cluster={cluster} {...member} />
+          ))}
+      </ul>
+      {isCounted && (
+        <small>
+          {moved.members} of {countText(moved.of, 'member')} migrated
+        </small>
       )}
-    </>
+      {headline.tone !== 'soaking' && reason !== null && <small class="reason">{reason}</small>}
+    </li>
   );
 }
 
-function ClusterRow({ cluster, headline, moved, reason }: Summary['waves'][0]['clusters'][0]) {
+function MemberChip({
+  cluster,
+  member,
+  host,
+  headline,
+}: FleetClusterView['members'][number] & { readonly cluster: string }) {
+  if (headline === null) return <li title={`on ${host}`}>{member}</li>;
+  const { state, tone, text } = headline;
+  const hasPage = !['pending', 'skipped'].includes(state);
   return (
-    <a class="row" href={linkTo('cluster', cluster)}>
-      <span class="name">
-        {cluster}
-        <small>{moved && `${moved.members} of ${countText(moved.of, 'member')} moved`}</small>
-      </span>
-      <Mark {...headlineShown(headline)} />
-      <small class="more">{reason}</small>
-    </a>
-  );
-}
-
-function Counts({ summary: { total, counts } }: { readonly summary: Summary }) {
-  if (counts === null) return null;
-  const done = counts.finalized + counts.soaking;
-  return (
-    <>
-      <progress class="wide" max={total} value={done} aria-label="Clusters that have moved" />
-      <p class="counts">{tallyText(total, counts)}</p>
-    </>
+    <li class={`tone-${tone}`} title={`${text}, on ${host}`}>
+      <Shape tone={tone} />
+      {hasPage ? <a href={linkTo('replica', `${cluster}/${member}`)}>{member}</a> : member}
+      <span class="hidden">: {text}</span>
+    </li>
   );
 }
 
 /** What the policy allows, and how much of it is used. */
 function limitsOf({ policy: { concurrency, failureBudget }, counts }: FleetStatus) {
-  const soaking = concurrency.soaking === null ? '' : ` of ${concurrency.soaking}`;
+  const { clusters, perMachine, soaking } = concurrency;
   return {
-    'Failure budget': `${countText(counts.failed, 'cluster')} failed, ${failureBudget} allowed`,
-    Slots: `${counts.moving} of ${concurrency.clusters} in progress, ${counts.soaking}${soaking} soaking; ${concurrency.perMachine} per machine`,
+    'Failure budget': `${counts.failed} failed, ${failureBudget} allowed`,
+    'At once': `${countText(clusters, 'cluster')}, ${perMachine} per machine`,
+    'Soak limit': soaking === null ? null : `${counts.soaking} of ${soaking} used`,
   };
 }

@@ -1,132 +1,171 @@
-/** The present inventory, and how it differs from what the machines report. */
-import { useMemo, useState } from 'preact/hooks';
-
+/** The current inventory, and how it differs from what the machines report. */
+import { countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
-import { useAnswer } from '../answer.ts';
-import { answered, calls, change, newKey, Refusal, type Schemas } from '../api.ts';
-import { timeText } from '../clock.ts';
+import { useAnswer, useTask } from '../answer.ts';
+import { answered, calls, change, newKey, type Schemas } from '../api.ts';
+import { FoundList } from '../parts/found-list.tsx';
+import { Uri } from '../parts/goal.tsx';
+import { Mark } from '../parts/mark.tsx';
+import { NoInventory } from '../parts/no-inventory.tsx';
 import { Refused } from '../parts/refused.tsx';
-import { VirtualList } from '../parts/virtual-list.tsx';
+import { Time } from '../parts/time.tsx';
+import { announce } from '../parts/toast.tsx';
+import { mayUse } from '../session.ts';
+import { labelsOf, type Cluster } from '../start/draft.ts';
+import { StartLink } from '../start/start-link.tsx';
+import { personOf } from '../wording.ts';
 
 type Comparison = NonNullable<Schemas['CompareInventoryOperation']['result']>;
+type Update = NonNullable<Schemas['UpdateInventoryOperation']['result']>;
+
+const shownAtOnce = 30;
 
 export function Inventory() {
-  const { data, refusal } = useAnswer(() => answered(calls.GET('/v1/inventory')), '');
-  const [sought, setSought] = useState('');
-  const members = useMemo(
-    () =>
-      (data?.inventory.clusters ?? []).flatMap(({ cluster, members: all }) =>
-        all.map((member) => ({ ...member, name: `${cluster}/${member.member}` })),
-      ),
-    [data],
-  );
-  const found = members.filter(({ name, host }) => `${name} ${host}`.includes(sought));
-  if (refusal?.problem?.status === 404) {
-    return (
-      <>
-        <h1>Inventory</h1>
-        <p class="calm">
-          No inventory is stored. <code>quorumshift inventory put</code> sets it.
-        </p>
-      </>
-    );
-  }
+  const { data, refusal, again } = useAnswer(() => answered(calls.GET('/v1/inventory')), '');
+  const comparing = useTask<Comparison>();
+  const compare = async () => {
+    const { result } = await change('/v1/inventory/comparisons', { key: newKey(), body: {} });
+    return result as Comparison;
+  };
+  const update = async () => {
+    const { result } = await change('/v1/inventory/updates', { key: newKey(), body: {} });
+    announce(`Updated ${countText((result as Update).moved.length, 'member')}`);
+    again();
+    return compare();
+  };
+  const clusters = data?.inventory.clusters ?? [];
   return (
     <>
-      <h1>Inventory</h1>
-      {refusal !== null && <Refused refusal={refusal} />}
-      {data !== null && (
-        <>
-          <p class="soft">
-            Revision {data.revision}, {timeText(data.at)}, by {data.by}
-          </p>
-          <Difference />
-          <h2>
-            Members <span class="count">{found.length}</span>
-          </h2>
-          <label class="search">
-            Search by name or machine
-            <input
-              type="search"
-              value={sought}
-              onInput={({ currentTarget }) => setSought(currentTarget.value.trim())}
-            />
-          </label>
-          <VirtualList items={found} label="Members" keyOf={({ name }) => name}>
-            {({ name, host, source }) => (
-              <div class="row">
-                <span class="name">{name}</span>
-                <span>{host}</span>
-                <small class="more">{instanceText(source)}</small>
-              </div>
-            )}
-          </VirtualList>
-        </>
-      )}
+      <div class="page-head">
+        <div>
+          <h1>Inventory</h1>
+          {data !== null && (
+            <p class="meta">
+              <span>{countText(clusters.length, 'cluster')}</span>
+              <span>revision {data.revision}</span>
+              <span>
+                stored <Time at={data.at} /> by {personOf(data.by)}
+              </span>
+            </p>
+          )}
+        </div>
+        {data !== null && (
+          <div class="buttons">
+            <StartLink to="fleet">Plan a fleet rollout</StartLink>
+            <button
+              type="button"
+              disabled={comparing.isRunning || !mayUse('operate')}
+              onClick={() => comparing.run(compare)}
+            >
+              {comparing.isRunning ? 'Asking the machines …' : 'Compare with the machines'}
+            </button>
+          </div>
+        )}
+      </div>
+      {data === null && <NoInventory refusal={refusal} />}
+      <div aria-live="polite">
+        {comparing.refusal !== null && <Refused refusal={comparing.refusal} />}
+        {comparing.data !== null && (
+          <Found comparison={comparing.data} update={() => comparing.run(update)} />
+        )}
+      </div>
+      <FoundList
+        items={clusters}
+        label="Search by name, label or machine"
+        textOf={searchText}
+        atOnce={shownAtOnce}
+      >
+        {(shown) => shown.map((one) => <ClusterPanel key={one.cluster} declared={one} />)}
+      </FoundList>
     </>
   );
 }
 
-function Difference() {
-  const [state, setState] = useState<Comparison | Refusal | 'asking' | null>(null);
-  const compare = async (): Promise<void> => {
-    setState('asking');
-    try {
-      const given = { key: newKey(), body: {} };
-      const { result } = await change('/v1/inventory/comparisons', given);
-      setState(result as Comparison);
-    } catch (error) {
-      setState(error instanceof Refusal ? error : new Refusal(null));
-    }
-  };
+function searchText(declared: Cluster): string {
+  const members = declared.members.map(
+    ({ member, host }) => `${declared.cluster}/${member} ${host}`,
+  );
+  return [...members, ...labelsOf(declared)].join(' ');
+}
+
+function ClusterPanel({ declared }: { readonly declared: Cluster }) {
+  const { cluster, members } = declared;
   return (
-    <section>
-      <h2>What the machines report</h2>
-      <p>
-        <button type="button" disabled={state === 'asking'} onClick={() => void compare()}>
-          {state === 'asking' ? 'Asking the machines …' : 'Compare with the machines'}
-        </button>{' '}
-        <small>
-          Equivalent command: <code>quorumshift inventory diff</code>
-        </small>
-      </p>
-      <div aria-live="polite">
-        {state instanceof Refusal && <Refused refusal={state} />}
-        {state !== null && state !== 'asking' && !(state instanceof Refusal) && (
-          <Found comparison={state} />
-        )}
+    <section class="panel">
+      <div class="panel-head">
+        <div class="title">
+          <h2>{cluster}</h2>
+          {labelsOf(declared).map((text) => (
+            <small key={text} class="tag">
+              {text}
+            </small>
+          ))}
+        </div>
+        <StartLink to={`cluster/${cluster}`} about={cluster} isQuiet>
+          Plan a rollout
+        </StartLink>
       </div>
+      <ul class="declared">
+        {members.map(({ member, host, source }) => (
+          <li key={member}>
+            <span>
+              {member} <small>on {host}</small>
+            </span>
+            <Uri text={instanceText(source)} />
+            <StartLink to={`replica/${cluster}/${member}`} about={`${cluster}/${member}`} isQuiet>
+              Plan
+            </StartLink>
+          </li>
+        ))}
+      </ul>
     </section>
   );
 }
 
-function Found({ comparison }: { readonly comparison: Comparison }) {
-  const { away, contradictions, differences } = comparison;
+function Found({
+  comparison: { away, contradictions, differences },
+  update,
+}: {
+  readonly comparison: Comparison;
+  readonly update: () => void;
+}) {
+  const tone = contradictions === 0 && away.length === 0 ? 'done' : 'asks';
+  const text =
+    contradictions === 0
+      ? 'No machine contradicts the inventory.'
+      : `${countText(contradictions, 'replica contradicts', 'replicas contradict')} the inventory.`;
   return (
-    <>
-      <p>
-        {contradictions === 0
-          ? 'No machine contradicts the inventory.'
-          : `${contradictions} replicas contradict the inventory.`}
-        {away.length > 0 && ` These machines do not answer: ${away.join(', ')}.`}
-      </p>
-      {differences.length > 0 && (
-        <VirtualList
-          items={differences}
-          label="Differences"
-          keyOf={({ replica, host, kind }) => `${replica} ${host} ${kind}`}
-        >
-          {({ replica, host, note, declared, reported }) => (
-            <div class="row">
-              <span class="name">{replica}</span>
-              <span>
-                {host}: {note}
-              </span>
-              <small class="more">{reported ?? declared}</small>
-            </div>
-          )}
-        </VirtualList>
-      )}
-    </>
+    <section class="panel" aria-label="Differences">
+      <div class="panel-head">
+        <Mark tone={tone} text={text} />
+        {contradictions > 0 && mayUse('admin') && (
+          <button type="button" onClick={update}>
+            Store the reported locations
+          </button>
+        )}
+      </div>
+      {away.length > 0 && <p>These machines do not answer: {away.join(', ')}.</p>}
+      <FoundList
+        items={differences}
+        label="Search the differences"
+        textOf={({ replica, host, note }) => `${replica} ${host} ${note}`}
+        atOnce={shownAtOnce}
+      >
+        {(shown) => (
+          <ul class="declared">
+            {shown.map(({ replica, host, kind, note, reported }) => (
+              <li key={`${replica} ${host} ${kind}`}>
+                <span>
+                  {replica} <small>on {host}</small>
+                </span>
+                <span>
+                  {note} {reported !== null && <Uri text={reported} />}
+                </span>
+              </li>
+            ))}
+          </ul>
+        )}
+      </FoundList>
+    </section>
   );
 }

@@ -1,22 +1,28 @@
-/** Everything under way; what waits for a person comes first. */
+/** Everything in progress; what waits for a person comes first. */
 import { useState } from 'preact/hooks';
 
+import { headlineOf } from '../../core/view/headlines.ts';
 import type { Schemas } from '../api.ts';
-import { sinceText, timeText } from '../clock.ts';
 import { useLive } from '../live.ts';
-import { Mark } from '../parts/mark.tsx';
+import { TextField } from '../parts/field.tsx';
+import { Mark, waitHeadline } from '../parts/mark.tsx';
+import { Loading } from '../parts/panel.tsx';
+import { Bar } from '../parts/progress.tsx';
 import { Refused } from '../parts/refused.tsx';
+import { Since, Time } from '../parts/time.tsx';
 import { VirtualList } from '../parts/virtual-list.tsx';
 import { linkTo } from '../route.ts';
-import { stateShown, waitShown } from '../state-text.ts';
+import { StartLink } from '../start/start-link.tsx';
+import { familyOf, withShortDigests } from '../wording.ts';
 
 type OverviewState = Schemas['Overview'];
 type Run = OverviewState['runs'][number];
+type Wait = OverviewState['waiting'][number];
 
 const kinds = [
-  { kind: 'fleet', title: 'Fleets', one: 'Fleet' },
-  { kind: 'cluster', title: 'Clusters', one: 'Cluster' },
-  { kind: 'replica', title: 'Single replicas', one: 'Replica' },
+  { kind: 'fleet', title: 'Fleets' },
+  { kind: 'cluster', title: 'Clusters' },
+  { kind: 'replica', title: 'Single replicas' },
 ] as const;
 
 /** Waits that are listed with what to do; the others are rows of a list. */
@@ -27,32 +33,30 @@ const mostSeen = 8;
 
 export function Overview() {
   const { state, refusal } = useLive<OverviewState>('/v1/overview/events');
-  const [sought, setSought] = useState('');
-  if (refusal !== null) return <Refused refusal={refusal} />;
-  if (state === null) {
-    return (
-      <>
+  return (
+    <>
+      <div class="page-head">
         <h1>Overview</h1>
-        <p role="status">Loading …</p>
-      </>
-    );
-  }
+        <StartLink>Plan a migration</StartLink>
+      </div>
+      {refusal !== null && <Refused refusal={refusal} />}
+      {state === null ? refusal === null && <Loading /> : <Lists state={state} />}
+    </>
+  );
+}
+
+function Lists({ state }: { readonly state: OverviewState }) {
+  const [sought, setSought] = useState('');
   const isEmpty = state.runs.length === 0;
   const wanted = sought.trim().toLowerCase();
   const found = wanted === '' ? state.runs : state.runs.filter((run) => isFound(run, wanted));
   return (
     <>
-      <h1>Overview</h1>
-      <Waiting waiting={state.waiting} isIdle={isEmpty} />
+      <Waiting waiting={ownWaits(state)} isIdle={isEmpty} />
       {state.runs.length > mostSeen && (
-        <label class="search">
-          Search by name or state
-          <input
-            type="search"
-            value={sought}
-            onInput={({ currentTarget }) => setSought(currentTarget.value)}
-          />
-        </label>
+        <div class="search">
+          <TextField type="search" label="Search by name or state" value={sought} set={setSought} />
+        </div>
       )}
       {found.length === 0 && !isEmpty && (
         <p class="calm">Nothing in progress matches the search.</p>
@@ -71,8 +75,17 @@ export function Overview() {
   );
 }
 
+/** A running fleet asks once to finalize all its clusters. */
+function ownWaits({ waiting, runs }: OverviewState): Wait[] {
+  const fleets = new Set(runs.flatMap(({ kind, name }) => (kind === 'fleet' ? name : [])));
+  const theirs = new Set(runs.flatMap(({ name, fleet }) => (fleets.has(fleet ?? '') ? name : [])));
+  return waiting.filter(
+    ({ kind, name, waits }) => !(kind === 'cluster' && waits === 'finalize' && theirs.has(name)),
+  );
+}
+
 function isFound({ name, id, fleet, state }: Run, wanted: string): boolean {
-  const { text } = stateShown(state);
+  const { text } = headlineOf(state ?? 'running');
   return [name, id, fleet, text].some((part) => part?.toLowerCase().includes(wanted));
 }
 
@@ -80,16 +93,14 @@ function Waiting({
   waiting,
   isIdle,
 }: {
-  readonly waiting: OverviewState['waiting'];
+  readonly waiting: readonly Wait[];
   readonly isIdle: boolean;
 }) {
   if (waiting.length === 0) {
+    const text = isIdle ? 'Nothing is in progress.' : 'Nothing is waiting for you.';
     return (
       <p class="calm">
-        <Mark
-          shape="done"
-          text={isIdle ? 'Nothing is in progress.' : 'Nothing is waiting for you.'}
-        />
+        <Mark tone="done" text={text} />
       </p>
     );
   }
@@ -116,31 +127,32 @@ function Waiting({
   );
 }
 
-function waitingItem({ kind, name, waits, reason, remedy, sinceMs }: OverviewState['waiting'][0]) {
+function waitingItem({ kind, name, waits, reason, remedy, sinceMs }: Wait) {
+  const headline = waitHeadline(waits);
   return (
-    <li key={`${kind}/${name}`}>
-      <div>
+    <li key={`${kind}/${name}`} class={`tone-${headline.tone}`}>
+      <div class="name">
         <a href={linkTo(kind, name)}>{name}</a> <small>{kind}</small>
       </div>
-      <Mark {...waitShown(waits)} />
+      <Mark {...headline} />
       <p>
-        {reason}
+        {reason !== null && withShortDigests(reason)}
         {remedy !== null && <small>What to do: {remedy}</small>}
       </p>
-      {sinceMs !== null && <small class="since">for {sinceText(sinceMs)}</small>}
+      <small class="more">{sinceMs !== null && <Since ms={sinceMs} />}</small>
     </li>
   );
 }
 
-function waitingRow({ kind, name, waits, reason }: OverviewState['waiting'][0]) {
+function waitingRow({ kind, name, waits, reason }: Wait) {
   return (
     <a class="row" href={linkTo(kind, name)}>
       <span class="name">
         {name}
         <small>{kind}</small>
       </span>
-      <Mark {...waitShown(waits)} />
-      <small class="more">{reason}</small>
+      <Mark {...waitHeadline(waits)} />
+      <small>{reason}</small>
     </a>
   );
 }
@@ -152,20 +164,30 @@ function Runs({ title, runs }: { readonly title: string; readonly runs: readonly
         {title} <span class="count">{runs.length}</span>
       </h2>
       <VirtualList items={runs} label={title} keyOf={({ name }) => name}>
-        {({ kind, name, id, state, phase, startedAt, fleet }) => (
-          <a class="row" href={linkTo(kind, name)}>
-            <span class="name">
-              {name}
-              <small>{fleet === null ? id : `${id ?? ''} · fleet ${fleet}`}</small>
-            </span>
-            <Mark {...stateShown(state)} />
-            <small class="more">
-              {phase !== null && `${phase} · `}began {timeText(startedAt)}
-            </small>
-          </a>
-        )}
+        {runRow}
       </VirtualList>
     </section>
+  );
+}
+
+function runRow({ kind, name, id, state, phase, startedAt, fleet, progress }: Run) {
+  const to =
+    progress?.to == null ? '' : `${kind === 'replica' ? ',' : ''} to ${familyOf(progress.to)}`;
+  return (
+    <a class="row" href={linkTo(kind, name)}>
+      <span class="name">
+        {name}
+        <small>{fleet === null ? id : `in fleet ${fleet}`}</small>
+      </span>
+      <Mark {...headlineOf(state ?? 'running')} />
+      <span class="advance">
+        {progress !== null && <Bar parts={progress.parts} />}
+        <small>{progress === null ? phase : `${progress.text}${to}`}</small>
+      </span>
+      <small class="more">
+        started <Time at={startedAt} />
+      </small>
+    </a>
   );
 }
 
@@ -179,12 +201,11 @@ function Ended({ ended }: { readonly ended: OverviewState['ended'] }) {
             <a class="row" href={linkTo(kind, name)}>
               <span class="name">
                 {name}
-                <small>{id}</small>
+                <small>{kind}</small>
               </span>
-              <Mark {...stateShown(outcome ?? run)} />
-              <small class="more">
-                {kind} · {closedAt !== null && timeText(closedAt)}
-              </small>
+              <Mark {...headlineOf(outcome ?? run)} />
+              <small>{id}</small>
+              <small class="more">ended {closedAt !== null && <Time at={closedAt} />}</small>
             </a>
           </li>
         ))}

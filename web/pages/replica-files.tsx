@@ -4,8 +4,10 @@ import { useState } from 'preact/hooks';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, Refusal, type Schemas } from '../api.ts';
-import { timeText } from '../clock.ts';
+import { Loading, Panel } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
+import { Time } from '../parts/time.tsx';
+import { shownLines } from './journal-lines.ts';
 
 interface Named {
   readonly replica: { readonly cluster: string; readonly member: string };
@@ -34,21 +36,24 @@ export function Proofs({ replica, step }: Named) {
     setShown({ file, text });
   };
   return (
-    <section>
-      <h2>Proofs and reports</h2>
+    <Panel title="Proofs and reports">
       {refusal !== null && <Refused refusal={refusal} />}
-      {data === null && refusal === null && <p role="status">Loading …</p>}
+      {data === null && refusal === null && <Loading />}
       {data?.items.length === 0 && <p class="soft">There are none yet.</p>}
-      <ul class="plain">
+      <ul class="files">
         {data?.items.map(({ file, kind, bytes, createdAt }) => (
           <li key={file}>
-            <button type="button" class="quiet" onClick={() => void show(file)}>
+            <button type="button" class="link" onClick={() => void show(file)}>
               {file}
-            </button>{' '}
+            </button>
             <small>
               {kind === 'proof' ? 'proof that both sides are equal' : 'report of differences'},{' '}
               {bytesText(bytes)}
-              {createdAt !== null && `, ${timeText(createdAt)}`}
+              {createdAt !== null && (
+                <>
+                  , <Time at={createdAt} />
+                </>
+              )}
             </small>
             {shown?.file === file && (
               <pre tabIndex={0} aria-label={file}>
@@ -58,18 +63,11 @@ export function Proofs({ replica, step }: Named) {
           </li>
         ))}
       </ul>
-    </section>
+    </Panel>
   );
 }
 
 type Lines = Schemas['JournalPage']['lines'];
-
-const workflowRun = /^[\da-f-]{36}\/\d+$/;
-
-/** That a step begins is told by its end, unless that is not there yet. */
-function isTelling({ event, seq }: Lines[number], place: number, lines: Lines): boolean {
-  return event !== 'begin' || lines[place - 1]?.seq !== seq + 1;
-}
 
 export function Journal({ replica, step }: Named) {
   const pageOf = (before: number | null) =>
@@ -90,19 +88,19 @@ export function Journal({ replica, step }: Named) {
   const oldest = older?.lines[0]?.seq ?? 0;
   const newest = (data?.lines ?? []).filter(({ seq }) => seq > oldest);
   return (
-    <section>
-      <h2>Journal of its machine</h2>
+    <Panel title="Journal">
       {refusal !== null && <Refused refusal={refusal} />}
-      {data === null && refusal === null && <p role="status">Loading …</p>}
-      <ol class="journal">
-        {[...newest, ...(older?.lines ?? [])].filter(isTelling).map((line) => (
-          <li key={line.seq}>
-            <small>{timeText(line.at)}</small>
-            <span>
-              {line.event} {line.step !== '' && <strong>{line.step}</strong>}{' '}
-              {line.what !== '' && <small>{line.what}</small>}
-            </span>
-            <small>{workflowRun.test(line.by) ? 'its workflow' : line.by}</small>
+      {data === null && refusal === null && <Loading />}
+      <ol class="log">
+        {shownLines([...newest, ...(older?.lines ?? [])]).map(({ seq, at, title, details, by }) => (
+          <li key={seq}>
+            <small>
+              <Time at={at} seconds />
+            </small>
+            <div>
+              {title} {details !== '' && <small>{details}</small>}
+            </div>
+            <small>{by}</small>
           </li>
         ))}
       </ol>
@@ -111,6 +109,6 @@ export function Journal({ replica, step }: Named) {
           Older lines
         </button>
       )}
-    </section>
+    </Panel>
   );
 }

@@ -1,19 +1,19 @@
-/** The migration of a replica: its steps, its speed, its proof, and what may be done. */
+/** The migration of a replica: its steps, its performance, its proof, and what may be done. */
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
-import { Aim } from '../parts/aim.tsx';
-import { Facts } from '../parts/facts.tsx';
+import { Findings } from '../parts/findings.tsx';
+import { Goal, Uri } from '../parts/goal.tsx';
 import { NotYet } from '../parts/not-yet.tsx';
-import { PhaseLine } from '../parts/phase-line.tsx';
-import { Progress } from '../parts/progress.tsx';
-import { RunHead, Silent } from '../parts/run-head.tsx';
+import { Panel } from '../parts/panel.tsx';
+import { RunHead } from '../parts/run-head.tsx';
+import { Timeline } from '../parts/timeline.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { linkTo } from '../route.ts';
+import { withShortDigests } from '../wording.ts';
+import { ReplicaCharts } from './replica-charts.tsx';
 import { Journal, Proofs } from './replica-files.tsx';
-import { ReplicaLatency } from './replica-latency.tsx';
-import { ReplicaSpeed } from './replica-speed.tsx';
 
 type Migration = Schemas['Migration'];
 type MigrationStatus = Schemas['MigrationStatus'];
@@ -25,21 +25,31 @@ export function Replica({
   readonly cluster: string;
   readonly member: string;
 }) {
+  const name = `${cluster}/${member}`;
   const place = `${encodeURIComponent(cluster)}/${encodeURIComponent(member)}`;
   const { state, refusal } = useLive<Migration>(`/v1/migrations/${place}/events`);
-  if (state === null) return <NotYet name={`Replica ${cluster}/${member}`} refusal={refusal} />;
+  if (state === null) return <NotYet name={`Replica ${name}`} refusal={refusal} />;
   const { status, summary, migrationId } = state;
-  const coordinator = status?.coordinator?.split('/')[1];
-  const part = coordinator === undefined ? null : ({ kind: 'cluster', name: coordinator } as const);
+  const source = status === null ? 'The source' : instanceText(status.input.source);
   return (
     <>
-      <RunHead name={`Replica ${cluster}/${member}`} part={part} summary={summary} report={state} />
-      {status === null ? (
-        <Silent summary={summary} />
-      ) : (
-        <Status migration={state} status={status} />
-      )}
-      <p class="soft">Migration {migrationId}</p>
+      <RunHead
+        name={`Replica ${name}`}
+        id={migrationId}
+        cluster={status?.coordinator?.split('/')[1]}
+        summary={summary}
+        report={state}
+      >
+        <Actions
+          subject={{ kind: 'replica', name }}
+          allowed={summary.actions}
+          goal={summary}
+          next={summary.next}
+          proof={status?.view?.proof ?? null}
+          loses={`${source} will no longer be usable.`}
+        />
+      </RunHead>
+      {status !== null && <Status migration={state} status={status} />}
     </>
   );
 }
@@ -51,50 +61,61 @@ function Status({
   readonly migration: Migration;
   readonly status: MigrationStatus;
 }) {
-  const { replica, run, progress, attempt, summary } = migration;
-  const { view, findings, input } = status;
-  const isRunning = run === 'running';
-  const refused = findings.filter(({ ok }) => !ok);
+  const { replica, attempt, summary } = migration;
+  const { view, findings, input, results } = status;
+  const proof = view?.proof?.digest;
+  const pausesMs = results
+    .map(({ info }) => info['pauseMs'])
+    .filter((ms) => typeof ms === 'number');
   return (
     <>
       <ReplicaWaiting migration={migration} />
-      {isRunning && (
-        <Actions
-          subject={{ kind: 'replica', name: `${replica.cluster}/${replica.member}` }}
-          allowed={summary.actions}
-          proof={view?.proof ?? null}
-          loses={`${instanceText(input.source)} will no longer be usable.`}
-        />
-      )}
-      {refused.length > 0 && <Findings findings={refused} />}
-      <h2>Steps</h2>
-      <Progress progress={summary.progress} />
-      <ReplicaSpeed progress={progress} />
       {attempt?.lastFailure != null && (
-        <p class="refused">
-          {attempt.step}, attempt {attempt.number}, last failure: {attempt.lastFailure}
+        <p class="callout tone-failed">
+          Attempt {attempt.number} of {attempt.step}. The last one failed: {attempt.lastFailure}
         </p>
       )}
-      <PhaseLine steps={summary.steps} />
-      <h2>Storage</h2>
-      <Aim summary={summary} />
-      <Facts
-        facts={{
-          'In use':
-            view === null ? null : (
-              <code>{instanceAt(view.primary.log, [input.source, input.target])}</code>
-            ),
-          Machine: input.host,
-          Proof: view?.proof == null ? null : <code>{view.proof.digest}</code>,
-        }}
-      />
-      {summary.mode === 'live' && isRunning && (
-        <ReplicaLatency replica={replica} results={status.results} />
-      )}
-      <Proofs replica={replica} step={view?.step ?? 0} />
-      <Journal replica={replica} step={view?.step ?? 0} />
+      <div class="columns">
+        <div>
+          {findings.some(({ ok }) => !ok) && (
+            <Panel title="It cannot start">
+              <Findings findings={findings} />
+            </Panel>
+          )}
+          {summary.steps.length > 0 && (
+            <Panel title="Steps">
+              <Timeline summary={summary} />
+            </Panel>
+          )}
+          <ReplicaCharts migration={migration} />
+        </div>
+        <div>
+          <Panel title="Migration">
+            <Goal
+              summary={summary}
+              more={{
+                Mode: summary.mode,
+                Machine: input.host,
+                'In use': view && <InUse log={view.primary.log} input={input} />,
+                'Writes paused': pausesMs.map((ms) => `${ms.toFixed(1)} ms`).join(', ') || null,
+                Proof: proof && <code title={proof}>{withShortDigests(proof)}</code>,
+                Reason: status.reason,
+              }}
+            />
+          </Panel>
+          <Proofs replica={replica} step={view?.step ?? 0} />
+        </div>
+        <Journal replica={replica} step={view?.step ?? 0} />
+      </div>
     </>
   );
+}
+
+function InUse({ log, input }: { readonly log: string; readonly input: MigrationStatus['input'] }) {
+  const { source, target } = input;
+  if (source.log !== target.log && log === source.log) return <>the source</>;
+  if (source.log !== target.log && log === target.log) return <>the target</>;
+  return <Uri text={instanceAt(log, [source, target])} />;
 }
 
 function ReplicaWaiting({ migration }: { readonly migration: Migration }) {
@@ -111,21 +132,5 @@ function ReplicaWaiting({ migration }: { readonly migration: Migration }) {
       approve it for all members, on the page of{' '}
       <a href={linkTo('cluster', cluster)}>cluster {cluster}</a>
     </Waiting>
-  );
-}
-
-function Findings({ findings }: { readonly findings: MigrationStatus['findings'] }) {
-  return (
-    <section>
-      <h2>It cannot start</h2>
-      <ul>
-        {findings.map(({ check, measured, limit, remedy }) => (
-          <li key={check}>
-            <strong>{check}</strong>: {measured} (needs {limit})
-            <p class="soft">What to do: {remedy}</p>
-          </li>
-        ))}
-      </ul>
-    </section>
   );
 }

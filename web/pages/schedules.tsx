@@ -4,70 +4,81 @@ import { zonedText } from '../../core/text/zoned-time.ts';
 import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
-import { Facts } from '../parts/facts.tsx';
-import { Mark } from '../parts/mark.tsx';
+import { Facts, Lines } from '../parts/facts.tsx';
+import { Badge } from '../parts/mark.tsx';
+import { Loading } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
 import { linkTo } from '../route.ts';
+import { StartLink } from '../start/start-link.tsx';
+import { personOf } from '../wording.ts';
 
 type Schedule = Schemas['ScheduleList']['items'][number];
 
+/** Each list is a visibility call of Temporal. */
 const everyMs = 5_000;
 
+const shownTimes = 3;
+
 export function Schedules() {
-  const { data, refusal } = useAnswer(() => answered(calls.GET('/v1/schedules')), '', everyMs);
+  const asked = () => answered(calls.GET('/v1/schedules'));
+  const { data, refusal, again } = useAnswer(asked, '', everyMs);
   return (
     <>
-      <h1>Schedules</h1>
+      <div class="page-head">
+        <h1>Schedules</h1>
+        <StartLink to="schedule">Plan a schedule</StartLink>
+      </div>
       {refusal !== null && <Refused refusal={refusal} />}
-      {data?.items.length === 0 && (
-        <p class="calm">
-          There are no schedules. <code>quorumshift schedule create</code> creates one.
-        </p>
-      )}
+      {data === null && refusal === null && <Loading />}
+      {data?.items.length === 0 && <p class="calm">There are no schedules.</p>}
       {data?.items.map((schedule) => (
-        <One key={schedule.schedule} schedule={schedule} />
+        <One key={schedule.schedule} schedule={schedule} onDone={again} />
       ))}
     </>
   );
 }
 
-function One({ schedule }: { readonly schedule: Schedule }) {
-  const { schedule: name, fleet, paused, note, next, recent, missed, skipped, running } = schedule;
-  const timeText = (iso: string) => zonedText(iso, schedule.timeZone);
+function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDone: () => void }) {
+  const { schedule: name, fleet, paused, note, next, recent, missed, skipped, notes } = schedule;
+  const times = (all: readonly string[]) => (
+    <Lines texts={all.slice(0, shownTimes).map((iso) => zonedText(iso, schedule.timeZone))} />
+  );
+  const hasRun = recent.length > 0;
   return (
-    <section class="card">
-      <h2>{name}</h2>
-      <Mark
-        {...(paused
-          ? ({ shape: 'held', text: 'Paused' } as const)
-          : running > 0
-            ? ({ shape: 'moving', text: 'A run is in progress' } as const)
-            : ({ shape: 'waits', text: 'Waiting for its next run' } as const))}
-      />
+    <section class="panel">
+      <div class="panel-head">
+        <div class="title">
+          <h2>{name}</h2>
+          <Badge {...stateOf(schedule)} />
+        </div>
+        <Actions
+          subject={{ kind: 'schedule', name }}
+          allowed={[paused ? 'resume' : 'pause', 'trigger', 'delete']}
+          onDone={onDone}
+        />
+      </div>
       <Facts
         facts={{
-          Fleet: <a href={linkTo('fleet', fleet)}>{fleet}</a>,
+          Fleet: hasRun ? <a href={linkTo('fleet', fleet)}>{fleet}</a> : fleet,
           When: whenText(schedule),
-          Next: next.length === 0 ? 'never again' : next.slice(0, 3).map(timeText).join(' · '),
-          Note: note === '' ? null : note,
-          'Last runs':
-            recent.length === 0
-              ? null
-              : recent
-                  .slice(0, 3)
-                  .map(({ startedAt }) => timeText(startedAt))
-                  .join(' · '),
+          'Next runs': next.length === 0 ? 'none' : times(next),
+          'Last runs': hasRun ? times(recent.map(({ startedAt }) => startedAt)) : null,
+          Remarks: notes?.length ? <Lines texts={notes} /> : null,
           Missed: missed > 0 ? `${missed}, because Temporal was down when they were due` : null,
           Skipped:
             skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,
+          Note: note === '' ? null : personOf(note),
+          'Created by': personOf(schedule.requestedBy),
         }}
-      />
-      <Actions
-        subject={{ kind: 'schedule', name }}
-        allowed={[paused ? 'resume' : 'pause', 'trigger']}
       />
     </section>
   );
+}
+
+function stateOf({ paused, running, next }: Schedule) {
+  if (paused) return { tone: 'held', text: 'Paused' } as const;
+  if (running > 0) return { tone: 'moving', text: 'A run is in progress' } as const;
+  return { tone: 'waits', text: next.length === 0 ? 'Ended' : 'Waiting for its next run' } as const;
 }
 
 function whenText({ when, timeZone }: Schedule): string {

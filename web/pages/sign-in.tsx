@@ -11,9 +11,9 @@ export function SignIn() {
   };
   return (
     <main class="sign-in">
-      <h1>Quorumshift</h1>
-      <form onSubmit={submit}>
-        <label>
+      <h1 class="brand">Quorumshift</h1>
+      <form class="panel" onSubmit={submit}>
+        <label class="field">
           API token
           <input
             type="password"
@@ -28,7 +28,7 @@ export function SignIn() {
         </button>
         <p role="alert">{reason}</p>
       </form>
-      <p>
+      <p class="soft">
         An administrator can create one with <code>quorumshift token create NAME --role view</code>.
         The token is kept only in this tab, until you close it.
       </p>

@@ -14,3 +14,14 @@ export function Facts({ facts }: { readonly facts: Readonly<Record<string, Compo
     </dl>
   );
 }
+
+/** A value of several lines. */
+export function Lines({ texts }: { readonly texts: readonly string[] }) {
+  return (
+    <>
+      {texts.map((text) => (
+        <div key={text}>{text}</div>
+      ))}
+    </>
+  );
+}

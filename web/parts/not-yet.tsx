@@ -1,4 +1,5 @@
 import type { Refusal } from '../api.ts';
+import { Loading } from './panel.tsx';
 import { Refused } from './refused.tsx';
 
 /** What a page is before its first state, or in place of it. */
@@ -14,8 +15,10 @@ export function NotYet({
       <nav class="way" aria-label="Breadcrumb">
         <a href="#/">Overview</a>
       </nav>
-      <h1>{name}</h1>
-      {refusal === null ? <p role="status">Loading …</p> : <Refused refusal={refusal} />}
+      <div class="page-head">
+        <h1>{name}</h1>
+      </div>
+      {refusal === null ? <Loading /> : <Refused refusal={refusal} />}
     </>
   );
 }

@@ -2,10 +2,17 @@ import type { Refusal } from '../api.ts';
 
 /** What the server says instead of an answer. */
 export function Refused({ refusal }: { readonly refusal: Refusal }) {
+  const fields = refusal.problem?.errors ?? [];
+  const unsaid = fields.filter(({ detail }) => !refusal.message.includes(detail));
   return (
-    <div class="refused" role="alert">
+    <div class="callout tone-failed" role="alert">
       <p>{refusal.message}</p>
-      <p>What to do: {refusal.remedy}</p>
+      {unsaid.map(({ pointer, detail }) => (
+        <p key={pointer}>
+          <code>{pointer}</code> {detail}
+        </p>
+      ))}
+      <p class="soft">What to do: {refusal.remedy}</p>
     </div>
   );
 }

@@ -1,62 +1,70 @@
+import type { ComponentChildren } from 'preact';
+
 import type { RunView } from '../../core/view/run-view.ts';
 import type { Schemas } from '../api.ts';
-import { timeText } from '../clock.ts';
 import { linkTo } from '../route.ts';
-import { headlineShown, waitShown } from '../state-text.ts';
-import { Mark } from './mark.tsx';
+import { Families } from './goal.tsx';
+import { Badge } from './mark.tsx';
+import { Time } from './time.tsx';
 
 /** What a page of a migration or rollout begins with. */
 export function RunHead({
   name,
-  part,
+  id,
+  cluster,
   summary,
   report,
+  children,
 }: {
   readonly name: string;
-  /** What it belongs to. */
-  readonly part?: { readonly kind: 'fleet' | 'cluster'; readonly name: string } | null;
+  readonly id: string | null;
+  /** The cluster whose rollout it belongs to. */
+  readonly cluster?: string | undefined;
   readonly summary: RunView;
   readonly report: Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'>;
+  /** Its actions. */
+  readonly children?: ComponentChildren;
 }) {
   const { startedAt, closedAt, failure } = report;
-  const { headline, waiting } = summary;
-  // The wait below the head has the same mark.
-  const isWaiting = waiting !== null && waitShown(waiting.kind).text === headline.text;
+  const { headline, unanswered, outcome } = summary;
   return (
     <>
       <nav class="way" aria-label="Breadcrumb">
         <a href="#/">Overview</a>
-        {part != null && (
-          <>
-            {' / '}
-            <a href={linkTo(part.kind, part.name)}>
-              {part.kind} {part.name}
-            </a>
-          </>
-        )}
+        {cluster !== undefined && <a href={linkTo('cluster', cluster)}>Cluster {cluster}</a>}
       </nav>
-      <h1>{name}</h1>
-      <p class="state">
-        {!isWaiting && <Mark {...headlineShown(headline)} />}
-        <small>
-          began {timeText(startedAt)}
-          {closedAt !== null && `, ended ${timeText(closedAt)}`}
-        </small>
-      </p>
+      <div class="page-head">
+        <div>
+          <div class="title">
+            <h1>{name}</h1>
+            <Badge {...headline} />
+          </div>
+          <p class="meta">
+            <Families {...summary} />
+            {id !== null && <span>{id}</span>}
+            <span>
+              started <Time at={startedAt} />
+            </span>
+            {closedAt !== null && (
+              <span>
+                ended <Time at={closedAt} />
+              </span>
+            )}
+          </p>
+        </div>
+        {children}
+      </div>
       {failure !== null && (
-        <p class="refused" role="alert">
+        <p class="callout tone-failed" role="alert">
           {failure}
         </p>
       )}
+      {unanswered !== null && (
+        <p class={`callout tone-${outcome === null ? 'failed' : 'waits'}`}>
+          {outcome === null ? 'Its status is' : 'Its details are'} not available, because{' '}
+          {unanswered}.
+        </p>
+      )}
     </>
-  );
-}
-
-/** Why there is no status. */
-export function Silent({ summary: { unanswered, outcome } }: { readonly summary: RunView }) {
-  return (
-    <p class={outcome === null ? 'refused' : 'soft'}>
-      {outcome === null ? 'Its status is' : 'Its details are'} not available, because {unanswered}.
-    </p>
   );
 }

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
 /** Pixels; the style sheet gives each row this height. */
-const rowHeight = 52;
+const rowHeight = 56;
 
 /** Rows above and below those in view. */
 const spare = 8;

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from 'preact';
 
 import type { Wait } from '../../core/view/run-view.ts';
-import { sinceText } from '../clock.ts';
-import { waitShown } from '../state-text.ts';
-import { Mark } from './mark.tsx';
+import { withShortDigests } from '../wording.ts';
+import { Shape, waitHeadline } from './mark.tsx';
+import { Since } from './time.tsx';
 
 /** Why nothing moves, since when, and what to do. */
 export function Waiting({
@@ -14,16 +14,22 @@ export function Waiting({
   /** In place of the remedy. */
   readonly children?: ComponentChildren;
 }) {
-  if (waiting === null) return null;
+  // The list of members shows the one that a rollout waits for.
+  if (waiting === null || waiting.kind === 'member') return null;
   const { kind, reason, remedy, sinceMs } = waiting;
-  const shown = waitShown(kind);
-  const isSaid = remedy === shown.text.toLowerCase();
+  const { tone, text } = waitHeadline(kind);
+  const isSaid = children === undefined && remedy === text.toLowerCase();
   return (
-    <div class="why">
-      <Mark {...shown} /> {sinceMs !== null && <small>for {sinceText(sinceMs)}</small>}
-      <p>{reason}</p>
-      {children === undefined && isSaid ? null : (
-        <p class="soft">What to do: {children ?? remedy}</p>
+    <div class={`callout why tone-${tone}`}>
+      <Shape tone={tone} />
+      <div>
+        <p>{withShortDigests(reason)}</p>
+        {!isSaid && <p class="soft">What to do: {children ?? remedy}</p>}
+      </div>
+      {sinceMs !== null && (
+        <small>
+          <Since ms={sinceMs} />
+        </small>
       )}
     </div>
   );

@@ -1,0 +1,60 @@
+/** How far a whole run is, as a bar of parts and a few words. */
+import { countText } from '../text/amount-text.ts';
+import type { ClusterView } from './cluster-view.ts';
+import type { FleetView } from './fleet-view.ts';
+import type { Tone } from './headlines.ts';
+import type { ReplicaView } from './replica-view.ts';
+import type { Tally } from './wave-view.ts';
+
+export interface RunProgress {
+  /** Clusters, members or steps. No count is 0. */
+  readonly parts: readonly { readonly tone: Tone; readonly count: number }[];
+  readonly text: string;
+}
+
+/** In the order of the bar. */
+export const tallyTones: Readonly<Record<keyof Tally, Tone>> = {
+  finalized: 'done',
+  soaking: 'soaking',
+  moving: 'moving',
+  failed: 'failed',
+  partly: 'held',
+  rolledBack: 'back',
+  skipped: 'held',
+  pending: 'waits',
+};
+
+/** Null if the workflow did not answer, here and below. */
+export function fleetProgress({ counts, total }: FleetView): RunProgress | null {
+  if (counts === null || total === 0) return null;
+  const names = Object.keys(tallyTones) as (keyof Tally)[];
+  const parts = names.map((name) => ({ tone: tallyTones[name], count: counts[name] }));
+  return {
+    parts: parts.filter(({ count }) => count > 0),
+    text: `${counts.finalized + counts.soaking} of ${countText(total, 'cluster')} migrated`,
+  };
+}
+
+export function clusterProgress({ members, moved }: ClusterView): RunProgress | null {
+  if (members.length === 0) return null;
+  return {
+    parts: members.map(({ headline }) => ({ tone: headline.tone, count: 1 })),
+    text: `${moved} of ${countText(members.length, 'member')} migrated`,
+  };
+}
+
+export function replicaProgress({ steps, headline, progress }: ReplicaView): RunProgress | null {
+  if (steps.length === 0) return null;
+  const tonesOf = {
+    done: 'done',
+    interrupted: 'held',
+    current: headline.tone,
+    pending: 'waits',
+  } as const;
+  const reached = steps.filter(({ state }) => state !== 'pending').length;
+  const percent = progress?.percent == null ? '' : `, at ${progress.percent} %`;
+  return {
+    parts: steps.map(({ state }) => ({ tone: tonesOf[state], count: 1 })),
+    text: `step ${reached} of ${steps.length}${percent}`,
+  };
+}

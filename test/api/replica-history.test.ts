@@ -1,0 +1,44 @@
+import { expect, onTestFinished, test } from 'vitest';
+
+import { ReplicaHistory, type HistoryLimits } from '../../api/events/replica-history.ts';
+import { eventually } from '../e2e/support/eventually.ts';
+
+const replica = (member: string) => ({ cluster: 'kv', member });
+
+/** Each measurement is its own number. That of the member `down` fails. */
+function historyWith(limits: Partial<HistoryLimits>) {
+  const measured: string[] = [];
+  const times = { everyMs: 5, watchedMs: Infinity, laterEveryMs: 5, followedMs: Infinity };
+  const history = new ReplicaHistory(
+    async ({ member }) => {
+      if (member === 'down') throw new Error('no agent');
+      return { latency: null, copyBytesPerSecond: measured.push(member) };
+    },
+    { ...times, measured: 10, kept: 10, samples: 3, ...limits },
+  );
+  onTestFinished(() => history.close());
+  const until = (count: number) => eventually('samples', async () => measured.length >= count);
+  return { history, measured, until };
+}
+
+test('keeps the newest samples of a replica, also while nobody reads them', async () => {
+  const { history, measured, until } = historyWith({});
+  history.read(replica('n1'));
+  await until(6);
+  const values = history.read(replica('n1')).samples.map((one) => one.copyBytesPerSecond);
+  expect(values).toEqual([2, 1, 0].map((back) => measured.length - back));
+});
+
+test('measures and keeps only the replicas that were last asked for', async () => {
+  const { history, measured, until } = historyWith({ measured: 1, kept: 2 });
+  for (const member of ['n1', 'n2', 'n3', 'n2']) history.read(replica(member));
+  await until(4);
+  expect(new Set(measured)).toEqual(new Set(['n2']));
+  expect(['n1', 'n3'].map((member) => history.has(replica(member)))).toEqual([false, true]);
+});
+
+test('says why a measurement has failed', async () => {
+  const { history } = historyWith({});
+  const problem = await eventually('a problem', async () => history.read(replica('down')).problem);
+  expect(problem).toBe('no agent');
+});

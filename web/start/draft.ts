@@ -1,0 +1,181 @@
+/** What the form holds, and the requests that it stands for. The server checks all of it again. */
+import type { Role } from '../../core/roles.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
+import type { Schemas } from '../api.ts';
+import { ownTimeZone } from '../clock.ts';
+
+export type Cluster = Schemas['DeclaredInventory']['clusters'][number];
+
+export const kinds = ['replica', 'cluster', 'fleet', 'schedule'] as const;
+export type Kind = (typeof kinds)[number];
+
+export interface Draft {
+  readonly kind: Kind;
+  readonly cluster: string;
+  readonly member: string;
+  readonly fleet: string;
+  /** `env=prod`; empty for all clusters. */
+  readonly label: string;
+  readonly excluded: readonly string[];
+  readonly schedule: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly change: 'move' | 'in-place' | 'compact' | 'binary';
+  readonly family: string;
+  /** Null while it follows the family. */
+  readonly target: string | null;
+  readonly approval: 'none' | 'per-cluster' | 'per-wave';
+  readonly finalize: 'manual' | 'per-cluster';
+  readonly onFailure: 'hold' | 'rollback-replica' | 'rollback-cluster';
+  readonly soak: string;
+  readonly throttle: string;
+  readonly deleteSource: boolean;
+  readonly waves: string;
+  readonly failureBudget: string;
+  readonly atOnce: string;
+  readonly perMachine: string;
+  readonly hasWindow: boolean;
+  readonly windowFrom: string;
+  readonly windowTo: string;
+}
+
+/** @param names of the page's address: the kind, a cluster, a member */
+export function firstDraft(names: readonly string[], clusters: readonly Cluster[]): Draft {
+  const kind = kinds.find((one) => one === names[0]) ?? 'cluster';
+  const chosen = clusters.find(({ cluster }) => cluster === names[1]) ?? clusters[0];
+  const member = chosen?.members.find((one) => one.member === names[2]) ?? chosen?.members[0];
+  return {
+    kind,
+    cluster: chosen?.cluster ?? '',
+    member: member?.member ?? '',
+    fleet: '',
+    label: '',
+    excluded: [],
+    schedule: '',
+    cron: '0 22 * * sat',
+    timeZone: ownTimeZone,
+    change: 'move',
+    family: 'rocksdb',
+    target: null,
+    approval: firstApproval(kind),
+    finalize: 'manual',
+    onFailure: 'hold',
+    soak: '1h',
+    throttle: 'none',
+    deleteSource: false,
+    waves: '1, 10%, 100%',
+    failureBudget: '0',
+    atOnce: '10',
+    perMachine: '1',
+    hasWindow: false,
+    windowFrom: '22:00',
+    windowTo: '04:00',
+  };
+}
+
+export function firstApproval(kind: Kind): Draft['approval'] {
+  return isOfMany(kind) ? 'per-wave' : 'per-cluster';
+}
+
+export function isOfMany(kind: Kind): boolean {
+  return kind === 'fleet' || kind === 'schedule';
+}
+
+export function labelsOf({ labels }: Cluster): string[] {
+  return Object.entries(labels).map(([name, value]) => `${name}=${value}`);
+}
+
+/** Those that have the draft's label. */
+export function candidatesOf({ label }: Draft, clusters: readonly Cluster[]): Cluster[] {
+  return clusters.filter((one) => label === '' || labelsOf(one).includes(label));
+}
+
+export function selectedOf(draft: Draft, clusters: readonly Cluster[]): Cluster[] {
+  if (!isOfMany(draft.kind)) return clusters.filter(({ cluster }) => cluster === draft.cluster);
+  return candidatesOf(draft, clusters).filter(({ cluster }) => !draft.excluded.includes(cluster));
+}
+
+/** With placeholders; null if the storage keeps its family and path. */
+export function targetOf({ change, family, target }: Draft): string | null {
+  if (change === 'in-place') return `${family}://{path}`;
+  return change === 'move' ? (target ?? `${family}://{path}-${family}`) : null;
+}
+
+export function rolloutPolicyOf(draft: Draft) {
+  const { kind, change, approval, finalize, onFailure, deleteSource, timeZone } = draft;
+  const window = { from: draft.windowFrom, to: draft.windowTo, timeZone };
+  const shareOf = (text: string) => (text.includes('%') ? text.trim() : Number(text));
+  return {
+    shape: change === 'binary' ? 'binary' : 'storage',
+    target: targetOf(draft),
+    ...(change === 'compact' && { compact: true }),
+    approval,
+    finalize,
+    onFailure,
+    soakSeconds: secondsOf(draft.soak) ?? 0,
+    deadlineSeconds: null,
+    windows: draft.hasWindow ? [window] : [],
+    replica: { bytesPerSecond: bytesOf(draft.throttle), deleteSource },
+    ...(isOfMany(kind) && {
+      waves: draft.waves.split(',').map((text) => ({ clusters: shareOf(text) })),
+      failureBudget: shareOf(draft.failureBudget),
+      concurrency: { clusters: Number(draft.atOnce), perMachine: Number(draft.perMachine) },
+    }),
+  };
+}
+
+/** A single migration takes no placeholders, so they are filled in here. */
+export function migrationOf(draft: Draft, clusters: readonly Cluster[]) {
+  const { cluster, member, change } = draft;
+  const declared = selectedOf(draft, clusters)[0]?.members.find((one) => one.member === member);
+  if (declared === undefined) throw new Error(`the inventory has no ${cluster}/${member}`);
+  const { host, agentId, source } = declared;
+  const path = instanceText(source).replace(/^[^:]*:\/\/|\?.*$/g, '');
+  const names: Record<string, string> = { cluster, member, host, path };
+  const target = targetOf(draft)?.replaceAll(
+    /\{(\w+)\}/g,
+    (all, name: string) => names[name] ?? all,
+  );
+  const { soakSeconds, replica } = rolloutPolicyOf(draft);
+  return {
+    replica: { cluster, member },
+    host,
+    agentId,
+    source,
+    target: target ?? source,
+    mode: change === 'binary' ? 'binary' : null,
+    policy: {
+      approval: draft.approval === 'none' ? 'none' : 'manual',
+      finalize: draft.finalize === 'manual' ? 'manual' : 'auto',
+      soakSeconds,
+      ...replica,
+      ...(change === 'compact' && { compact: true }),
+    },
+  };
+}
+
+export interface StartRequest {
+  readonly path: string;
+  /** Takes the same body, and changes nothing. */
+  readonly planPath: string;
+  readonly body: object;
+  /** The least role that may send it (docs/reference/api.md). */
+  readonly role: Role;
+}
+
+export function requestOf(draft: Draft, clusters: readonly Cluster[]): StartRequest {
+  const { kind, cluster, fleet, schedule, timeZone, approval } = draft;
+  // A fleet's start approves its first wave.
+  const role = approval === 'per-cluster' ? 'operate' : 'approve';
+  const to = (path: string, body: object): StartRequest => {
+    return { path, planPath: `${path}?dryRun=true`, body, role };
+  };
+  if (kind === 'replica') return to('/v1/migrations', migrationOf(draft, clusters));
+  const policy = rolloutPolicyOf(draft);
+  if (kind === 'cluster') return to('/v1/clusters', { cluster, policy });
+  const selection = { clusters: selectedOf(draft, clusters).map((one) => one.cluster) };
+  if (kind === 'fleet') return to('/v1/fleets', { fleet, policy, selection });
+  const body = { schedule, fleet, when: { cron: [draft.cron] }, timeZone, policy, selection };
+  return { path: '/v1/schedules', planPath: '/v1/schedule-plans', body, role: 'admin' };
+}

@@ -1,0 +1,90 @@
+/** Asks the server for the plan of a draft. The plans of all kinds get one shape. */
+import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { isWarning } from '../../core/migration/warnings.ts';
+import { change, newKey, type Schemas } from '../api.ts';
+import { migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
+import type { Cluster, Draft } from './draft.ts';
+
+type SchedulePlan = NonNullable<Schemas['SchedulePlanOperation']['result']>;
+
+export type MemberPlan = Schemas['ClusterPlan']['members'][number];
+
+export interface CheckedCluster {
+  readonly cluster: string;
+  /** In the order of their migration. */
+  readonly members: readonly MemberPlan[];
+  /** About the Raft group. */
+  readonly refusals: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export interface Plan {
+  readonly checked: readonly CheckedCluster[];
+  /** Of a fleet or a schedule. */
+  readonly waves: readonly { readonly name: string; readonly clusters: readonly string[] }[];
+  /** Clusters beyond the last wave, which are not migrated. */
+  readonly left: readonly string[];
+  readonly times: Pick<SchedulePlan, 'next' | 'notes'> | null;
+}
+
+/** The first clusters of a fleet that are checked. Each of their members reads its whole log. */
+const checkedOfFleet = 3;
+
+async function resultOf<Result>(path: string, body: object): Promise<Result> {
+  return (await change(path, { key: newKey(), body })).result as Result;
+}
+
+/** @throws {Refusal} */
+export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promise<Plan> {
+  const { planPath, body } = requestOf(draft, clusters);
+  const alone = { waves: [], left: [], times: null };
+  if (draft.kind === 'cluster') return { ...alone, checked: [await check(draft, draft.cluster)] };
+  if (draft.kind === 'replica') {
+    const { findings, mode, entries, bytes } = await resultOf<Schemas['Plan']>(planPath, body);
+    const { cluster, member } = draft;
+    const { host } = migrationOf(draft, clusters);
+    const members = [{ member, host, findings, size: { mode, entries, bytes }, problem: null }];
+    return { ...alone, checked: [{ cluster, members, refusals: [], warnings: [] }] };
+  }
+  const plan = await resultOf<Schemas['FleetPlan'] | SchedulePlan>(planPath, body);
+  const names = selectedOf(draft, clusters).map(({ cluster }) => cluster);
+  const migrated = names.slice(0, plan.waves.at(-1)?.upTo);
+  const checked: CheckedCluster[] = [];
+  for (const name of migrated.slice(0, checkedOfFleet)) checked.push(await check(draft, name));
+  return {
+    checked,
+    waves: plan.waves.map(({ name, upTo }, i) => ({
+      name,
+      clusters: names.slice(plan.waves[i - 1]?.upTo ?? 0, upTo),
+    })),
+    left: names.slice(migrated.length),
+    times: 'next' in plan ? plan : null,
+  };
+}
+
+/** @throws {Refusal} */
+export async function check(draft: Draft, cluster: string): Promise<CheckedCluster> {
+  const body = { cluster, policy: rolloutPolicyOf(draft) };
+  const plan = await resultOf<Schemas['ClusterPlan']>('/v1/clusters?dryRun=true', body);
+  const { order, members, refusals, warnings = [] } = plan;
+  const textOf = ({ member, reason }: { member: string | null; reason: string }) =>
+    member === null ? reason : `${member}: ${reason}`;
+  const findings = members.flatMap((member) => member.findings);
+  const shown = new Set(findings.filter(isWarning).map(({ measured }) => measured));
+  return {
+    cluster,
+    members: members.toSorted((a, b) => order.indexOf(a.member) - order.indexOf(b.member)),
+    refusals: refusals.map(textOf),
+    warnings: warnings.filter(({ reason }) => !shown.has(reason)).map(textOf),
+  };
+}
+
+/** A rollout skips a member that is on its target already. A single migration is refused. */
+export function verdictOf({ findings, problem }: MemberPlan, { kind }: Draft) {
+  if (kind !== 'replica' && isMovedAlready(findings)) return 'skipped';
+  return problem === null && findings.every(({ ok }) => ok) ? 'ready' : 'refused';
+}
+
+export function isRefused({ members, refusals }: CheckedCluster, draft: Draft): boolean {
+  return refusals.length > 0 || members.some((member) => verdictOf(member, draft) === 'refused');
+}
