@@ -129,10 +129,16 @@ async function writeSynced(
   { text, flags, mode }: { readonly text: string; readonly flags: string; readonly mode: number },
 ): Promise<void> {
   const file = await open(path, flags, mode);
-  await file
-    .writeFile(text)
-    .then(() => file.sync())
-    .finally(() => file.close());
+  try {
+    await file.writeFile(text);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
   const directory = await open(dirname(path), 'r');
-  await directory.sync().finally(() => directory.close());
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
 }

@@ -30,6 +30,7 @@ import { holdPhase } from '../soak/hold-phase.ts';
 import { MigratingReplica } from '../soak/migrating-replica.ts';
 import { ClusterEnvironment } from './cluster/cluster-environment.ts';
 import { FleetEnvironment } from './fleet/fleet-environment.ts';
+import { enforceSigning, recordSigned, signedRuns } from './signing/signing-fleet.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
 import {
   othersByType,
@@ -148,6 +149,21 @@ describe('the workflow of today', () => {
     },
   );
 
+  test.runIf(update)('writes the histories of signed runs anew', { timeout: 240_000 }, async () => {
+    const given = { machines: 1, clusters: ['a', 'b'], withPrograms: ['a'] };
+    const environment = await FleetEnvironment.create(given);
+    try {
+      await enforceSigning(environment);
+      await environment.run();
+      await recordSigned(environment);
+      for (const [name, workflowId] of Object.entries(signedRuns)) {
+        await writeHistory(environment.temporal, { workflowId, name });
+      }
+    } finally {
+      await environment.close();
+    }
+  });
+
   test.runIf(update)('writes the histories of a rollout anew', { timeout: 240_000 }, async () => {
     const environment = await ClusterEnvironment.start();
     try {
@@ -193,6 +209,7 @@ describe('the workflow of today', () => {
         ...Object.keys(clusterRuns),
         ...Object.values(recordedFleets).flatMap((fleet) => Object.keys(fleet.runs)),
         ...Object.keys(othersByType),
+        ...Object.keys(signedRuns),
       ].toSorted(),
     );
     const types = await replay(present, await workflowBundle());

@@ -10,7 +10,10 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { recordStore } from '../../activities/agent-context.ts';
 import type { BindingView, HostActivities } from '../../activities/contract.ts';
 import { createHostActivities } from '../../activities/create-activities.ts';
-import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
+import {
+  createAnswerActivities,
+  type ChallengedAnswer,
+} from '../../activities/members/signed-answers.ts';
 import { clusterRollout, type RolloutPolicyRequest } from '../../client/rollout-request.ts';
 import { migrationInput } from '../../client/migration-request.ts';
 import { appendKeys, createSigningKey } from '../../control/signing/key-directory.ts';
@@ -87,12 +90,12 @@ async function machine() {
   const signerOf = (dir: string) =>
     new OrderSigner({ keyDir: dir, by: 'ann', nowMs: () => clock.ms });
   const signer = signerOf(operatorDir);
-  const view = () => call(control.readBinding, addressee);
+  const view = () => call((request) => control.readBinding(request), addressee);
 
   const own = async (input: MigrationInput, signed: SignedOrders, on: HostActivities = steps) => {
     const lease = (await view())?.lease ?? 0;
     const terms = { inputDigest: inputDigest(input), claim: `c${lease}`, expectedLease: lease };
-    return call(on.own, { ...addressee, input, signed, ...terms });
+    return call((request) => on.own(request), { ...addressee, input, signed, ...terms });
   };
   /** Calls an activity for the open migration, as its workflow would. */
   const send = async (name: keyof HostActivities, more: object = {}) => {
@@ -227,11 +230,14 @@ describe('a single migration [OPS-8]', () => {
     const pause = { ...m.addressee, paused: true, bytesPerSecond: null };
     await m.start(m.input());
     await expect(m.send('stop', { step: 1.5 })).rejects.toMatchObject({ type: 'usage.invalid' });
-    const future = call(m.control.setControl, { ...pause, order: { lease: 9, version: 0 } });
+    const future = call((sent) => m.control.setControl(sent), {
+      ...pause,
+      order: { lease: 9, version: 0 },
+    });
     await expect(future).rejects.toMatchObject({ type: 'record.superseded' });
-    await call(m.control.setControl, { ...pause, order: { lease: 1, version: 0 } });
+    await call((sent) => m.control.setControl(sent), { ...pause, order: { lease: 1, version: 0 } });
     const outside = { ...m.addressee, replica: { cluster: '..', member: '..' } };
-    await expect(call(m.control.readBinding, outside)).rejects.toMatchObject({
+    await expect(call((sent) => m.control.readBinding(sent), outside)).rejects.toMatchObject({
       type: 'usage.invalid',
     });
   });
@@ -245,7 +251,12 @@ describe('the member of a rollout [OPS-8]', () => {
     const rollout = m.rollout({ approval: 'per-cluster' });
     const signed = await m.signer.cluster(rollout);
     const transfer = (to: string, orders = signed) =>
-      call(m.control.transferLeadership, { ...m.addressee, to, rolloutId: 'r', signed: orders });
+      call((sent) => m.control.transferLeadership(sent), {
+        ...m.addressee,
+        to,
+        rolloutId: 'r',
+        signed: orders,
+      });
     await expect(transfer('n2', {})).rejects.toMatchObject(refused('no valid signed start'));
     await expect(transfer('n9')).rejects.toMatchObject(refused('not a member'));
     await transfer('n2');
@@ -346,8 +357,12 @@ test('the orders that version 1 of the file has accepted still start their migra
 
 test('a health answer counts only for its machine, replica and challenge [OPS-9]', async () => {
   const m = await machine();
-  const { verifyAnswer } = createAnswerActivities(m.keyDir);
-  const answer = await call(m.control.readMember, { ...m.addressee, challenge: 'now' });
+  const verifyAnswer = (given: ChallengedAnswer) =>
+    createAnswerActivities(m.keyDir).verifyAnswer(given);
+  const answer = await call((sent) => m.control.readMember(sent), {
+    ...m.addressee,
+    challenge: 'now',
+  });
   const given = { host: 'm1', replica, challenge: 'now', answer };
   expect(await verifyAnswer(given)).toBeNull();
   for (const other of [
@@ -358,7 +373,7 @@ test('a health answer counts only for its machine, replica and challenge [OPS-9]
   ]) {
     expect(await verifyAnswer({ ...given, ...other })).toContain('invalid signature');
   }
-  const unsigned = await call(m.control.readMember, m.addressee);
+  const unsigned = await call((sent) => m.control.readMember(sent), m.addressee);
   expect(await verifyAnswer({ ...given, answer: unsigned })).toContain('is not signed');
   expect(await createAnswerActivities(undefined).verifyAnswer(given)).toContain('--key-dir');
   await m.revoke('own');

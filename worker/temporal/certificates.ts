@@ -46,7 +46,7 @@ function followingContext(first: TLSConfig): SecureContext {
       } catch {
         // The files are being replaced, and may not match. The previous ones may still be valid.
       }
-      return last.context;
+      return last.context as unknown;
     },
   };
 }

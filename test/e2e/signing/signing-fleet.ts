@@ -29,3 +29,29 @@ export async function configure(file: string, settings: object, to = file): Prom
   const present: object = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(to, JSON.stringify({ ...present, ...settings }));
 }
+
+/** The runs of {@link recordSigned}, by the names of their histories. */
+export const signedRuns = {
+  'signed-fleet': 'fleet/f',
+  'signed-cluster': 'cluster/a',
+  'signed-replica': 'replica/b/n2',
+};
+
+/** A fleet in two stages, and a migration that is refused a request and then fails its probes. */
+export async function recordSigned(fleet: FleetEnvironment): Promise<void> {
+  const files = await fleet.files({ shape: 'staged', finalize: 'per-wave' });
+  await signedCli(fleet, 'fleet', 'start', 'f', '--clusters', 'a', ...files);
+  const replica = { cluster: 'b', member: 'n2' };
+  const sides = ['--source', fleet.sources('b')[1] ?? '', '--target', fleet.target('b', 'n2')];
+  const probes = ['--probe-every', '2s', '--probe-failures', '1'];
+  await signedCli(fleet, 'start', 'b/n2', '--host', 'm1', ...sides, ...probes);
+  await fleet.untilReplica(replica, 'it soaks', ({ phase }) => phase === 'soak');
+  await fleet.migrations.finalize(replica);
+  await fleet.untilReplica(replica, 'it is refused', ({ waiting }) => waiting?.kind === 'failed');
+  await fleet.breakProbe('b');
+  await fleet.migrations.resume(replica);
+  await fleet.untilReplica(replica, 'it rolls back', ({ view }) => view?.rollingBack === true);
+  await fleet.mend('b');
+  expect(await fleet.migrations.result(replica)).toMatchObject({ outcome: 'rolled-back' });
+  expect(await fleet.outcome('f')).toBe('finalized');
+}

@@ -83,14 +83,14 @@ const transferSchema = z.object({
 export function guardedHostActivities(context: AgentContext): HostActivities {
   const plain = createHostActivities(context);
   if (context.config.signing?.enforce !== true) return plain;
-  const { preflight, own, checkSoak, ...steps } = plain;
-  const guardedSteps = Object.entries<Activity>(steps).map(([name, run]) => [
+  // An activity that is added later is guarded as a step until it gets a rule of its own.
+  const guardedSteps = Object.entries<Activity>({ ...plain }).map(([name, run]) => [
     name,
     guarded(context, (request: StepRequest) => allowStep(context, name, request), run),
   ]);
   return {
-    ...(Object.fromEntries(guardedSteps) as typeof steps),
-    preflight,
+    ...(Object.fromEntries(guardedSteps) as HostActivities),
+    preflight: (request) => plain.preflight(request),
     own: guarded(
       context,
       async (request: OwnActivityRequest) => {
@@ -99,10 +99,10 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
         await allowOwn(context, allowed);
         return allowed;
       },
-      own,
+      (request) => plain.own(request),
     ),
     checkSoak: asActivity(async (request: SoakRequest) => {
-      const answer = await checkSoak(parsed(stepSchema, request));
+      const answer = await plain.checkSoak(parsed(stepSchema, request));
       const hasFailedProbe = answer.failure !== null;
       await changeAccepted(recordStore(context, request), request.migrationId, (kept) =>
         kept === null || kept.hasFailedProbe === hasFailedProbe
