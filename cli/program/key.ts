@@ -5,6 +5,8 @@ import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { keyDirOption } from './shared-options.ts';
 
+const defaultKeyDir = '/etc/quorumshift/keys';
+
 const run = onDemand(() => import('../commands/key.ts'));
 
 export function addCommands(program: Command): void {
@@ -15,13 +17,13 @@ export function addCommands(program: Command): void {
     .addHelpText('after', example('enroll m1 --out m1-keys'));
   const keyed = (command: Command) =>
     command
-      .addOption(keyDirOption("the control plane's key directory").makeOptionMandatory())
+      .addOption(keyDirOption("the control plane's key directory").default(defaultKeyDir))
       .addOption(outputOption());
   keyed(key.command('create'))
     .description('create a key that signs orders, and trust it')
     .argument('<name>', 'name of its user, such as api')
     .option('--out <dir>', 'write the private key to this directory instead of the key directory')
-    .addHelpText('after', example('create api --key-dir /etc/quorumshift/keys'))
+    .addHelpText('after', example('create api'))
     .action(run(({ create }) => create));
   keyed(key.command('enroll'))
     .description("create a machine's key directory, and trust its key")
