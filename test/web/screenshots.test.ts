@@ -63,7 +63,7 @@ test.runIf(isWanted)(
     const go = (path: string) => page.goto(`${demo.url}/#${path}`);
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
 
-    // The server measures the canary's members once its page has been open.
+    // The server measures the member that migrates while its fleet's page is open.
     await page.getByRole('link', { name: /^prod/ }).click();
     await page.getByRole('link', { name: 'n2', exact: true }).waitFor();
     await go('/inventory');
@@ -92,7 +92,7 @@ test.runIf(isWanted)(
     await demo.said(/Next wave needs approval/);
     await go('/');
     await camera.shoot('overview', 'What to do: approve');
-    await go('/replicas/sessions/n1');
+    await go('/replicas/sessions/n2');
     await camera.shoot('replica', 'Append latency');
     await page.emulateMedia({ colorScheme: 'dark' });
     const charts = page.locator('.panel', { hasText: 'Append latency' });

@@ -76,7 +76,8 @@ function Status({ cluster, status }: Answered) {
   const next = members.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
   const progress = clusterProgress(summary);
   const isMoving = isRunning && status.stage === 'moving';
-  useMeasured(isMoving ? members.map(({ member }) => ({ cluster: cluster.cluster, member })) : []);
+  const begun = members.filter(({ phase }) => isMoving && phase !== null);
+  useMeasured(begun.map(({ member }) => ({ cluster: cluster.cluster, member })));
   return (
     <>
       <Waiting waiting={waiting} />

@@ -98,10 +98,9 @@ function Status({
   const progress = fleetProgress(summary);
   const moving = waves
     .flatMap((wave) => wave.clusters)
-    .filter(({ headline }) => headline.tone === 'moving' && outcome === null);
-  useMeasured(
-    moving.flatMap(({ cluster, members }) => members.map(({ member }) => ({ cluster, member }))),
-  );
+    .flatMap(({ cluster, members }) => members.map((member) => ({ cluster, ...member })))
+    .filter(({ headline }) => headline?.tone === 'moving' && outcome === null);
+  useMeasured(moving);
   return (
     <>
       <Waiting waiting={waiting} />
