@@ -1,7 +1,7 @@
 /**
- * Adds each run's progress to the overview. Only the workflows know it, and they do not answer while
- * the control worker is down. The overview therefore never waits for them, and shows their last
- * answers.
+ * Adds each run's progress to the overview. Only the workflows know it, and they do not answer
+ * while the control worker is down. The overview therefore never waits for them, and shows their
+ * last answers.
  */
 import { inParallel } from '../../client/in-parallel.ts';
 import type { Overview, OverviewRun, RunKind } from '../../client/temporal/overview.ts';

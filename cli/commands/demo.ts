@@ -66,12 +66,19 @@ async function start(system: DemoSystem, apiPort: number): Promise<ApiPlace> {
 }
 
 function welcomeText({ url, token }: ApiPlace, { root }: DemoLayout): string {
+  const running = [
+    `${clusters.length} clusters of ${machines.length} members are writing through storage hosts.`,
+    `The rollout "${fleet}" migrates ${clusters.length - 1} of them to SQLite.`,
+    'Its canary has started, and each later wave waits for your approval.',
+    'You can plan and start the last cluster yourself.',
+  ];
   return `
-${clusters.length} clusters of ${machines.length} members are writing through storage hosts. The rollout "${fleet}" migrates ${clusters.length - 1} of them to SQLite. Its canary has started, and each later wave waits for your approval. You can plan and start the last cluster yourself.
+${running.join(' ')}
 
   ${pc.bold(`Open ${url}/#token=${token}`)}
 
-The nodes are small writer processes, not a Raft implementation. Everything else is real. This tutorial does the same with hashicorp/raft: ${tutorial}
+The nodes are small writer processes, not a Raft implementation. Everything else is real.
+This tutorial does the same with hashicorp/raft: ${tutorial}
 
 Configurations and logs are in ${root}. To use the command line in another shell:
 

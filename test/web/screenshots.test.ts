@@ -96,6 +96,7 @@ test.runIf(isWanted)(
     await camera.shoot('replica', 'Append latency');
     await page.emulateMedia({ colorScheme: 'dark' });
     const charts = page.locator('.panel', { hasText: 'Append latency' });
+    await charts.scrollIntoViewIfNeeded();
     await charts.locator('.u-over').first().hover();
     await charts.screenshot({ path: join(directory, 'charts-dark.png') });
     await go('/fleets/prod');
