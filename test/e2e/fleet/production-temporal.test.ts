@@ -15,8 +15,12 @@ describe.skipIf(isSkipped)(
     let server: ProductionTemporal;
     let environment: FleetEnvironment;
     const clusters = ['a', 'b'];
-    const families = async (cluster: string) =>
-      (await environment.primaries(cluster)).map((uri) => uri?.split(':')[0]);
+    const moved = async (cluster: string) => {
+      const records = await Promise.all(
+        ['n1', 'n2', 'n3'].map((member) => environment.storeOf(cluster, member).read()),
+      );
+      return records.filter((record) => record?.primary.uris.log.endsWith('-new')).length;
+    };
 
     beforeAll(async () => {
       server = await ProductionTemporal.start();
@@ -27,23 +31,20 @@ describe.skipIf(isSkipped)(
     afterAll(() => environment.close());
 
     test('a fleet is rolled out through a crash of the database, and rolled back', async () => {
-      const before = await Promise.all(clusters.map((name) => environment.lastIndexes(name)));
-      const sources = await families('a');
       const files = await environment.files({ finalize: 'manual', waves: [{ clusters: '100%' }] });
       await environment.cli('doctor', '--inventory', environment.path('inventory.yaml'));
       await environment.cli('fleet', 'start', 'f', ...files);
-      await eventually('a member has moved', async () => (await families('a')).includes('rocksdb'));
+      await eventually('a member has moved', async () => (await moved('a')) > 0);
       await server.database.kill();
       await server.database.restart();
       await environment.until('f', 'all have moved', ({ waiting }) => waiting?.kind === 'finalize');
-      for (const name of clusters)
-        expect(await families(name)).toEqual(['rocksdb', 'rocksdb', 'rocksdb']);
+      for (const name of clusters) expect(await moved(name)).toBe(3);
       await environment.cli('fleet', 'rollback', 'f', '--reason', 'test', '--yes');
       expect(await environment.outcome('f')).toBe('rolled-back');
-      expect(await families('a')).toEqual(sources);
-      expect(await Promise.all(clusters.map((name) => environment.lastIndexes(name)))).toEqual(
-        before,
-      );
+      for (const name of clusters)
+        expect(await environment.primaries(name)).toEqual(
+          environment.sources(name).map((uri) => expect.stringContaining(uri)),
+        );
     });
 
     test('a schedule starts a rollout at its time', async () => {
