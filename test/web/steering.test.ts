@@ -83,6 +83,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       for (const text of ['n3 on ', '{cluster}-{member}-new', 'per-cluster'])
         await asked.getByText(text).waitFor();
       await asked.getByRole('button', { name: 'Approve cutovers' }).click();
+      await fleet.untilCluster('kv', 'it soaks', ({ waiting }) => waiting?.kind === 'finalize');
       const finalize = page.getByRole('button', { name: 'Finalize', exact: true });
       await page.getByText('Finalize or roll back').waitFor();
 
