@@ -245,6 +245,8 @@ export interface ListReplicasRequest {
    */
   readonly after: string | null;
   readonly limit: number;
+  /** Adds the input of each open migration. Older agents ignore it. */
+  readonly withInputs?: boolean;
 }
 
 /** A replica that the machine's state directory knows. */
@@ -256,6 +258,8 @@ export interface HostedReplica {
   readonly uris?: InstanceUris;
   readonly phase: Phase | null;
   readonly migrationId: string | null;
+  /** Of the open migration, if it was requested. */
+  readonly input?: MigrationInput;
   /** Why its record cannot be read. */
   readonly problem: string | null;
 }

@@ -44,6 +44,7 @@ export type Fleets = Pick<
   | 'rollback'
   | 'finalize'
   | 'complete'
+  | 'abandon'
 >;
 
 /** The methods are documented in {@link ScheduleClient}. */

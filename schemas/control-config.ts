@@ -91,12 +91,54 @@ const apiConfigSchema = z.strictObject({
     .describe('An authenticating proxy that signs people in, instead of tokens. null: no proxy.'),
 });
 
+function isPostgresUrl(text: string): boolean {
+  return /^postgres(ql)?:\/\//.test(text) && URL.canParse(text);
+}
+
+/** Also a password with "/" or "#", which makes the rest of it look like a path or a fragment. */
+function hasPassword(text: string): boolean {
+  if (/^[^:]*:\/\/[^@]*:[^@]*@/.test(text)) return true;
+  if (!URL.canParse(text)) return false;
+  const { password, searchParams } = new URL(text);
+  return password !== '' || [...searchParams.keys()].some((name) => /password/i.test(name));
+}
+
+export const postgresSchema = z.strictObject({
+  url: z
+    .string()
+    .refine((text) => !hasPassword(text), {
+      error: 'must not contain a password: use passwordFile or PGPASSWORD',
+      abort: true,
+    })
+    .refine(isPostgresUrl, 'must be like postgres://user@host:5432/database')
+    .describe(
+      'postgres://user@host:5432/database, without a password. TLS: sslmode, sslrootcert, sslcert, sslkey.',
+    ),
+  passwordFile: z
+    .string()
+    .startsWith('/')
+    .optional()
+    .describe('A file with the password. Without it, PGPASSWORD is used.'),
+});
+
+/** The URL without its parameters, for messages. */
+export function postgresPlace({ url }: PostgresConfig): string {
+  return url.replace(/[?#].*/s, '');
+}
+
 export const controlConfigSchema = z.strictObject({
   controlDir: z
     .string()
     .startsWith('/')
     .default('/var/lib/quorumshift/control')
-    .describe("The control plane's store: a directory on one machine's own disk."),
+    .describe(
+      "The control plane's store: a directory on one machine's own disk. With postgres, it holds only audit.head.",
+    ),
+  postgres: postgresSchema
+    .optional()
+    .describe(
+      'Keeps the store in PostgreSQL instead of SQLite, so that several machines share it.',
+    ),
   notify: notifySchema
     .nullable()
     .default(null)
@@ -110,6 +152,7 @@ export const controlConfigSchema = z.strictObject({
 });
 
 export type ControlConfig = z.infer<typeof controlConfigSchema>;
+export type PostgresConfig = z.infer<typeof postgresSchema>;
 export type ProxyConfig = z.infer<typeof proxySchema>;
 export type ApiConfig = z.infer<typeof apiConfigSchema>;
 export type NotifyConfig = z.infer<typeof notifySchema>;

@@ -244,7 +244,9 @@ export type ClusterOrder = OfFleet &
     /** It has a slot for its second step. */
     | { readonly order: 'next-step' }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
-    | { readonly order: 'rollback' | 'abandon'; readonly reason: string }
+    | { readonly order: 'rollback'; readonly reason: string }
+    /** With `ifUnread`, only a rollout that has not read its pinned configuration obeys. */
+    | { readonly order: 'abandon'; readonly reason: string; readonly ifUnread?: true }
   );
 
 export const clusterOrderSignal = defineSignal<[ClusterOrder]>('clusterOrder');

@@ -54,13 +54,16 @@ export async function listReplicas(
   const last = page.at(-1);
   const more = from + page.length < known.length && last !== undefined;
   return {
-    replicas: await Promise.all(page.map(hostedReplica)),
+    replicas: await Promise.all(page.map((store) => hostedReplica(store, request))),
     next: more ? replicaText(last.replica) : null,
     total: known.length,
   };
 }
 
-async function hostedReplica(store: RecordStore): Promise<HostedReplica> {
+async function hostedReplica(
+  store: RecordStore,
+  { withInputs }: ListReplicasRequest,
+): Promise<HostedReplica> {
   const { replica } = store;
   const nothing = { replica, primary: null, phase: null, migrationId: null, problem: null };
   try {
@@ -73,6 +76,7 @@ async function hostedReplica(store: RecordStore): Promise<HostedReplica> {
       uris: record.primary.uris,
       phase,
       migrationId,
+      ...(withInputs === true && record.migration !== null && { input: record.migration.input }),
       problem: null,
     };
   } catch (error) {

@@ -12,8 +12,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { FastifyBaseLogger, FastifyReply, FastifyRequest } from 'fastify';
 
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { leaseMs } from '../../control/store/operation-table.ts';
 import type { Role } from '../../control/store/token-table.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';
@@ -23,6 +24,9 @@ import { sendProblem } from '../problems.ts';
 
 /** A change that takes longer is reported as running. */
 const answerWithinMs = 2_000;
+
+/** How long the outcome of a change waits for a store that is down. */
+const outageMs = 60 * 60 * 1000;
 
 const keyPattern = /^[\x21-\x7e]{1,200}$/;
 
@@ -77,6 +81,7 @@ export class Changes {
   readonly #store: ControlStore;
   readonly #problemOf: (error: unknown, instance: string) => Problem;
   readonly #underWay = new Map<string, Promise<OperationAnswer>>();
+  #renewal: NodeJS.Timeout | null = null;
 
   constructor(options: {
     readonly store: ControlStore;
@@ -109,12 +114,13 @@ export class Changes {
     const stored = { principal: storedAs, key: id, payload: canonicalJson(payload) };
     const begun = await this.#store.operations.begin(stored);
     if (begun.kind === 'other-payload') throw fail('idempotency.key-reused', { operation: id });
-    // The store treats old operations as dead, but the plan of a large log may take hours.
+    // The lease of an operation of this process may have run out while the store was down.
     if (begun.kind === 'in-progress' || this.#underWay.has(id)) throw inProgress(id);
     if (begun.kind === 'recorded') return send(reply, parseOperation(begun.body));
     const createdAt = new Date().toISOString();
     const running = this.#run({ id, principal, change, createdAt, log: request.log });
     this.#underWay.set(id, running);
+    this.#renewLater();
     void running.finally(() => this.#underWay.delete(id)).catch(() => {});
     const answered = new AbortController();
     try {
@@ -128,10 +134,24 @@ export class Changes {
     }
   }
 
-  /** @throws `operation.not-found` */
+  /** Shows other servers that this one is still running its operations. */
+  #renewLater(): void {
+    const renew = async (): Promise<void> => {
+      const names = [...this.#underWay.keys()].map((key) => ({ principal: storedAs, key }));
+      // The operations themselves report a store that is down.
+      if (names.length > 0) await this.#store.operations.renew(names).catch(() => {});
+      this.#renewal = null;
+      if (this.#underWay.size > 0) this.#renewLater();
+    };
+    this.#renewal ??= setTimeout(() => void renew(), leaseMs / 4).unref();
+  }
+
+  /** @throws `operation.not-found`, also for one whose server has died */
   async operation(id: string): Promise<OperationAnswer> {
     const found = await this.#store.operations.find({ principal: storedAs, key: id });
-    if (found === null) throw fail('operation.not-found', { operation: id });
+    if (found === null || (found.isInterrupted && !this.#underWay.has(id))) {
+      throw fail('operation.not-found', { operation: id });
+    }
     if (found.body !== null) return parseOperation(found.body);
     const { action, subject, by } = JSON.parse(found.payload) as OperationPayload;
     const createdAt = new Date(found.begunAt).toISOString();
@@ -173,15 +193,26 @@ export class Changes {
     if (digests !== null) {
       const outcome = problem === null ? 'done' : `failed: ${problem.code}`;
       // Each attempt writes its own line. The change is valid even if this line is missing.
-      await this.#store.audit
-        .append({ id: `${id}/${randomUUID()}`, ...line, digests, outcome })
-        .catch((error: unknown) => log.error({ err: error, operation: id }, 'no outcome audited'));
+      const fact = { id: `${id}/${randomUUID()}`, ...line, digests, outcome };
+      await throughOutage(() => this.#store.audit.append(fact)).catch((error: unknown) =>
+        log.error({ err: error, operation: id }, 'no outcome audited'),
+      );
     }
-    await this.#store.operations.finish(
-      { principal: storedAs, key: id },
-      { status: problem?.status ?? 202, body: JSON.stringify(operation) },
-    );
+    const response = { status: problem?.status ?? 202, body: JSON.stringify(operation) };
+    const name = { principal: storedAs, key: id };
+    await throughOutage(() => this.#store.operations.finish(name, response));
     return operation;
+  }
+}
+
+async function throughOutage<Result>(write: () => Promise<Result>): Promise<Result> {
+  for (const until = Date.now() + outageMs; ;) {
+    try {
+      return await write();
+    } catch (error) {
+      if (!hasCode(error, 'store.unavailable') || Date.now() > until) throw error;
+      await delay(1_000, null, { ref: false });
+    }
   }
 }
 

@@ -56,8 +56,8 @@ export function addAudit(app: ApiApp, { store }: ApiContext): void {
       },
     },
     async () => {
-      const { ok, lines, head, problem, explained } = await verifyStore(store);
-      return answer({ whole: ok, lines, hash: head.hash, problem, explained });
+      const { ok, lines, head, problem, explained, restores } = await verifyStore(store);
+      return answer({ whole: ok, lines, hash: head.hash, problem, explained, restores });
     },
   );
   app.get(

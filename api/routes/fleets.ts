@@ -217,4 +217,10 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     body: mayReasonSchema,
     run: ({ fleets }, { fleet }, { options }) => fleets.finalize(fleet, options),
   });
+  steer('abandon', {
+    role: 'approve',
+    summary: 'End the rollout; clusters that have started continue independently',
+    body: mustReasonSchema,
+    run: ({ fleets }, { fleet }, { options, body }) => fleets.abandon(fleet, body.reason, options),
+  });
 }

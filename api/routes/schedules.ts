@@ -13,6 +13,7 @@ import {
   scheduleSchema,
   type CreateSchedule,
 } from '../../schemas/http/schedule.ts';
+import { copySchedule } from '../../worker/control/keep-schedules.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
@@ -88,14 +89,19 @@ function addCreation(app: ApiApp, context: ApiContext): void {
         const rollouts = await rolloutsOf(context, { policy: given.policy, selection }, as);
         const [first] = rollouts;
         assert(first !== undefined, 'a selection that is not refused has a cluster');
-        const { policy, requestedBy } = first;
+        const { policy, requestedBy, rolloutId: pinnedId } = first;
         const snapshot = await store.snapshots.put(rollouts);
         return {
           digests: [snapshot],
           run: async () => {
             const { schedules, fleets } = clients(as.by);
             const signed = await fleets.signSchedule(given.fleet, rollouts);
-            await createOnce(schedules, { ...rest, policy, snapshot, requestedBy, ...signed });
+            await createOnce(
+              schedules,
+              { ...rest, policy, snapshot, requestedBy, ...signed },
+              pinnedId,
+            );
+            await keep(context, schedule);
             return { schedule };
           },
         };
@@ -105,9 +111,13 @@ function addCreation(app: ApiApp, context: ApiContext): void {
 }
 
 /** A repeated call recognises the schedule that it created by its unique pinned configuration. */
-async function createOnce(schedules: ScheduleClient, given: FleetSchedule): Promise<void> {
+async function createOnce(
+  schedules: ScheduleClient,
+  given: FleetSchedule,
+  pinnedId: string,
+): Promise<void> {
   try {
-    await schedules.create(given);
+    await schedules.create(given, { pinnedId });
   } catch (error) {
     if (!hasCode(error, 'schedule.exists')) throw error;
     const { snapshot } = await schedules.describe(given.schedule);
@@ -115,7 +125,13 @@ async function createOnce(schedules: ScheduleClient, given: FleetSchedule): Prom
   }
 }
 
-function addSteering(app: ApiApp, { changes, clients }: ApiContext): void {
+/** The change has been made in any case, and the store worker copies it a little later. */
+async function keep({ temporal: client, store }: ApiContext, schedule: string): Promise<void> {
+  await copySchedule({ client, store }, schedule).catch(() => {});
+}
+
+function addSteering(app: ApiApp, context: ApiContext): void {
+  const { changes, clients } = context;
   act('POST', 'pause', {
     summary: 'Start no further run; a run in progress continues',
     body: mayReasonSchema,
@@ -168,6 +184,7 @@ function addSteering(app: ApiApp, { changes, clients }: ApiContext): void {
             digests: [],
             run: async () => {
               await does.run(clients(by).schedules, schedule, reason ?? by);
+              await keep(context, schedule);
               return { schedule };
             },
           },

@@ -52,9 +52,14 @@ interface ServedApi extends RunningApi {
 /** Opens its own store, which is closed with the API. */
 export async function serveApi(
   target: TemporalTarget,
-  { controlDir, api: config, keyDir }: Pick<ControlConfig, 'controlDir' | 'api' | 'keyDir'>,
+  {
+    controlDir,
+    postgres,
+    api: config,
+    keyDir,
+  }: Pick<ControlConfig, 'controlDir' | 'postgres' | 'api' | 'keyDir'>,
 ): Promise<ServedApi> {
-  const store = await openControlStore({ controlDir });
+  const store = await openControlStore({ controlDir, postgres });
   try {
     const running = await startApi({ target, store, config, keyDir });
     return {

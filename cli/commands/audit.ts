@@ -13,11 +13,7 @@ import {
 } from '../../control/audit/audit-verification.ts';
 import { fail } from '../../core/errors.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
-import {
-  controlDirOf,
-  withControlStore,
-  type ControlStoreOptions,
-} from '../options/control-store-options.ts';
+import { withControlStore, type ControlStoreOptions } from '../options/control-store-options.ts';
 import { oneLine, print, toJson, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 
@@ -47,19 +43,25 @@ function filterOf({ subject, by, action, since, until }: FilterOptions): AuditFi
 export async function verify(options: VerifyOptions): Promise<void> {
   const { file } = options;
   const expect = options.expect === undefined ? null : expectedHead(options.expect);
-  const verdict =
+  const { verdict, place, isEndChecked } =
     file === undefined
-      ? await withControlStore(options, { create: false }, (store) => verifyStore(store, expect))
-      : await verifyExport(file, expect);
-  const { ok, lines, head, problem, explained } = verdict;
-  if (problem !== null) {
-    throw fail('audit.broken', { place: file ?? (await controlDirOf(options)), reason: problem });
-  }
+      ? await withControlStore(options, { create: false }, async (store) => ({
+          isEndChecked: !store.isShared || (await store.audit.ends()).kept.seq > 0,
+          verdict: await verifyStore(store, expect),
+          place: store.place,
+        }))
+      : { verdict: await verifyExport(file, expect), place: file, isEndChecked: true };
+  const { ok, lines, head, problem, explained, restores } = verdict;
+  if (problem !== null) throw fail('audit.broken', { place, reason: problem });
   const shown = `${head.seq}:${head.hash}`;
-  print(options.output, { t: 'audit', ok, lines, head: shown, explained }, () =>
+  print(options.output, { t: 'audit', ok, lines, head: shown, explained, restores }, () =>
     [
       ...explained.map(({ line, reason }) => `line ${line} is intact: ${reason}`),
-      `${pc.green('ok')}  the chain of ${lines} lines is intact`,
+      ...restores.map(({ line, reason }) => `line ${line}: ${oneLine(reason)}`),
+      restores.length === 0
+        ? `${pc.green('ok')}  the chain of ${lines} lines is intact`
+        : `${pc.yellow('restored')}  the chain of ${lines} lines is intact, but may be incomplete`,
+      ...(isEndChecked ? [] : ['its end was not checked, because this machine has no audit.head']),
       `head: ${shown}`,
       'store this head elsewhere, and pass it to "--expect" in later checks',
     ].join('\n'),

@@ -155,6 +155,7 @@ export const rollback = steer(
   (client, name, { reason }) => client.rollback(name, reason),
   goals.rollback,
 );
+export const abandon = steer((client, name, { reason }) => client.abandon(name, reason));
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {
   return steer((client, of) => client.throttle(of, bytes))(name, options);
 }

@@ -71,6 +71,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
       host: config.host,
       stateDir: config.stateDir,
       controlDir: controlConfig.controlDir,
+      postgres: controlConfig.postgres,
     });
     const stopped = new Promise<void>((resolve) => (stop = resolve));
     await Promise.race([stopped, environment.ended]).finally(forget);

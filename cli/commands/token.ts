@@ -1,4 +1,4 @@
-/** `quorumshift token create|list|revoke`: who may use the API, and as what. */
+/** `quorumshift token create|list|revoke|confirm`: who may use the API, and as what. */
 import { randomUUID } from 'node:crypto';
 
 import pc from 'picocolors';
@@ -86,6 +86,21 @@ export async function revoke(
   );
 }
 
+export async function confirm(
+  names: readonly string[],
+  options: TokenOptions & { readonly reason?: string },
+): Promise<void> {
+  const { reason = '' } = options;
+  await withControlStore(options, { create: false }, async (store) => {
+    for (const name of names) {
+      const change = { action: 'token.confirm', name, reason };
+      const token = await audited(store, change, () => store.tokens.confirm(name));
+      const text = `token ${token.name} (${token.role}) is ${stateOf(token)}`;
+      print(options.output, { t: 'token', ...shown(token) }, () => text);
+    }
+  });
+}
+
 /**
  * Creates a token for a process that this user runs. It invalidates any token of the same name that
  * a killed process left.
@@ -126,13 +141,14 @@ async function audited<T>(
   }
 }
 
-function stateOf({ revokedAt, expiresAt }: TokenInfo): string {
+function stateOf({ revokedAt, expiresAt, suspendedAt }: TokenInfo): string {
   if (revokedAt !== null) return 'revoked';
-  return expiresAt !== null && expiresAt <= Date.now() ? 'expired' : 'valid';
+  if (expiresAt !== null && expiresAt <= Date.now()) return 'expired';
+  return suspendedAt === null ? 'valid' : 'suspended';
 }
 
 function shown(token: TokenInfo) {
-  const { createdAt, expiresAt, lastUsedAt, revokedAt, ...rest } = token;
+  const { createdAt, expiresAt, lastUsedAt, revokedAt, suspendedAt, ...rest } = token;
   const time = (ms: number | null) => (ms === null ? null : new Date(ms).toISOString());
   return {
     ...rest,
@@ -141,6 +157,7 @@ function shown(token: TokenInfo) {
     expiresAt: time(expiresAt),
     lastUsedAt: time(lastUsedAt),
     revokedAt: time(revokedAt),
+    suspendedAt: time(suspendedAt),
   };
 }
 

@@ -52,9 +52,9 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
         `plan the rollout of fleet ${fleet}`,
       ),
     createSchedule: async (schedule, rollouts) => {
-      const { rolloutId: _each, ...rest } = await stored(rollouts);
+      const { rolloutId: pinnedId, ...rest } = await stored(rollouts);
       const signed = await fleets.signSchedule(schedule.fleet, rollouts);
-      await schedules.create({ ...schedule, ...rest, ...signed });
+      await schedules.create({ ...schedule, ...rest, ...signed }, { pinnedId });
     },
   };
 }

@@ -1,6 +1,7 @@
-/** How commands find the control plane's own store, on this machine. */
+/** How commands find the control plane's own store. */
 import { readControlConfig } from '../../control/control-config-file.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
+import type { StoreLocation, StoreOptions } from '../../control/store/store-messages.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
 
@@ -14,21 +15,27 @@ export interface ControlStoreOptions {
  * `dev` process, or the default.
  * @throws `config.invalid`
  */
+export async function storeLocationOf(options: ControlStoreOptions): Promise<StoreLocation> {
+  if (options.controlDir !== undefined) return { controlDir: options.controlDir };
+  const { controlDir, postgres } =
+    options.controlConfig === undefined
+      ? (devBeside() ?? controlConfigSchema.parse({}))
+      : await readControlConfig(options.controlConfig);
+  return { controlDir, postgres };
+}
+
+/** @public */
 export async function controlDirOf(options: ControlStoreOptions): Promise<string> {
-  if (options.controlDir !== undefined) return options.controlDir;
-  if (options.controlConfig === undefined) {
-    return devBeside()?.controlDir ?? controlConfigSchema.parse({}).controlDir;
-  }
-  return (await readControlConfig(options.controlConfig)).controlDir;
+  return (await storeLocationOf(options)).controlDir;
 }
 
 /** Creates a missing store only on request. @throws `store.unusable` */
 export async function withControlStore<T>(
   options: ControlStoreOptions,
-  { create }: { readonly create: boolean },
+  how: Omit<StoreOptions, 'controlDir'> & { readonly create: boolean },
   work: (store: ControlStore) => Promise<T>,
 ): Promise<T> {
-  const store = await openControlStore({ controlDir: await controlDirOf(options), create });
+  const store = await openControlStore({ ...(await storeLocationOf(options)), ...how });
   try {
     return await work(store);
   } finally {

@@ -18,8 +18,9 @@ export async function shareWithDev(
     import('./control-store-options.ts'),
     import('../../control/inventory/inventory-table.ts'),
   ]);
+  const { controlDir, postgres } = dev;
   const digest = inventoryDigest(canonicalJson(inventory));
-  await withControlStore({ controlDir: dev.controlDir }, { create: false }, async (store) => {
+  await withControlStore({ controlDir }, { create: false, postgres }, async (store) => {
     const [present] = await store.inventories.history({ limit: 1 });
     if (present?.digest === digest) return;
     const by = identity();

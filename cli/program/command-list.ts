@@ -12,6 +12,7 @@ type ListedCommand = readonly [
 
 const operations = () => import('./operate.ts');
 const transfers = () => import('./transfer.ts');
+const copies = () => import('./store-copies.ts');
 const processes = () => import('./processes.ts');
 
 /** Aliases of commands. Each command's own declaration repeats its alias. */
@@ -59,6 +60,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['doctor', 'check server, workers and agents', () => import('./doctor.ts')],
       ['journal', "show a replica's history from its machine", () => import('./journal.ts')],
       ['audit', 'show who did what through the control plane', () => import('./audit.ts')],
+      ['orphans', 'find and resume migrations without a workflow', () => import('./orphans.ts')],
       ['repair-record', 'restore a damaged binding record', operations],
       ['recover', 'finish an interrupted migration without Temporal', () => import('./recover.ts')],
     ],
@@ -84,6 +86,9 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['api', 'serve the HTTP API and the web page', () => import('./api.ts')],
       ['token', 'manage API tokens', () => import('./token.ts')],
       ['key', 'manage the keys that sign orders', () => import('./key.ts')],
+      ['backup', 'write the control store to a file', copies],
+      ['restore', 'fill an empty control store from a backup', copies],
+      ['move-store', 'move the control store from SQLite to PostgreSQL', copies],
       ['host', 'run the storage host, for live migrations', () => import('./host.ts')],
       ['replica', 'manage the replicas that the storage host serves', () => import('./replica.ts')],
       [

@@ -86,4 +86,15 @@ export function addCommands(program: Command): void {
     .alias('complete')
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));
+  onFleet('abandon', 'end the rollout; clusters that have started continue independently')
+    .option('--reason <text>', 'reason to record in the audit log', 'operator')
+    .action(run(({ abandon }) => abandon));
+  const pinning = onFleet(
+    'pin',
+    'store a pinned configuration again that the store has lost',
+    files,
+  );
+  addControlStoreOptions(addSelection(addRolloutInput(pinning))).action(
+    onDemand(() => import('../commands/fleet-pin.ts'))(({ pin }) => pin),
+  );
 }

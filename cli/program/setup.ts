@@ -27,6 +27,8 @@ export function addCommands(program: Command): void {
       'agent, host: the directories below which replicas are stored',
     )
     .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
+    .option('--postgres <url>', 'control, api: keep the store in this database; no password')
+    .option('--postgres-password-file <file>', 'control, api: the file with its password')
     .option('--root <directory>', 'write below this directory instead of /, as for an image', '/')
     .addOption(outputOption())
     .addHelpText(

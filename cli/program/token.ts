@@ -1,4 +1,4 @@
-/** `quorumshift token create|list|revoke`: who may use the API, and as what. */
+/** `quorumshift token create|list|revoke|confirm`: who may use the API, and as what. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { roles } from '../../core/roles.ts';
@@ -40,6 +40,12 @@ export function addCommands(program: Command): void {
     .option('--reason <text>', 'reason to record in the audit log')
     .addHelpText('after', '\nExample:\n  quorumshift token revoke ci --reason "it leaked"')
     .action(run(({ revoke }) => revoke));
+  stored(token.command('confirm'))
+    .description('make tokens valid again that a restore has suspended')
+    .argument('<names-or-ids...>')
+    .option('--reason <text>', 'reason to record in the audit log')
+    .addHelpText('after', '\nExample:\n  quorumshift token confirm ci prometheus')
+    .action(run(({ confirm }) => confirm));
 }
 
 const unitsMs = { m: 60_000, h: 3_600_000, d: 86_400_000 } as const;

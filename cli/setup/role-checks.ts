@@ -6,7 +6,9 @@ import { promisify } from 'node:util';
 
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
+import { PostgresConnection } from '../../control/postgres/postgres-connection.ts';
 import { messageOf } from '../../core/errors.ts';
+import type { PostgresConfig } from '../../schemas/control-config.ts';
 import { hostConfigSchema } from '../../schemas/host-config.ts';
 import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
@@ -33,10 +35,11 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
   };
   const config = join(root, configPath(role));
   let writes: readonly string[] = [];
+  const store: { postgres?: PostgresConfig | undefined } = {};
   await check('configuration', `Correct ${config}.`, async () => {
     if (role === 'agent') writes = (await readAgentConfig(config)).roots;
     else if (role === 'host') writes = (await readConfiguration(config, hostConfigSchema)).roots;
-    else await readControlConfig(config);
+    else store.postgres = (await readControlConfig(config)).postgres;
     return 'valid';
   });
   await check('unit', `Correct ${unitPath(role)}.`, () => verifyUnit(join(root, unitPath(role))));
@@ -58,6 +61,7 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
       process.execPath,
       process.argv[1] ?? '',
       config,
+      ...(store.postgres?.passwordFile === undefined ? [] : [store.postgres.passwordFile]),
       ...secrets.map(([, path]) => path),
     ];
     await check('access', `Create it, and let ${user} use it.`, () =>
@@ -65,6 +69,12 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
     );
   }
   if (role === 'host') return checks;
+  const { postgres } = store;
+  if (postgres !== undefined) {
+    await check('PostgreSQL', `Start PostgreSQL, or correct ${config}.`, async () =>
+      reachPostgres(postgres),
+    );
+  }
   await check('Temporal', `Start Temporal, or correct ${environmentPath}.`, () =>
     reachTemporal(variables),
   );
@@ -122,6 +132,16 @@ async function variablesOf(path: string): Promise<Record<string, string>> {
       quoted?.replaceAll(/\\(.)/g, '$1') ?? plain.trim(),
     ]),
   );
+}
+
+function reachPostgres(config: PostgresConfig): string {
+  const connection = new PostgresConnection(config);
+  try {
+    connection.withRetries(() => connection.query('SELECT 1'));
+    return `${connection.place} accepts the connection`;
+  } finally {
+    connection.close();
+  }
 }
 
 /** With the service's variables instead of this shell's. */

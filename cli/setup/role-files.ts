@@ -9,7 +9,7 @@ import { stringify } from 'yaml';
 
 import { fail } from '../../core/errors.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
-import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { controlConfigSchema, postgresSchema } from '../../schemas/control-config.ts';
 import type { TemporalOptions } from '../options/temporal-options.ts';
 
 export type Role = 'agent' | 'host' | 'control' | 'api';
@@ -19,6 +19,8 @@ export interface RoleOptions extends TemporalOptions {
   readonly host?: string;
   readonly storage?: readonly string[];
   readonly listen?: string;
+  readonly postgres?: string;
+  readonly postgresPasswordFile?: string;
 }
 
 export interface RoleFile {
@@ -54,7 +56,7 @@ export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
 function configuration(role: Role, options: RoleOptions): string {
   const json = (value: object) => `${JSON.stringify(value, null, 2)}\n`;
   if (role === 'control' || role === 'api') {
-    return stringify({ controlDir: controlConfigSchema.parse({}).controlDir });
+    return controlConfiguration(options);
   }
   if (options.storage === undefined) throw invalid(`the role ${role} needs --storage`);
   const roots = options.storage.map((path) => resolve(path));
@@ -67,6 +69,20 @@ function configuration(role: Role, options: RoleOptions): string {
   const config = { host: options.host ?? hostname(), roots };
   if (agentConfigSchema.safeParse(config).success) return json(config);
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
+}
+
+function controlConfiguration({ postgres: url, postgresPasswordFile }: RoleOptions): string {
+  const { controlDir } = controlConfigSchema.parse({});
+  if (url === undefined) {
+    if (postgresPasswordFile === undefined) return stringify({ controlDir });
+    throw invalid('--postgres-password-file needs --postgres');
+  }
+  const passwordFile = postgresPasswordFile && resolve(postgresPasswordFile);
+  const { data: postgres, error } = postgresSchema.safeParse({ url, passwordFile });
+  if (error === undefined) return stringify({ controlDir, postgres });
+  throw invalid(
+    '--postgres must be like postgres://user@host:5432/database, and the password belongs in --postgres-password-file',
+  );
 }
 
 function environment({ address, namespace }: RoleOptions): string {

@@ -67,6 +67,11 @@ export class HttpFleetClient implements Fleets {
     return this.#api.steer('/v1/fleets/{fleet}/rollback', { path: { fleet }, body, options });
   }
 
+  abandon(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+    const body = { reason };
+    return this.#api.steer('/v1/fleets/{fleet}/abandon', { path: { fleet }, body, options });
+  }
+
   finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
     // The API of every release has this route.
     return this.#api.steer('/v1/fleets/{fleet}/complete', { path: { fleet }, options });

@@ -1,6 +1,6 @@
 /**
  * Starts, watches and steers rollouts of fleets. A second start with the same rollout id finds the
- * first rollout. If its workflow was terminated, it continues.
+ * first rollout. If its workflow was terminated or abandoned, it continues.
  */
 import { type Client, type WorkflowHandle } from '@temporalio/client';
 
@@ -94,8 +94,10 @@ export class FleetClient {
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: async (run) => {
         const standing = rolloutStanding(run, { ...subjectOf(fleet), rolloutId, digest });
-        // A failed or terminated rollout continues in a new run, and keeps its clusters' progress.
-        return standing === 'open' || (standing === 'closed' && run.status.name === 'COMPLETED');
+        if (standing !== 'closed') return standing === 'open';
+        // One that failed, or was terminated or abandoned, continues with its clusters' progress.
+        if (run.status.name !== 'COMPLETED') return false;
+        return (await this.result(fleet)).outcome !== 'abandoned';
       },
       start: async () => {
         const action = `start the rollout of fleet ${fleet}`;
@@ -185,6 +187,11 @@ export class FleetClient {
   /** An alias of {@link finalize}. */
   complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.finalize(fleet, options);
+  }
+
+  /** Ends the rollout. Clusters that have begun continue, and are steered one by one. */
+  abandon(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+    return this.#update(fleet, 'abandon', options, { reason });
   }
 
   /** Rollouts of fleets that Temporal knows, running ones first; visibility lags by a moment. */

@@ -71,6 +71,9 @@ const busyMs = 30_000;
 /** Some 400 bytes each. */
 const pageReplicas = 40;
 
+/** A few kB each. */
+const pageInputs = 10;
+
 type PageRequest = Parameters<typeof listMachineReplicas>[0]['pages'][number];
 
 export interface DuplicateAgents {
@@ -156,8 +159,12 @@ export class MachineClient {
   }
 
   /** All replicas of each machine, in the order of `hosts`. @throws `control.no-worker` */
-  replicas(hosts: readonly string[]): Promise<Asked<readonly HostedReplica[]>[]> {
-    return this.#inGroups(hosts, (some) => this.#replicasOf(some));
+  replicas(
+    hosts: readonly string[],
+    { withInputs = false } = {},
+  ): Promise<Asked<readonly HostedReplica[]>[]> {
+    const page = { withInputs, limit: withInputs ? pageInputs : pageReplicas };
+    return this.#inGroups(hosts, (some) => this.#replicasOf(some, page));
   }
 
   /**
@@ -248,10 +255,13 @@ export class MachineClient {
     });
   }
 
-  async #replicasOf(hosts: readonly string[]): Promise<Asked<readonly HostedReplica[]>[]> {
+  async #replicasOf(
+    hosts: readonly string[],
+    page: Omit<PageRequest, 'host' | 'after'>,
+  ): Promise<Asked<readonly HostedReplica[]>[]> {
     const found = new Map<string, HostedReplica[]>(hosts.map((host) => [host, []]));
     const problems = new Map<string, string>();
-    let open: PageRequest[] = hosts.map((host) => ({ host, after: null, limit: pageReplicas }));
+    let open: PageRequest[] = hosts.map((host) => ({ host, after: null, ...page }));
     while (open.length > 0) {
       const asked: Asked<ReplicaPage>[] = await this.#run<typeof listMachineReplicas>(
         'listMachineReplicas',
@@ -262,7 +272,7 @@ export class MachineClient {
         if (answer === null) problems.set(host, problem);
         else found.get(host)?.push(...answer.replicas);
         const after = answer?.next ?? null;
-        if (after !== null) open.push({ host, after, limit: pageReplicas });
+        if (after !== null) open.push({ host, after, ...page });
       }
     }
     return hosts.map((host): Asked<readonly HostedReplica[]> => {

@@ -103,7 +103,11 @@ export class ScheduleClient {
   /**
    * @throws `schedule.exists`, `usage.invalid` for times that are not valid cron or are in the past
    */
-  async create(request: FleetScheduleRequest): Promise<void> {
+  async create(
+    request: FleetScheduleRequest,
+    /** The rollout id in the pinned configuration, without which that cannot be stored again. */
+    { pinnedId }: { readonly pinnedId?: string } = {},
+  ): Promise<void> {
     const given = this.#scheduleOf(request);
     const { schedule, fleet, snapshot, policy, overlap, when } = given;
     const spec = specOf(given);
@@ -132,7 +136,7 @@ export class ScheduleClient {
           overlap === 'skip'
             ? { catchupWindow, overlap: 'SKIP' }
             : { catchupWindow: bufferedWindow, overlap: 'BUFFER_ONE' },
-        memo: memoOf(given),
+        memo: { ...memoOf(given), ...(pinnedId !== undefined && { pinnedId }) },
         state: {
           paused: given.paused,
           ...(given.note !== '' && { note: given.note }),

@@ -39,6 +39,12 @@ export interface AuditHead {
   readonly hash: string;
 }
 
+/** The action of the line that a restore writes. The lines between backup and restore are lost. */
+export const restoreAction = 'store.restore';
+
+/** The action of a line that says how far the log had reached before a restore. */
+export const lossAction = 'store.loss';
+
 /** The head of an empty chain. */
 export const emptyHead: AuditHead = { seq: 0, hash: '0'.repeat(64) };
 
@@ -85,6 +91,7 @@ export class AuditChain {
   #head = emptyHead;
   readonly #faults: AuditFault[] = [];
   readonly #explained: AuditFault[] = [];
+  readonly #restores: AuditFault[] = [];
 
   /** The last line of the unbroken chain from the first line. */
   get head(): AuditHead {
@@ -100,11 +107,19 @@ export class AuditChain {
     return this.#explained;
   }
 
+  /** Lines that record a restore, or what it lost. */
+  get restores(): readonly AuditFault[] {
+    return this.#restores;
+  }
+
   add(given: unknown): void {
     const line = this.#line + 1;
     const parsed = auditLineSchema.safeParse(given);
     const reason = parsed.success ? this.#faultOf(parsed.data) : 'it is not an audit line';
     if (reason !== null) this.#faults.push({ line, reason });
+    if (parsed.success && [restoreAction, lossAction].includes(parsed.data.action)) {
+      this.#restores.push({ line, reason: parsed.data.reason });
+    }
     this.#before = parsed.success ? parsed.data : null;
     // After missing lines, the following lines keep their numbers.
     this.#line = parsed.success ? parsed.data.seq : line;

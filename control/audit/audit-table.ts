@@ -1,11 +1,16 @@
 /** The audit log. Lines are only added, and each is durable before the change it describes. */
+import { rmSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 
 import { assert, fail } from '../../core/errors.ts';
-import { count, text, type ControlTables, type Row, type Value } from '../store/control-tables.ts';
+import { count, text, textOrNull } from '../store/control-tables.ts';
+import type { Row, StoreDatabase, Value } from '../store/store-database.ts';
 import {
   emptyHead,
   lineAfter,
+  lossAction,
+  restoreAction,
   storable,
   type AuditFact,
   type AuditHead,
@@ -37,21 +42,19 @@ export interface AuditPageRequest extends AuditFilter {
 
 const mostLines = 1000;
 
-/**
- * Read as bytes, because libsql ends a string at a NUL, which lines of earlier releases may hold.
- */
-const columns = ['id', 'at', 'by', 'role', 'action', 'subject', 'reason', 'digests', 'outcome']
-  .map((name) => `CAST(${name} AS BLOB) AS ${name}`)
-  .join(', ');
-const selectLines = `SELECT seq, previous, hash, ${columns} FROM audit`;
-
 export class AuditTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
   readonly #headFile: string;
+  /** The last restore that this machine has seen, in the format of a head: its time and hash. */
+  readonly #restoreFile: string;
+  /** Lines of earlier releases may hold a NUL. */
+  readonly #selectLines: string;
 
-  constructor(tables: ControlTables, controlDir: string) {
+  constructor(tables: StoreDatabase, controlDir: string) {
     this.#tables = tables;
     this.#headFile = join(controlDir, 'audit.head');
+    this.#restoreFile = join(controlDir, 'audit.restore');
+    this.#selectLines = `SELECT ${tables.wholeRow('audit')} FROM audit`;
   }
 
   /**
@@ -60,10 +63,11 @@ export class AuditTable {
    * @throws `audit.conflict`, `audit.broken`
    */
   append(given: AuditAppend): AuditLine {
-    const digests = [...given.digests];
-    const fact = storable({ role: null, outcome: null, ...given, digests });
+    const fact = factOf(given);
+    this.acceptRestore();
     const { line, found } = this.#tables.change(() => {
       const written = this.#written(fact);
+      if (written === null) this.#requireWhole();
       return { line: written ?? this.#write(fact), found: written !== null };
     });
     // If another process wrote the line, it may have died before the line or the head was durable.
@@ -72,8 +76,48 @@ export class AuditTable {
     return line;
   }
 
+  /** Within the change that restores the store. The log may have lost its end. */
+  writeRestore(given: Omit<AuditAppend, 'action' | 'subject'>): AuditLine {
+    const fact = factOf({ ...given, action: restoreAction, subject: 'store' });
+    return this.#write(fact, new Date(this.#tables.now()));
+  }
+
+  /**
+   * After a restore, this machine's `audit.head` may name a line that is gone. This writes that to
+   * the log, and only then replaces the file. Each machine does so once for each restore.
+   */
+  acceptRestore(): void {
+    if (this.#unseenRestore() === null) return;
+    this.#tables.change(() => {
+      const restore = this.#unseenRestore();
+      const kept = readAuditHead(this.#headFile);
+      if (restore === null || this.#lossOf(this.#head(), kept) === null) return;
+      const id = `${restore.id}/${kept.hash}`;
+      if (this.#tables.one('SELECT seq FROM audit WHERE id = ?', id) !== null) return;
+      const reason = `the log had reached line ${kept.seq} before the restore in line ${restore.seq}, by audit.head on ${hostname()}`;
+      const lost = { by: 'quorumshift', action: lossAction, subject: 'store' };
+      this.#write(factOf({ id, ...lost, reason, digests: [kept.hash] }));
+    });
+    // Under the lock, so that no other process of this machine has appended in between.
+    this.#tables.change(() => {
+      const restore = this.#unseenRestore();
+      if (restore === null) return;
+      rmSync(this.#headFile, { force: true });
+      writeAuditHead(this.#headFile, this.#head());
+      writeAuditHead(this.#restoreFile, { seq: Date.parse(restore.at), hash: restore.hash });
+    });
+  }
+
+  #unseenRestore(): AuditLine | null {
+    const last = `WHERE action = '${restoreAction}' ORDER BY seq DESC LIMIT 1`;
+    const row = this.#tables.one(`${this.#selectLines} ${last}`);
+    if (row === null) return null;
+    const line = lineOf(row);
+    return Date.parse(line.at) > readAuditHead(this.#restoreFile).seq ? line : null;
+  }
+
   #written(fact: AuditFact): AuditLine | null {
-    const row = this.#tables.one(`${selectLines} WHERE id = ?`, fact.id);
+    const row = this.#tables.one(`${this.#selectLines} WHERE id = ?`, fact.id);
     if (row === null) return null;
     const line = lineOf(row);
     const told = storable(line);
@@ -88,10 +132,8 @@ export class AuditTable {
     return line;
   }
 
-  #write(fact: AuditFact): AuditLine {
-    const head = this.#head();
-    this.#requireWhole(head);
-    const line = lineAfter(head, fact, new Date());
+  #write(fact: AuditFact, at = new Date()): AuditLine {
+    const line = lineAfter(this.#head(), fact, at);
     this.#tables.run(
       `INSERT INTO audit(seq, id, at, by, role, action, subject, reason, digests, outcome,
          previous, hash) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
@@ -118,9 +160,9 @@ export class AuditTable {
   }
 
   /** New lines after a lost end would take the lost ones' numbers, and hide the loss. */
-  #requireWhole(head: AuditHead): void {
+  #requireWhole(): void {
     const kept = readAuditHead(this.#headFile);
-    const reason = this.#lossOf(head, kept);
+    const reason = this.#lossOf(this.#head(), kept);
     if (reason !== null) throw fail('audit.broken', { place: this.#tables.file, reason });
   }
 
@@ -139,7 +181,7 @@ export class AuditTable {
     // Read the file first, so that a line appended between the two reads does not look like a loss.
     const kept = readAuditHead(this.#headFile);
     const head = this.#head();
-    return { head, kept, loss: this.#lossOf(head, kept) };
+    return { head, kept, loss: this.#unseenRestore() === null ? this.#lossOf(head, kept) : null };
   }
 
   /** In the order of the chain, or newest first. */
@@ -150,13 +192,17 @@ export class AuditTable {
     if (after !== undefined) conditions.push([newestFirst ? 'seq < ?' : 'seq > ?', [after]]);
     const where = conditions.map(([sql]) => sql).join(' AND ');
     const rows = this.#tables.all(
-      `${selectLines} ${where === '' ? '' : `WHERE ${where}`}
+      `${this.#selectLines} ${where === '' ? '' : `WHERE ${where}`}
          ORDER BY seq ${newestFirst ? 'DESC' : 'ASC'} LIMIT ?`,
       ...conditions.flatMap(([, values]) => values),
       limit,
     );
     return rows.map(lineOf);
   }
+}
+
+function factOf(given: AuditAppend): AuditFact {
+  return storable({ role: null, outcome: null, ...given, digests: [...given.digests] });
 }
 
 function filters({ by, action, subject, since, until }: AuditFilter): [string, Value[]][] {
@@ -177,24 +223,18 @@ function filters({ by, action, subject, since, until }: AuditFilter): [string, V
 function lineOf(row: Row): AuditLine {
   return {
     seq: count(row, 'seq'),
-    id: bytesText(row, 'id'),
-    at: bytesText(row, 'at'),
-    by: bytesText(row, 'by'),
-    role: row['role'] === null ? null : bytesText(row, 'role'),
-    action: bytesText(row, 'action'),
-    subject: bytesText(row, 'subject'),
-    reason: bytesText(row, 'reason'),
-    digests: digestsOf(bytesText(row, 'digests')),
-    outcome: row['outcome'] === null ? null : bytesText(row, 'outcome'),
+    id: text(row, 'id'),
+    at: text(row, 'at'),
+    by: text(row, 'by'),
+    role: textOrNull(row, 'role'),
+    action: text(row, 'action'),
+    subject: text(row, 'subject'),
+    reason: text(row, 'reason'),
+    digests: digestsOf(text(row, 'digests')),
+    outcome: textOrNull(row, 'outcome'),
     previous: text(row, 'previous'),
     hash: text(row, 'hash'),
   };
-}
-
-function bytesText(row: Row, column: string): string {
-  const value = row[column];
-  assert(value instanceof ArrayBuffer, `column ${column} is given as bytes`);
-  return Buffer.from(value).toString('utf8');
 }
 
 /**

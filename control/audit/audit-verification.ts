@@ -16,6 +16,8 @@ export interface AuditVerdict {
   readonly problem: string | null;
   /** Lines that are intact although their hash does not match their content, and why. */
   readonly explained: readonly AuditFault[];
+  /** Lines that record a restore. If there are any, the chain is intact but not complete. */
+  readonly restores: readonly AuditFault[];
 }
 
 /** How many lines a problem names. The others are only counted. */
@@ -47,7 +49,8 @@ export async function verifyStore(
   const verdict = await verifyChain(auditLines(store), expected);
   if (!verdict.ok) return verdict;
   if (loss !== null) return { ...verdict, ok: false, problem: loss };
-  if (kept.seq === 0 && verdict.lines > 0) {
+  // A machine that has never written to a shared store has no audit.head.
+  if (!store.isShared && kept.seq === 0 && verdict.lines > 0) {
     return { ...verdict, ok: false, problem: 'audit.head is missing, or cannot be read' };
   }
   return verdict;
@@ -86,8 +89,8 @@ async function verifyChain(
     chain.add(line);
     if (chain.head.seq === expected?.seq) asExpected = chain.head.hash === expected.hash;
   }
-  const { head, faults, explained } = chain;
-  const found = { lines: head.seq, head, explained };
+  const { head, faults, explained, restores } = chain;
+  const found = { lines: head.seq, head, explained, restores };
   if (faults.length > 0) return { ...found, ok: false, problem: faultsText(faults) };
   if (asExpected) return { ...found, ok: true, problem: null };
   const problem = `line ${expected?.seq ?? 0} is missing, or differs from the expected head`;

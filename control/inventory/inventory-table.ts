@@ -3,7 +3,8 @@
 import { assert, fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
-import { count, text, type ControlTables, type Row } from '../store/control-tables.ts';
+import { count, text } from '../store/control-tables.ts';
+import type { Row, StoreDatabase } from '../store/store-database.ts';
 import { inventoryChanges, type InventoryChanges } from './inventory-changes.ts';
 import type { DeclaredInventory } from './inventory-file.ts';
 
@@ -40,9 +41,9 @@ const columns = 'revision, digest, at, by';
 const mostRevisions = 1000;
 
 export class InventoryTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
 
-  constructor(tables: ControlTables) {
+  constructor(tables: StoreDatabase) {
     this.#tables = tables;
   }
 

@@ -3,7 +3,8 @@
  * dies between sending a notification and recording that, the notification is sent again. Receivers
  * recognise it by its id.
  */
-import { count, text, type ControlTables, type Row } from '../store/control-tables.ts';
+import { count, text } from '../store/control-tables.ts';
+import type { Row, StoreDatabase } from '../store/store-database.ts';
 
 export interface StoredNotice {
   readonly id: string;
@@ -24,16 +25,16 @@ const sendingMs = 120_000;
 const keptMs = 30 * 24 * 60 * 60 * 1000;
 
 export class NoticeTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
 
-  constructor(tables: ControlTables) {
+  constructor(tables: StoreDatabase) {
     this.#tables = tables;
   }
 
   /** Durable when it returns; an id is stored only once. */
   put(notice: Omit<StoredNotice, 'at'>): void {
     const { id, kind, subject } = notice;
-    const now = Date.now();
+    const now = this.#tables.now();
     this.#tables.change(() => {
       this.#tables.run('DELETE FROM notice WHERE at < ?', now - keptMs);
       this.#tables.run(
@@ -51,7 +52,7 @@ export class NoticeTable {
 
   /** Claims the next due notification for this caller; null if there is none. */
   take(): StoredNotice | null {
-    const now = Date.now();
+    const now = this.#tables.now();
     const due = 'SELECT * FROM notice WHERE due_at <= ? ORDER BY due_at, id LIMIT 1';
     // This is polled constantly, so it writes nothing while nothing is due.
     if (this.#tables.one(due, now) === null) return null;
@@ -78,7 +79,7 @@ export class NoticeTable {
       const waitMs = row === null ? null : (waitsMs[count(row, 'attempts') - 1] ?? null);
       this.#tables.run(
         'UPDATE notice SET due_at = ?, failure = ? WHERE id = ?',
-        waitMs === null ? null : Date.now() + waitMs,
+        waitMs === null ? null : this.#tables.now() + waitMs,
         failure.slice(0, 1000),
         id,
       );

@@ -10,7 +10,8 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutPolicySchema, type RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
-import { count, text, type ControlTables, type Row } from '../store/control-tables.ts';
+import { count, text } from '../store/control-tables.ts';
+import { insertRows, type Row, type StoreDatabase } from '../store/store-database.ts';
 import type { FleetPage } from './fleet-page.ts';
 
 /** More clusters in one page make a message of more than 10 kB. */
@@ -27,9 +28,9 @@ export interface SnapshotInfo {
 }
 
 export class SnapshotTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
 
-  constructor(tables: ControlTables) {
+  constructor(tables: StoreDatabase) {
     this.#tables = tables;
   }
 
@@ -38,29 +39,21 @@ export class SnapshotTable {
    * @returns its digest
    */
   put(rollouts: readonly ClusterRollout[]): string {
-    const [first] = rollouts;
-    assert(first !== undefined, 'a snapshot has at least one cluster');
-    const { policy, rolloutId, requestedBy } = first;
-    const clusters = rollouts.map(({ cluster, members }) => ({ cluster, members }));
-    const content = canonicalJson({ policy, rolloutId, requestedBy, clusters });
-    const digest = new Blake3Hasher().update(Buffer.from(content)).digest('hex');
+    const { digest, policy, rolloutId, requestedBy, clusters } = pinnedOf(rollouts);
     this.#tables.change(() => {
       const head = `INSERT INTO snapshot(digest, policy, rollout_id, requested_by, clusters, at)
         VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`;
       const at = new Date().toISOString();
       const values = [digest, JSON.stringify(policy), rolloutId, requestedBy, clusters.length, at];
       if (this.#tables.run(head, ...values) === 0) return;
-      for (const [position, { cluster, members }] of clusters.entries()) {
-        this.#tables.run(
-          `INSERT INTO snapshot_cluster(digest, position, cluster, hosts, members)
-             VALUES (?, ?, ?, ?, ?)`,
-          digest,
-          position,
-          cluster,
-          JSON.stringify([...new Set(members.map(({ host }) => host))]),
-          JSON.stringify(members),
-        );
-      }
+      const rows = clusters.map(({ cluster, members }, position) => ({
+        digest,
+        position,
+        cluster,
+        hosts: JSON.stringify([...new Set(members.map(({ host }) => host))]),
+        members: JSON.stringify(members),
+      }));
+      insertRows(this.#tables, 'snapshot_cluster', rows);
     });
     // Another process may have stored it just now.
     this.#tables.syncLog();
@@ -146,6 +139,17 @@ export class SnapshotTable {
   #unknown(digest: string, actual: string) {
     return fail('snapshot.unknown', { digest, store: this.#tables.file, actual });
   }
+}
+
+/** What is stored of a fleet's rollouts, with its digest. */
+export function pinnedOf(rollouts: readonly ClusterRollout[]) {
+  const [first] = rollouts;
+  assert(first !== undefined, 'a snapshot has at least one cluster');
+  const { policy, rolloutId, requestedBy } = first;
+  const clusters = rollouts.map(({ cluster, members }) => ({ cluster, members }));
+  const content = canonicalJson({ policy, rolloutId, requestedBy, clusters });
+  const digest = new Blake3Hasher().update(Buffer.from(content)).digest('hex');
+  return { digest, policy, rolloutId, requestedBy, clusters };
 }
 
 function hostsOf(row: Row): string[] {

@@ -2,7 +2,8 @@
  * Records which rollouts of fleets have begun, and how their clusters ended. Outlives workflows.
  */
 import { fail } from '../../core/errors.ts';
-import { count, text, textOrNull, type ControlTables } from '../store/control-tables.ts';
+import { count, text, textOrNull } from '../store/control-tables.ts';
+import { placeholders, type StoreDatabase } from '../store/store-database.ts';
 
 export interface FleetRollout {
   readonly fleet: string;
@@ -17,9 +18,9 @@ export interface ClusterResult {
 }
 
 export class RolloutTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
 
-  constructor(tables: ControlTables) {
+  constructor(tables: StoreDatabase) {
     this.#tables = tables;
   }
 
@@ -64,8 +65,8 @@ export class RolloutTable {
     this.#tables.run(
       `INSERT INTO cluster_result(fleet, rollout_id, cluster, outcome, reason, at)
          VALUES (?, ?, ?, ?, ?, ?)
-         ON CONFLICT DO UPDATE SET outcome = excluded.outcome, reason = excluded.reason,
-           at = excluded.at`,
+         ON CONFLICT (fleet, rollout_id, cluster)
+         DO UPDATE SET outcome = excluded.outcome, reason = excluded.reason, at = excluded.at`,
       fleet,
       rolloutId,
       cluster,
@@ -81,12 +82,13 @@ export class RolloutTable {
     rolloutId,
     clusters,
   }: FleetRollout & { readonly clusters: readonly string[] }): ClusterResult[] {
+    if (clusters.length === 0) return [];
     const rows = this.#tables.all(
       `SELECT cluster, outcome, reason FROM cluster_result
-         WHERE fleet = ? AND rollout_id = ? AND cluster IN (SELECT value FROM json_each(?))`,
+         WHERE fleet = ? AND rollout_id = ? AND cluster IN (${placeholders(clusters)})`,
       fleet,
       rolloutId,
-      JSON.stringify(clusters),
+      ...clusters,
     );
     return rows.map((row) => ({
       cluster: text(row, 'cluster'),

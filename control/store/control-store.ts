@@ -1,7 +1,8 @@
 /**
  * The control plane's own store: pinned configurations, the inventory, the audit log, API tokens,
- * results of idempotent requests, and notifications. It is one SQLite database in a thread of its
- * own, so the caller waits neither for a commit nor for the lock of another process.
+ * results of idempotent requests, notifications and schedules. It is one database, SQLite or
+ * PostgreSQL, used from a thread of its own, so the caller waits neither for a commit nor for the
+ * lock of another process.
  *
  * Every change is durable when its promise resolves. Calls run in the order in which they are made.
  * Several processes may have the store open.
@@ -12,9 +13,11 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
 import { assert, fail, QuorumshiftError } from '../../core/errors.ts';
+import { postgresPlace, postgresSchema } from '../../schemas/control-config.ts';
 import {
   tableNames,
   type StoreFailure,
+  type StoreOptions,
   type StoreReply,
   type StoreRequest,
   type StoreThreadData,
@@ -32,24 +35,25 @@ export type ControlStore = {
   readonly [Name in keyof Tables]: Asynchronous<Tables[Name]>;
 } & {
   readonly controlDir: string;
+  /** The directory, or PostgreSQL's URL, for messages. */
+  readonly place: string;
+  /** Whether processes of other machines may use it. */
+  readonly isShared: boolean;
   close(): Promise<void>;
 };
 
-/** @throws `store.unusable`, `io.failed` */
-export async function openControlStore({
-  controlDir,
-  create = true,
-}: {
-  /** An absolute path. The directory is created with access for its owner only. */
-  readonly controlDir: string;
-  /** If false, a missing store is refused instead of created. */
-  readonly create?: boolean;
-}): Promise<ControlStore> {
+/** @throws `store.unusable`, `store.unavailable`, `store.moved`, `store.not-moved`, `io.failed` */
+export async function openControlStore(options: StoreOptions): Promise<ControlStore> {
+  const { controlDir, postgres = null, create = true, isMoving = false } = options;
   const file = join(controlDir, 'control.db');
-  if (!create && !existsSync(file)) {
+  if ((isMoving || (postgres === null && !create)) && !existsSync(file)) {
     throw fail('store.unusable', { file, reason: 'it does not exist' });
   }
-  const calls = new StoreCalls({ controlDir, runner: randomUUID() });
+  if (postgres !== null && !postgresSchema.safeParse(postgres).success) {
+    const reason = 'its URL is invalid, or contains a password';
+    throw fail('store.unusable', { file: 'in PostgreSQL', reason });
+  }
+  const calls = new StoreCalls({ controlDir, postgres, create, isMoving, runner: randomUUID() });
   try {
     await calls.call('store', 'open', []);
   } catch (error) {
@@ -57,7 +61,12 @@ export async function openControlStore({
     throw error;
   }
   const tables = Object.fromEntries(tableNames.map((name) => [name, calls.table(name)]));
-  return { ...(tables as ControlStore), controlDir, close: () => calls.close() };
+  const about = { controlDir, place: placeOf(options), isShared: postgres !== null };
+  return { ...(tables as ControlStore), ...about, close: () => calls.close() };
+}
+
+function placeOf({ controlDir, postgres }: StoreOptions): string {
+  return postgres == null ? controlDir : postgresPlace(postgres);
 }
 
 interface Waiting {
@@ -68,13 +77,13 @@ interface Waiting {
 /** Calls into the thread, answered in order. */
 class StoreCalls {
   readonly #thread: Worker;
-  readonly #controlDir: string;
+  readonly #place: string;
   readonly #waiting = new Map<number, Waiting>();
   #lastId = 0;
   #ended: Error | null = null;
 
   constructor(workerData: StoreThreadData) {
-    this.#controlDir = workerData.controlDir;
+    this.#place = placeOf(workerData);
     const file = new URL('./store-thread.js', import.meta.url);
     this.#thread = new Worker(file, { name: 'control-store', workerData });
     this.#thread.on('message', (reply: StoreReply) => this.#settle(reply));
@@ -137,7 +146,7 @@ class StoreCalls {
   }
 
   #failure(cause: Error): Error {
-    const details = { action: 'use control store', path: this.#controlDir, reason: cause.message };
+    const details = { action: 'use control store', path: this.#place, reason: cause.message };
     return fail('io.failed', details, { cause });
   }
 }

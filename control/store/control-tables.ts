@@ -1,12 +1,12 @@
 /**
- * The control plane's own database, `<controlDir>/control.db`: SQLite in WAL mode with
+ * The embedded database, `<controlDir>/control.db`: SQLite in WAL mode with
  * synchronous=FULL, so that a commit is durable. Several processes may have it open. A change waits
  * for another process's change, up to {@link busyMs}. Checkpoints are in log-checkpoints.ts.
  *
  * Runs in the store's thread (store-thread.ts), where a call may block. Uses libsql 0.5.29, which
  * has better-sqlite3's API.
  */
-import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 import type Database from 'libsql';
@@ -14,86 +14,21 @@ import type Database from 'libsql';
 import { assert, fail } from '../../core/errors.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { LogCheckpoints } from './log-checkpoints.ts';
-import { prepareStoreFiles } from './store-files.ts';
+import type { Row, StoreDatabase, Value } from './store-database.ts';
+import { prepareStoreFiles, syncPath } from './store-files.ts';
+import { newerSchema, sqliteMigrations, tableKeys } from './store-schema.ts';
+
+export type { Row, Value };
 
 /** A change takes a millisecond, or a few more on a slow disk. */
 const busyMs = 10_000;
 
-/**
- * One entry per version, in order, never changed once released. `PRAGMA user_version` counts the
- * entries that have been applied to a database.
- */
-const migrations: readonly string[] = [
-  `
-  CREATE TABLE snapshot(
-    digest TEXT PRIMARY KEY, policy TEXT NOT NULL, rollout_id TEXT NOT NULL,
-    requested_by TEXT NOT NULL, clusters INTEGER NOT NULL, at TEXT NOT NULL
-  ) STRICT, WITHOUT ROWID;
-  CREATE TABLE snapshot_cluster(
-    digest TEXT NOT NULL, position INTEGER NOT NULL, cluster TEXT NOT NULL,
-    hosts TEXT NOT NULL, members TEXT NOT NULL, PRIMARY KEY(digest, position)
-  ) STRICT, WITHOUT ROWID;
-  CREATE UNIQUE INDEX snapshot_cluster_name ON snapshot_cluster(digest, cluster);
-
-  CREATE TABLE inventory(
-    revision INTEGER PRIMARY KEY, digest TEXT NOT NULL, at TEXT NOT NULL, by TEXT NOT NULL,
-    content TEXT NOT NULL
-  ) STRICT;
-
-  CREATE TABLE audit(
-    seq INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at TEXT NOT NULL, by TEXT NOT NULL,
-    role TEXT, action TEXT NOT NULL, subject TEXT NOT NULL, reason TEXT NOT NULL,
-    digests TEXT NOT NULL, outcome TEXT, previous TEXT NOT NULL, hash TEXT NOT NULL
-  ) STRICT;
-  CREATE INDEX audit_subject ON audit(subject, seq);
-  CREATE INDEX audit_by ON audit(by, seq);
-  CREATE TRIGGER audit_follows BEFORE INSERT ON audit
-    WHEN NEW.seq IS NOT (SELECT coalesce(max(seq), 0) + 1 FROM audit)
-    BEGIN SELECT RAISE(ABORT, 'audit lines follow each other'); END;
-  CREATE TRIGGER audit_stays BEFORE UPDATE ON audit
-    BEGIN SELECT RAISE(ABORT, 'audit lines are never changed'); END;
-  CREATE TRIGGER audit_is_kept BEFORE DELETE ON audit
-    BEGIN SELECT RAISE(ABORT, 'audit lines are never deleted'); END;
-
-  CREATE TABLE token(
-    id TEXT PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL UNIQUE, role TEXT NOT NULL,
-    created_at INTEGER NOT NULL, created_by TEXT NOT NULL, expires_at INTEGER,
-    last_used_at INTEGER, revoked_at INTEGER
-  ) STRICT, WITHOUT ROWID;
-  CREATE UNIQUE INDEX token_name ON token(name) WHERE revoked_at IS NULL;
-
-  CREATE TABLE operation(
-    principal TEXT NOT NULL, key TEXT NOT NULL, payload TEXT NOT NULL, begun_at INTEGER NOT NULL,
-    runner TEXT NOT NULL, status INTEGER, body TEXT, PRIMARY KEY(principal, key)
-  ) STRICT, WITHOUT ROWID;
-  CREATE INDEX operation_begun ON operation(begun_at);
-
-  CREATE TABLE notice(
-    id TEXT PRIMARY KEY, at INTEGER NOT NULL, kind TEXT NOT NULL, subject TEXT NOT NULL,
-    text TEXT NOT NULL, attempts INTEGER NOT NULL, due_at INTEGER, failure TEXT
-  ) STRICT, WITHOUT ROWID;
-  CREATE INDEX notice_due ON notice(due_at) WHERE due_at IS NOT NULL;
-  `,
-  `
-  CREATE TABLE rollout(
-    fleet TEXT NOT NULL, rollout_id TEXT NOT NULL, snapshot TEXT NOT NULL,
-    started_at INTEGER NOT NULL, PRIMARY KEY(fleet, rollout_id)
-  ) STRICT, WITHOUT ROWID;
-  CREATE TABLE cluster_result(
-    fleet TEXT NOT NULL, rollout_id TEXT NOT NULL, cluster TEXT NOT NULL, outcome TEXT NOT NULL,
-    reason TEXT, at INTEGER NOT NULL, PRIMARY KEY(fleet, rollout_id, cluster)
-  ) STRICT, WITHOUT ROWID;
-  `,
-];
-
-/**
- * No buffers, because libsql mistakes a lone buffer for named parameters and aborts the process.
- */
-export type Value = string | number | null;
-export type Row = Readonly<Record<string, unknown>>;
+/** The `user_version` of a store that has moved. Every release refuses it. */
+const movedVersion = 1_000_000;
 
 /** One open database; calls block. */
-export class ControlTables {
+export class ControlTables implements StoreDatabase {
+  readonly isShared = false;
   readonly file: string;
   readonly #db: Database.Database;
   readonly #checkpoints: LogCheckpoints;
@@ -105,6 +40,22 @@ export class ControlTables {
     try {
       prepareStoreFiles(file);
       return connect(file, (db) => new ControlTables(file, db));
+    } catch (error) {
+      throw unusable(file, error);
+    }
+  }
+
+  /** Whether the directory has a database that has not moved. @throws `store.unusable` */
+  static isIn(controlDir: string): boolean {
+    const file = join(controlDir, 'control.db');
+    if (!existsSync(file)) return false;
+    try {
+      return connect(file, (db) => {
+        db.exec(`PRAGMA busy_timeout=${busyMs}`);
+        const version = versionOf(db);
+        db.close();
+        return version !== movedVersion;
+      });
     } catch (error) {
       throw unusable(file, error);
     }
@@ -142,7 +93,15 @@ export class ControlTables {
   /** Runs `work` as one durable change, exclusive of all other processes. */
   change<Result>(work: () => Result): Result {
     this.#checkpoints.runIfDue();
-    this.#db.exec('BEGIN IMMEDIATE');
+    return this.#transaction('BEGIN IMMEDIATE', work);
+  }
+
+  read<Result>(work: () => Result): Result {
+    return this.#transaction('BEGIN', work);
+  }
+
+  #transaction<Result>(begin: string, work: () => Result): Result {
+    this.#db.exec(begin);
     try {
       const result = work();
       this.#db.exec('COMMIT');
@@ -168,6 +127,37 @@ export class ControlTables {
     return this.#prepare(sql).run(...values).changes;
   }
 
+  now(): number {
+    return Date.now();
+  }
+
+  /** Text is read as bytes, because libsql ends a string at a NUL. */
+  wholeRow(table: string): string {
+    return this.all('SELECT name, type FROM pragma_table_info(?)', table)
+      .map((row) => [text(row, 'name'), text(row, 'type')])
+      .map(([name, type]) => (type === 'TEXT' ? `CAST(${name} AS BLOB) AS ${name}` : name))
+      .join(', ');
+  }
+
+  /**
+   * Within a change, makes the store unusable. Its tables get other names, so that even a process
+   * of an earlier release that has it open can neither write nor accept a token.
+   */
+  markMoved(place: string): void {
+    for (const table of Object.keys(tableKeys)) {
+      this.#db.exec(`ALTER TABLE ${table} RENAME TO moved_${table}`);
+    }
+    this.#db.exec(`CREATE TABLE moved(place TEXT); PRAGMA user_version=${movedVersion}`);
+    this.run('INSERT INTO moved VALUES (?)', place);
+  }
+
+  /** @throws `store.moved` */
+  requireNotMoved(): void {
+    if (versionOf(this.#db) !== movedVersion) return;
+    const place = text(this.one('SELECT place FROM moved') ?? {}, 'place');
+    throw fail('store.moved', { file: this.file, place });
+  }
+
   close(): void {
     this.#statements.clear();
     this.#checkpoints.close();
@@ -176,13 +166,11 @@ export class ControlTables {
 
   #migrate(): void {
     this.change(() => {
-      const [version] = this.#db.prepare('PRAGMA user_version').raw().all() as number[][];
-      const present = version?.[0] ?? 0;
-      if (present > migrations.length) {
-        const reason = `it has version ${present}, and this release supports ${migrations.length}`;
-        throw fail('store.unusable', { file: this.file, reason });
-      }
-      for (const [i, sql] of migrations.entries()) {
+      this.requireNotMoved();
+      const present = versionOf(this.#db);
+      const reason = newerSchema(present);
+      if (reason !== null) throw fail('store.unusable', { file: this.file, reason });
+      for (const [i, sql] of sqliteMigrations.entries()) {
         if (i < present) continue;
         this.#db.exec(sql);
         this.#db.exec(`PRAGMA user_version=${i + 1}`);
@@ -200,13 +188,10 @@ export class ControlTables {
   }
 }
 
-function syncPath(path: string): void {
-  const handle = openSync(path, 'r');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
+/** The number of migrations that have been applied. */
+function versionOf(db: Database.Database): number {
+  const [version] = db.prepare('PRAGMA user_version').raw().all() as number[][];
+  return version?.[0] ?? 0;
 }
 
 function unusable(file: string, error: unknown): unknown {
@@ -218,6 +203,7 @@ function unusable(file: string, error: unknown): unknown {
 /** A column that the table declares to be text. */
 export function text(row: Row, column: string): string {
   const value = row[column];
+  if (value instanceof ArrayBuffer) return Buffer.from(value).toString('utf8');
   assert(typeof value === 'string', `column ${column} is text`);
   return value;
 }

@@ -1,8 +1,13 @@
 /**
  * Results of HTTP requests with an `Idempotency-Key`. The same principal, key and payload get the
  * same answer for a day.
+ *
+ * An unfinished operation has a lease, by the database's clock, which its process renews. Once the
+ * lease has run out, any process may run the operation again. If the first was only cut off, both
+ * send the same operation id, so the request still counts once.
  */
-import { count, countOrNull, text, textOrNull, type ControlTables } from './control-tables.ts';
+import { count, countOrNull, text, textOrNull } from './control-tables.ts';
+import type { StoreDatabase } from './store-database.ts';
 
 export type OperationState =
   /** The caller must run the operation and call `finish`. */
@@ -17,6 +22,8 @@ export interface FoundOperation {
   readonly begunAt: number;
   /** Null until the operation has ended. */
   readonly body: string | null;
+  /** Whether it has not ended, and its process no longer runs it. */
+  readonly isInterrupted: boolean;
 }
 
 export interface OperationName {
@@ -30,18 +37,21 @@ const firstRetried = 500;
 
 const keptMs = 24 * 60 * 60 * 1000;
 
-/**
- * A request that is unfinished at this age never finishes, because its process was killed or gave
- * up.
- */
-const longestMs = 5 * 60 * 1000;
+/** A process that has not renewed an operation for this long counts as dead. */
+export const leaseMs = 10_000;
+
+/** Earlier releases take no lease. */
+const leaseOf = `coalesce(lease_until, begun_at + ${5 * 60 * 1000})`;
+
+const selectOne = `SELECT payload, begun_at, status, body, ${leaseOf} AS lease FROM operation
+  WHERE principal = ? AND key = ?`;
 
 export class OperationTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
   /** Distinguishes this process's operations from those of a process that is gone. */
   readonly #runner: string;
 
-  constructor(tables: ControlTables, runner: string) {
+  constructor(tables: StoreDatabase, runner: string) {
     this.#tables = tables;
     this.#runner = runner;
   }
@@ -49,13 +59,9 @@ export class OperationTable {
   /** Durable before it returns `fresh`. */
   begin({ principal, key, payload }: OperationName & { readonly payload: string }): OperationState {
     return this.#tables.change(() => {
-      const now = Date.now();
+      const now = this.#tables.now();
       this.#tables.run('DELETE FROM operation WHERE begun_at < ?', now - keptMs);
-      const row = this.#tables.one(
-        'SELECT * FROM operation WHERE principal = ? AND key = ?',
-        principal,
-        key,
-      );
+      const row = this.#tables.one(selectOne, principal, key);
       if (row !== null && text(row, 'payload') !== payload) return { kind: 'other-payload' };
       const status = row === null ? null : countOrNull(row, 'status');
       // It failed because a server or agent was unavailable. Its progress is unknown, so it is run
@@ -63,33 +69,45 @@ export class OperationTable {
       if (row !== null && status !== null && status < firstRetried) {
         return { kind: 'recorded', status, body: textOrNull(row, 'body') ?? '' };
       }
-      const young = row !== null && now - count(row, 'begun_at') < longestMs;
-      if (status === null && young) return { kind: 'in-progress' };
+      const isLeased = row !== null && now < count(row, 'lease');
+      if (status === null && isLeased) return { kind: 'in-progress' };
       this.#tables.run(
-        `INSERT OR REPLACE INTO operation(principal, key, payload, begun_at, runner)
-           VALUES (?, ?, ?, ?, ?)`,
+        `INSERT INTO operation(principal, key, payload, begun_at, runner, lease_until)
+           VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (principal, key)
+           DO UPDATE SET begun_at = excluded.begun_at, runner = excluded.runner,
+             lease_until = excluded.lease_until, status = NULL, body = NULL`,
         principal,
         key,
         payload,
         now,
         this.#runner,
+        now + leaseMs,
       );
       return { kind: 'fresh' };
     });
   }
 
+  /** Extends the leases of operations that this process is still running. */
+  renew(names: readonly OperationName[]): void {
+    this.#tables.change(() => {
+      const until = this.#tables.now() + leaseMs;
+      const sql = `UPDATE operation SET lease_until = ?
+        WHERE principal = ? AND key = ? AND runner = ?`;
+      for (const { principal, key } of names) {
+        this.#tables.run(sql, until, principal, key, this.#runner);
+      }
+    });
+  }
+
   /** Returns the operation; null if it was never begun, or has been forgotten. */
   find({ principal, key }: OperationName): FoundOperation | null {
-    const row = this.#tables.one(
-      'SELECT * FROM operation WHERE principal = ? AND key = ?',
-      principal,
-      key,
-    );
+    const row = this.#tables.one(selectOne, principal, key);
     if (row === null) return null;
     return {
       payload: text(row, 'payload'),
       begunAt: count(row, 'begun_at'),
       body: textOrNull(row, 'body'),
+      isInterrupted: row['status'] === null && count(row, 'lease') <= this.#tables.now(),
     };
   }
 
@@ -119,11 +137,12 @@ export class OperationTable {
   }
 
   /**
-   * Allows the requests that an earlier process left unfinished to be sent again. A process that is
-   * the only server on this store calls this at startup. Work that had begun is found by its ids.
+   * Allows the requests that an earlier process left unfinished to be sent again. A server calls
+   * this at startup. A shared store has other servers, so there the leases decide instead.
    * @returns how many there were
    */
   resolveLeft(): number {
+    if (this.#tables.isShared) return 0;
     return this.#tables.run(
       'DELETE FROM operation WHERE status IS NULL AND runner <> ?',
       this.#runner,

@@ -8,6 +8,7 @@ import {
   chmodSync,
   closeSync,
   existsSync,
+  fsyncSync,
   lchownSync,
   linkSync,
   lstatSync,
@@ -41,7 +42,16 @@ export function giveToDirectoryOwner(path: string): void {
   lchownSync(path, owner.uid, owner.gid);
 }
 
-function makeDirectory(path: string): void {
+export function syncPath(path: string): void {
+  const handle = openSync(path, 'r');
+  try {
+    fsyncSync(handle);
+  } finally {
+    closeSync(handle);
+  }
+}
+
+export function makeDirectory(path: string): void {
   if (!existsSync(dirname(path))) makeDirectory(dirname(path));
   const made = mkdirSync(path, { recursive: true, mode: ownerOnlyDirectory });
   if (made !== undefined) giveToDirectoryOwner(path);

@@ -1,11 +1,14 @@
 /** The messages between the store and its thread. */
 import type { ErrorCode } from '../../core/errors.ts';
+import type { PostgresConfig } from '../../schemas/control-config.ts';
 import type { AuditTable } from '../audit/audit-table.ts';
+import type { StoreCopies } from '../backup/store-copies.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
 import type { SnapshotTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
 import type { OperationTable } from './operation-table.ts';
+import type { ScheduleTable } from './schedule-table.ts';
 import type { TokenTable } from './token-table.ts';
 
 /** The store's table groups. Each call of their methods is one message. */
@@ -17,6 +20,8 @@ export interface Tables {
   readonly operations: OperationTable;
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
+  readonly schedules: ScheduleTable;
+  readonly copies: StoreCopies;
 }
 
 export const tableNames = [
@@ -27,6 +32,8 @@ export const tableNames = [
   'operations',
   'notices',
   'rollouts',
+  'schedules',
+  'copies',
 ] as const satisfies readonly (keyof Tables)[];
 
 export interface StoreRequest {
@@ -49,8 +56,24 @@ export type StoreReply =
   | { readonly id: number; readonly result: unknown }
   | { readonly id: number; readonly failure: StoreFailure };
 
-export interface StoreThreadData {
+/** Where a store is. */
+export interface StoreLocation {
+  /**
+   * An absolute path. The directory is created with access for its owner only. It holds
+   * `audit.head`, and the database unless that is PostgreSQL's.
+   */
   readonly controlDir: string;
+  readonly postgres?: PostgresConfig | null | undefined;
+}
+
+export interface StoreOptions extends StoreLocation {
+  /** If false, a missing store is refused instead of created. */
+  readonly create?: boolean;
+  /** Opens PostgreSQL although the directory still has a SQLite store, for `copies.takeOver`. */
+  readonly isMoving?: boolean;
+}
+
+export interface StoreThreadData extends StoreOptions {
   /** Distinguishes the operations of this open store from those of others. */
   readonly runner: string;
 }

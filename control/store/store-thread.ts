@@ -1,14 +1,19 @@
-/** The store's thread. It exists because SQLite's calls block, and a commit waits for the disk. */
+/** The store's thread. It exists because the database's calls block. */
 import { parentPort, workerData } from 'node:worker_threads';
 
-import { assert, QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { assert, fail, QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { AuditTable } from '../audit/audit-table.ts';
+import { StoreCopies } from '../backup/store-copies.ts';
 import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
+import { PostgresDatabase } from '../postgres/postgres-database.ts';
 import { SnapshotTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
 import { ControlTables } from './control-tables.ts';
 import { OperationTable } from './operation-table.ts';
+import { ScheduleTable } from './schedule-table.ts';
+import type { StoreDatabase } from './store-database.ts';
+import { makeDirectory } from './store-files.ts';
 import type {
   StoreFailure,
   StoreReply,
@@ -20,7 +25,7 @@ import { TokenTable } from './token-table.ts';
 
 class StoreThread {
   readonly #data: StoreThreadData;
-  #open: { readonly database: ControlTables; readonly tables: Tables } | null = null;
+  #open: { readonly database: StoreDatabase; readonly tables: Tables } | null = null;
 
   constructor(data: StoreThreadData) {
     this.#data = data;
@@ -34,7 +39,19 @@ class StoreThread {
       assert(typeof called === 'function', `${table} has ${call}`);
       return { id, result: Reflect.apply(called, this.#open.tables[table], args) as unknown };
     } catch (error) {
-      return { id, failure: failureOf(error) };
+      return { id, failure: failureOf(this.#causeOf(error)) };
+    }
+  }
+
+  /** Every statement fails once the store has moved. */
+  #causeOf(error: unknown): unknown {
+    const database = this.#open?.database;
+    if (error instanceof QuorumshiftError || !(database instanceof ControlTables)) return error;
+    try {
+      database.requireNotMoved();
+      return error;
+    } catch (moved) {
+      return moved instanceof QuorumshiftError ? moved : error;
     }
   }
 
@@ -46,20 +63,35 @@ class StoreThread {
 
   #openAll(): void {
     const { controlDir, runner } = this.#data;
-    const database = ControlTables.open(controlDir);
+    const database = openDatabase(this.#data);
+    const audit = new AuditTable(database, controlDir);
     this.#open = {
       database,
       tables: {
         snapshots: new SnapshotTable(database),
         inventories: new InventoryTable(database),
-        audit: new AuditTable(database, controlDir),
+        audit,
         tokens: new TokenTable(database),
         operations: new OperationTable(database, runner),
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
+        schedules: new ScheduleTable(database),
+        copies: new StoreCopies(database, { audit, controlDir }),
       },
     };
   }
+}
+
+function openDatabase(data: StoreThreadData): StoreDatabase {
+  const { controlDir, postgres, create = true, isMoving = false } = data;
+  if (postgres == null) return ControlTables.open(controlDir);
+  if (!isMoving && ControlTables.isIn(controlDir)) throw fail('store.not-moved', { controlDir });
+  try {
+    makeDirectory(controlDir);
+  } catch (cause) {
+    throw fail('store.unusable', { file: controlDir, reason: messageOf(cause) }, { cause });
+  }
+  return PostgresDatabase.open(postgres, { create });
 }
 
 function failureOf(error: unknown): StoreFailure {

@@ -6,7 +6,8 @@ import { createHash, randomBytes, randomUUID, timingSafeEqual } from 'node:crypt
 
 import { assert, fail } from '../../core/errors.ts';
 import { roles, type Role } from '../../core/roles.ts';
-import { count, countOrNull, text, type ControlTables, type Row } from './control-tables.ts';
+import { count, countOrNull, text } from './control-tables.ts';
+import type { Row, StoreDatabase } from './store-database.ts';
 
 export { roles, type Role };
 
@@ -22,6 +23,8 @@ export interface TokenInfo {
   /** Accurate to about a minute. */
   readonly lastUsedAt: number | null;
   readonly revokedAt: number | null;
+  /** Set from a restore of the store until an administrator confirms the token. */
+  readonly suspendedAt: number | null;
 }
 
 /** A token's use is recorded at most this often, so that not every request costs a write. */
@@ -29,13 +32,13 @@ const lastUsedMs = 60_000;
 
 const secretPattern = /^qs_[A-Za-z0-9_-]{43}$/;
 
-const columns =
-  'id, name, role, created_at, created_by, expires_at, last_used_at, revoked_at, hash';
+const columns = `id, name, role, created_at, created_by, expires_at, last_used_at, revoked_at,
+  suspended_at, hash`;
 
 export class TokenTable {
-  readonly #tables: ControlTables;
+  readonly #tables: StoreDatabase;
 
-  constructor(tables: ControlTables) {
+  constructor(tables: StoreDatabase) {
     this.#tables = tables;
   }
 
@@ -81,16 +84,23 @@ export class TokenTable {
    */
   revoke(nameOrId: string): TokenInfo {
     return this.#tables.change(() => {
-      const byId = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, nameOrId);
-      const row = byId ?? this.#active(nameOrId);
-      if (row === null) throw fail('token.unknown', { action: 'revoke', name: nameOrId });
+      const row = this.#named(nameOrId, 'revoke');
       const revokedAt = countOrNull(row, 'revoked_at') ?? Date.now();
       this.#tables.run('UPDATE token SET revoked_at = ? WHERE id = ?', revokedAt, text(row, 'id'));
       return { ...infoOf(row), revokedAt };
     });
   }
 
-  /** The token that has this secret; null if there is none, or if it has expired or was revoked. */
+  /** Ends a suspension. A revoked token stays revoked. @throws `token.unknown` */
+  confirm(nameOrId: string): TokenInfo {
+    return this.#tables.change(() => {
+      const row = this.#named(nameOrId, 'confirm');
+      this.#tables.run('UPDATE token SET suspended_at = NULL WHERE id = ?', text(row, 'id'));
+      return { ...infoOf(row), suspendedAt: null };
+    });
+  }
+
+  /** The token that has this secret; null if there is none, or it is no longer or not yet valid. */
   verify(secret: string): TokenInfo | null {
     if (!secretPattern.test(secret)) return null;
     const hash = hashOf(secret);
@@ -100,12 +110,18 @@ export class TokenTable {
     if (!timingSafeEqual(Buffer.from(hash), Buffer.from(text(row, 'hash')))) return null;
     const token = infoOf(row);
     const now = Date.now();
-    if (token.revokedAt !== null || (token.expiresAt !== null && token.expiresAt <= now)) {
-      return null;
-    }
+    if (token.revokedAt !== null || token.suspendedAt !== null) return null;
+    if (token.expiresAt !== null && token.expiresAt <= now) return null;
     if (token.lastUsedAt !== null && now - token.lastUsedAt < lastUsedMs) return token;
     this.#tables.run('UPDATE token SET last_used_at = ? WHERE id = ?', now, token.id);
     return { ...token, lastUsedAt: now };
+  }
+
+  #named(nameOrId: string, action: string): Row {
+    const byId = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, nameOrId);
+    const row = byId ?? this.#active(nameOrId);
+    if (row === null) throw fail('token.unknown', { action, name: nameOrId });
+    return row;
   }
 
   #active(name: string): Row | null {
@@ -130,5 +146,6 @@ function infoOf(row: Row): TokenInfo {
     expiresAt: countOrNull(row, 'expires_at'),
     lastUsedAt: countOrNull(row, 'last_used_at'),
     revokedAt: countOrNull(row, 'revoked_at'),
+    suspendedAt: countOrNull(row, 'suspended_at'),
   };
 }

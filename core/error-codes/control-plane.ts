@@ -102,7 +102,7 @@ export const controlPlaneErrors = {
     httpStatus: 401,
     message: 'The request has no valid API token',
     remedy:
-      'Send "Authorization: Bearer <token>" with a token that is neither expired nor revoked. Commands read it from QUORUMSHIFT_API_TOKEN. "quorumshift token create" creates one.',
+      'Send "Authorization: Bearer <token>" with a token that is neither expired nor revoked. Commands read it from QUORUMSHIFT_API_TOKEN. "quorumshift token create" creates one. After a restore of the store, "quorumshift token confirm" makes a token valid again.',
   },
   'auth.role': {
     ...refused,
@@ -154,7 +154,7 @@ export const controlPlaneErrors = {
     httpStatus: 404,
     message: 'Cannot find operation {operation}',
     remedy:
-      'Operations are kept for a day. See the audit log for older ones. If a restart of the API interrupted the operation, send the request again with the same key.',
+      'Operations are kept for a day. See the audit log for older ones. If its API server ended before the operation did, send the request again with the same key.',
   },
   'api.rate-limited': {
     ...busy,
@@ -237,13 +237,54 @@ export const controlPlaneErrors = {
     exitCode: exitCodes.refused,
     message: 'Cannot read the pinned configuration {digest} from the store at {store}: {actual}',
     remedy:
-      'Run the store worker on the "controlDir" in which the rollout was started, or on a backup of it.',
+      'Store the same inventory and policy again with "quorumshift fleet pin", or abandon the rollout. If the store was not restored or replaced, check that the store worker uses the right one.',
+  },
+  'snapshot.differs': {
+    ...refused,
+    message: 'Cannot pin these files for fleet {fleet}: they differ from those of {followers}',
+    remedy:
+      'Give the inventory, the policy and the selection of clusters as they were at the start. If they are gone, run "quorumshift fleet abandon" and start a new rollout.',
   },
   'store.unusable': {
     ...refused,
     message: 'Cannot use the control store {file}: {reason}',
     remedy:
-      'Name the store’s directory with --control-dir or QUORUMSHIFT_CONTROL_DIR. "dev" keeps its store in "control" in the agent’s state directory. If permission is denied, run the command as the control worker’s user, and give that user the directory and its files (chown -R). A store of a newer release needs that release. Restore a damaged store from a backup (docs/operate/audit.md).',
+      'Name the store’s directory with --control-dir or QUORUMSHIFT_CONTROL_DIR, or its configuration with --control-config. "dev" keeps its store in "control" in the agent’s state directory. If permission is denied, run the command as the control worker’s user, and give that user the directory and its files (chown -R). A store of a newer release needs that release. Restore a damaged store from a backup (docs/operate/backup.md).',
+  },
+  'store.unavailable': {
+    ...away,
+    message: 'Cannot reach the control store at {place}: {reason}',
+    remedy:
+      'Check that PostgreSQL is running and has the database, and check "postgres" in the configuration. The password comes from "passwordFile" or PGPASSWORD. Running processes reconnect by themselves.',
+  },
+  'store.moved': {
+    ...refused,
+    message: 'Cannot use the control store {file}: it has moved to {place}',
+    remedy:
+      'Restart the process with a configuration that has "postgres". Give commands that file with --control-config, instead of --control-dir.',
+  },
+  'store.not-moved': {
+    ...refused,
+    message: 'Cannot use PostgreSQL as the control store: {controlDir} still has a SQLite store',
+    remedy:
+      'Move it with "quorumshift move-store --control-config <file>". If you do not need its content, choose another "controlDir".',
+  },
+  'store.not-empty': {
+    ...refused,
+    message: 'Cannot {action}: the control store {place} is not empty',
+    remedy:
+      'Nothing was changed. Stop the API servers and control workers. Then name an empty PostgreSQL database, or move the files control.db* out of "controlDir". Leave audit.head where it is.',
+  },
+  'backup.not-written': {
+    ...refused,
+    message: 'Cannot write the backup {file}: {reason}',
+    remedy: 'Name a new file in a directory that you can write to and that has enough space.',
+  },
+  'backup.invalid': {
+    ...corrupt,
+    message: 'Cannot use the backup {file}: {reason}',
+    remedy:
+      'Nothing was restored. Name a complete file of "quorumshift backup". If you have a copy of control.db instead, put it into "controlDir" and run "quorumshift restore --in-place".',
   },
   'audit.conflict': {
     ...refused,
@@ -254,7 +295,7 @@ export const controlPlaneErrors = {
     ...corrupt,
     message: 'Cannot trust the audit log {place}: {reason}',
     remedy:
-      'Quorumshift does not append to a log that has lost its last lines. "quorumshift audit verify" shows what is left. docs/operate/audit.md explains how to accept the loss.',
+      'Quorumshift does not append to a log that has lost its last lines. "quorumshift audit verify" shows what is left. If no newer copy exists, "quorumshift restore --in-place" records the loss and lets the log continue.',
   },
   'token.unknown': {
     retryable: false,

@@ -57,5 +57,10 @@ export const auditVerificationSchema = z
       .describe(
         'lines that are intact although their hash does not match their content, with the reason',
       ),
+    restores: z
+      .array(z.object({ line: z.number().int(), reason: z.string() }))
+      .describe(
+        'lines that record a restore of the store; lines written after its backup are lost',
+      ),
   })
   .meta({ id: 'AuditVerification' });

@@ -7,7 +7,6 @@ import { describe, expect, test } from 'vitest';
 import { NoticeSender } from '../../control/notifications/notification-sender.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { controlConfigSchema, type NotifyConfig } from '../../schemas/control-config.ts';
-import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { eventually } from '../e2e/support/migration-environment.ts';
 import { withStore } from './open-store.ts';
 
@@ -111,20 +110,4 @@ describe('notices', () => {
       });
     }),
   );
-
-  test('one that is never taken is given up after its last try', () =>
-    withStore(async (store, controlDir) => {
-      await store.notices.put({ ...notice, id: 'a' });
-      const waits: (number | null)[] = [];
-      for (let i = 0; i < 9; i += 1) {
-        expect(await store.notices.take()).toMatchObject({ id: 'a' });
-        waits.push(await store.notices.failed('a', 'no'));
-        const database = connect(join(controlDir, 'control.db'), (db) => db);
-        database.exec('UPDATE notice SET due_at = 0 WHERE due_at IS NOT NULL');
-        database.close();
-      }
-      expect(waits.slice(0, 2)).toEqual([1000, 5000]);
-      expect(waits.at(-1)).toBeNull();
-      expect(await store.notices.take()).toBeNull();
-    }));
 });

@@ -3,26 +3,97 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+import { afterAll, describe } from 'vitest';
+
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
+import { PostgresConnection } from '../../control/postgres/postgres-connection.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
+import type { StoreLocation } from '../../control/store/store-messages.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { PostgresConfig } from '../../schemas/control-config.ts';
+import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
+import { PostgresServer } from '../setup/postgres-server.ts';
 
 export const families = defaultFamilies();
 
-export async function withStore(
+export type WithStore = (
   work: (store: ControlStore, controlDir: string) => Promise<void>,
-): Promise<void> {
-  const root = await mkdtemp(join(tmpdir(), 'quorumshift-control-'));
-  const controlDir = join(root, 'control');
-  const store = await openControlStore({ controlDir });
+) => Promise<void>;
+
+/** Of the stores in PostgreSQL, by their directories. */
+const databases = new Map<string, PostgresConfig>();
+
+function storesIn(create: () => Promise<PostgresConfig | null>): WithStore {
+  return async (work) => {
+    const root = await mkdtemp(join(tmpdir(), 'quorumshift-control-'));
+    const controlDir = join(root, 'control');
+    const postgres = await create();
+    if (postgres !== null) databases.set(controlDir, postgres);
+    const store = await openAgain(controlDir);
+    try {
+      await work(store, controlDir);
+    } finally {
+      await store.close();
+      await rm(root, { recursive: true, force: true });
+    }
+  };
+}
+
+/** In SQLite. */
+export const withStore = storesIn(async () => null);
+
+/** Starts a server for the calling file or suite, which has a new database for each store. */
+export function postgresStores(): { withStore: WithStore; server: () => Promise<PostgresServer> } {
+  let started: Promise<PostgresServer> | undefined;
+  let count = 0;
+  const server = () => (started ??= PostgresServer.start());
+  afterAll(async () => (await started)?.close());
+  const create = async () => ({ url: await (await server()).createDatabase(`s${(count += 1)}`) });
+  return { withStore: storesIn(create), server };
+}
+
+/** The same tests on SQLite and on PostgreSQL. @param skipsPostgres `missing('postgres')` */
+export function onBothDatabases(skipsPostgres: boolean, tests: (stores: WithStore) => void): void {
+  describe('in SQLite', () => tests(withStore));
+  describe.skipIf(skipsPostgres)('in PostgreSQL', () => tests(postgresStores().withStore));
+}
+
+export function locationOf(controlDir: string): StoreLocation {
+  return { controlDir, postgres: databases.get(controlDir) };
+}
+
+/** As another process does. */
+export function openAgain(controlDir: string): Promise<ControlStore> {
+  return openControlStore(locationOf(controlDir));
+}
+
+/** Runs SQL as the owner of the database does. */
+export function alter(controlDir: string, sql: string): void {
+  const postgres = databases.get(controlDir);
+  const database =
+    postgres === undefined
+      ? connect(join(controlDir, 'control.db'), (db) => db)
+      : new PostgresConnection(postgres);
   try {
-    await work(store, controlDir);
+    if (database instanceof PostgresConnection) database.withRetries(() => database.query(sql));
+    else database.exec(sql);
   } finally {
-    await store.close();
-    await rm(root, { recursive: true, force: true });
+    database.close();
   }
+}
+
+/** The same, without the rules that protect the audit log. */
+export function tamper(controlDir: string, sql: string): void {
+  const drop = databases.has(controlDir)
+    ? 'DROP TRIGGER audit_stays ON audit'
+    : 'DROP TRIGGER audit_stays; DROP TRIGGER audit_is_kept';
+  alter(controlDir, `${drop}; ${sql}`);
+}
+
+export function auditFact(id: string) {
+  return { id, by: 'test', action: 'start', subject: 'cluster/kv', reason: '', digests: [] };
 }
 
 /** Of `count` clusters, five members each on five machines. */

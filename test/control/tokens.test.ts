@@ -1,20 +1,19 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 
-import { openControlStore } from '../../control/store/control-store.ts';
-import { connect } from '../../storage/engines/sqlite-connection.ts';
-import { withStore } from './open-store.ts';
+import { missing } from '../setup/toolchain.ts';
+import { alter, onBothDatabases, openAgain } from './open-store.ts';
 
 const given = { name: 'ci', role: 'operate', createdBy: 'alice', expiresAt: null } as const;
 
-describe('API tokens', () => {
+onBothDatabases(missing('postgres'), (withStore) => {
   test('a token is taken until it is revoked, at once, by whichever process', () =>
     withStore(async (store, controlDir) => {
       const { secret, token } = await store.tokens.create(given);
       expect(secret).toMatch(/^qs_[A-Za-z0-9_-]{43}$/);
-      const other = await openControlStore({ controlDir });
+      const other = await openAgain(controlDir);
       expect(await other.tokens.verify(secret)).toMatchObject({ id: token.id, role: 'operate' });
       expect(await store.tokens.verify(`${secret.slice(0, -2)}AA`)).toBeNull();
       expect(await store.tokens.verify('')).toBeNull();
@@ -42,9 +41,7 @@ describe('API tokens', () => {
       const expiresAt = Date.now() + 3_600_000;
       const { secret } = await store.tokens.create({ ...given, expiresAt });
       expect(await store.tokens.verify(secret)).toMatchObject({ expiresAt });
-      const database = connect(join(controlDir, 'control.db'), (db) => db);
-      database.exec(`UPDATE token SET expires_at = ${Date.now() - 1}`);
-      database.close();
+      alter(controlDir, `UPDATE token SET expires_at = ${Date.now() - 1}`);
       expect(await store.tokens.verify(secret)).toBeNull();
     }));
 
@@ -56,6 +53,8 @@ describe('API tokens', () => {
       expect(used?.lastUsedAt).toBeGreaterThanOrEqual(token.createdAt);
       expect((await store.tokens.verify(secret))?.lastUsedAt).toBe(used?.lastUsedAt);
       const files = readdirSync(controlDir).map((name) => readFileSync(join(controlDir, name)));
+      await store.copies.backup(join(controlDir, 'all'));
+      files.push(readFileSync(join(controlDir, 'all')));
       expect(Buffer.concat(files).includes(secret.slice(3))).toBe(false);
       expect(JSON.stringify(await store.tokens.list())).not.toContain(secret.slice(3));
     }));

@@ -56,6 +56,11 @@ export const gateAndAll: readonly string[] = [
   'e2e/time-skipping/fleets.test.ts',
   'worker/temporal-connection.test.ts',
   'worker/workflow-bundle.test.ts',
+  // The control store, in both databases.
+  'control/audit-chain.test.ts',
+  'control/control-store.test.ts',
+  'control/postgres.test.ts',
+  'control/store-copies.test.ts',
   // The API and the web page.
   'api/roles.test.ts',
   'api/rollouts.test.ts',
@@ -117,6 +122,8 @@ export const onlyAll: readonly string[] = [
   'e2e/fleet/last-report.test.ts',
   'e2e/fleet/late-orders.test.ts',
   'e2e/fleet/long-waits.test.ts',
+  'e2e/fleet/lost-databases.test.ts',
+  'e2e/fleet/shared-store.test.ts',
   'e2e/fleet/schedules.test.ts',
   'e2e/fleet/request-timing.test.ts',
   'e2e/hashicorp/compaction.test.ts',

@@ -64,6 +64,11 @@ export class PostgresServer {
     return `postgres://${this.user}@127.0.0.1:${this.port}/${name}`;
   }
 
+  /** Its data directory. Changed settings apply after {@link kill} and {@link restart}. */
+  get directory(): string {
+    return this.#directory;
+  }
+
   /** After {@link kill}, on the same port. Resolves when it has recovered. */
   async restart(): Promise<void> {
     const settings = ['-D', this.#directory, '-h', '127.0.0.1', '-p', `${this.port}`, '-k', ''];

@@ -211,6 +211,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       says: 'The old storage of every soaking cluster is moved aside, or deleted if the policy says so.',
       loses: finalizes,
     },
+    abandon: {
+      label: 'Abandon',
+      role: 'approve',
+      says: 'Ends the rollout. No further cluster starts, and those that have started continue independently.',
+      reason: 'required',
+    },
   },
   schedule: {
     pause: {

@@ -65,7 +65,7 @@ async function moveAll(client: Client): Promise<void> {
   }
 }
 
-async function schedulesOf(client: Client): Promise<string[]> {
+export async function schedulesOf(client: Client): Promise<string[]> {
   const names: string[] = [];
   try {
     for await (const { scheduleId: id } of client.schedule.list()) {
@@ -180,7 +180,7 @@ function countIn(
   return defaultPayloadConverter.fromPayload<Record<string, number>>(first)[name] ?? 0;
 }
 
-function hasStatus(error: unknown, code: status): boolean {
+export function hasStatus(error: unknown, code: status): boolean {
   const cause = error instanceof ServiceError ? error.cause : error;
   return isGrpcServiceError(cause) && cause.code === code;
 }

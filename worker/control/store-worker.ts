@@ -1,6 +1,7 @@
 /**
- * The store worker: runs the activities of the control plane's own store, and sends its
- * notifications. There may be several processes, all on the machine that has the store's directory.
+ * The store worker: runs the activities of the control plane's own store, sends its
+ * notifications, and keeps the schedules.
+ * There may be several processes: on SQLite's machine, or anywhere with PostgreSQL.
  */
 import { Worker, type NativeConnection } from '@temporalio/worker';
 
@@ -13,6 +14,7 @@ import type { ControlConfig } from '../../schemas/control-config.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
+import { keepSchedules } from './keep-schedules.ts';
 
 /** Most wait for the disk, one after the other; some call the server. */
 const concurrentActivities = 32;
@@ -61,14 +63,18 @@ export async function createStoreWorker(options: {
       shutdownGraceTime: shutdownGraceMs,
     });
     const sender = notify === null ? null : new NoticeSender({ store, notify, log });
-    log(`the control plane's store is in ${config.controlDir}`);
+    log(`the control plane's store is in ${store.place}`);
     return {
       run: async () => {
         sender?.start();
+        const stopped = new AbortController();
+        const { signal } = stopped;
+        const keeping = keepSchedules({ client, store, notifies: notify !== null, log, signal });
         try {
           await runWorker(worker);
         } finally {
-          await sender?.stop();
+          stopped.abort();
+          await Promise.all([sender?.stop(), keeping]);
           await close();
         }
       },

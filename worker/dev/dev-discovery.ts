@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
+import type { PostgresConfig } from '../../schemas/control-config.ts';
 import { productCache } from './product-cache.ts';
 
 /** Where a development server listens when nothing is configured. */
@@ -18,6 +19,7 @@ export interface DevNote {
   readonly host: string;
   readonly stateDir: string;
   readonly controlDir: string;
+  readonly postgres?: PostgresConfig | undefined;
 }
 
 /** Returns a function that removes the file. */

@@ -6,7 +6,7 @@ import { isSameRaftId } from '../../core/raft/raft-id.ts';
 import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
-import { untilStored } from '../shared/audit-log.ts';
+import { unlessAbandoned, untilStored } from '../shared/audit-log.ts';
 import { failureOf, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -79,9 +79,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const { rollout } = state.request;
     if (rollout.kind === 'given') return;
     const { snapshot, cluster, rolloutId } = rollout;
-    const read = await untilStored(state, () =>
+    const reading = untilStored(state, () =>
       storeCalls().readClusterRollout({ snapshot, cluster }),
     );
+    const read = await unlessAbandoned(state, reading);
+    if (read === null || state.abandon !== null) return;
     takeRollout(state, rolloutId === undefined ? read : { ...read, rolloutId });
     log.add(startLine(state, workflowInfo().firstExecutionRunId));
     obeyEarly(state, log);

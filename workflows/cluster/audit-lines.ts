@@ -11,7 +11,7 @@ import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import type { Member, Rollback } from './members.ts';
-import { rolloutOf, type ClusterRequests, type ClusterState } from './state.ts';
+import { rolloutOf, unreadRollout, type ClusterRequests, type ClusterState } from './state.ts';
 
 interface Line {
   /** Defaults to the rollout itself. */
@@ -28,9 +28,10 @@ export function clusterLine(
   state: ClusterState,
   { by = 'quorumshift', action, reason, digests: more = [], key = '' }: Line,
 ): AuditEntry {
-  const rollout = rolloutOf(state);
+  const rollout = state.rollout ?? unreadRollout(state);
   const subject = clusterWorkflowId(rollout.cluster);
-  const digests = [sha256Text(rolloutText(rollout)), ...more];
+  const own = 'snapshot' in rollout ? rollout.snapshot : sha256Text(rolloutText(rollout));
+  const digests = [own, ...more];
   const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
   return { id: `${subject}/${rollout.rolloutId}/${said}`, by, action, subject, reason, digests };
 }

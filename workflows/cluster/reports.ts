@@ -6,8 +6,8 @@ import { isWaitingPaused } from './members.ts';
 import {
   membersAt,
   movedCount,
-  rolloutOf,
   stageOf,
+  unreadRollout,
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
@@ -23,7 +23,8 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     const failed = undecided.map(({ spec, reason }) => [spec.member, reason]);
     return JSON.stringify([coordinator, asked, stands, failed, state.outcome]);
   };
-  const isHeard = () => fleet.coordinator !== null && state.rollout !== null;
+  const hasNews = () => state.rollout !== null || state.log.missing !== undefined || state.isOver;
+  const isHeard = () => fleet.coordinator !== null && hasNews();
   return keepSent({
     value: () => (isHeard() && !isAboutToRetry(state) ? whatMatters() : null),
     send: async () => {
@@ -56,7 +57,7 @@ function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
-  const { cluster, rolloutId, members } = rolloutOf(state);
+  const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');
   return {
     cluster,

@@ -38,6 +38,7 @@ import {
   membersAt,
   rollBack,
   rolloutOf,
+  unreadRollout,
   sendOrder,
   type ClusterRequests,
   type ClusterState,
@@ -180,7 +181,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   });
   serveUpdates(state, clusterRequests, {
     check: (name) => {
-      if (state.rollout === null)
+      if (state.rollout === null && name !== 'abandon')
         refuseIn(state, name, 'it must have started', 'it is still loading its configuration');
       if (!state.isOver) return;
       refuseIn(state, name, 'it must not have ended', 'it is recording its outcome');
@@ -201,17 +202,22 @@ export function cancelCluster(state: ClusterState, log: ClusterLog): void {
   takeOrder(state, log, { ...operation, order: 'abandon', reason: 'workflow cancelled' });
 }
 
-/** An order waits until the rollout has been read, because audit lines name the rollout. */
+/**
+ * An order waits until the rollout has been read, because audit lines name the rollout. Only
+ * `abandon` does not, because the pinned configuration may be lost.
+ */
 function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
-  if (state.rollout === null) state.early = [...state.early, order];
-  else obey(state, log, order);
+  if (state.rollout !== null) {
+    if (order.order !== 'abandon' || order.ifUnread !== true) obey(state, log, order);
+  } else if (order.order === 'abandon' && patched('abandon-unread')) obey(state, log, order);
+  else state.early = [...state.early, order];
 }
 
 /** Obeys the orders that arrived before the rollout was read. */
 export function obeyEarly(state: ClusterState, log: ClusterLog): void {
   const orders = state.early;
   state.early = [];
-  for (const order of orders) obey(state, log, order);
+  for (const order of orders) takeOrder(state, log, order);
 }
 
 function accept(
@@ -228,7 +234,8 @@ function accept(
 
 /** A fleet's order that is not possible now changes nothing; the report that follows says why. */
 function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
-  if (order.rolloutId !== undefined && order.rolloutId !== rolloutOf(state).rolloutId) return;
+  const { rolloutId } = state.rollout ?? unreadRollout(state);
+  if (order.rolloutId !== undefined && order.rolloutId !== rolloutId) return;
   takeSigned(state, order);
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;

@@ -193,6 +193,13 @@ export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRo
   return rollout;
 }
 
+/** What a cluster of a fleet knows of its rollout before it has read the pinned configuration. */
+export function unreadRollout({ request: { rollout } }: ClusterState) {
+  if (rollout.kind === 'given') throw new Error('a rollout that was given is never unread');
+  const { cluster, rolloutId = '', snapshot } = rollout;
+  return { cluster, rolloutId, snapshot, members: [] };
+}
+
 /** The name under which a fleet's cluster carries its membership (membership.ts). */
 export const membershipName = 'fleet.members';
 

@@ -6,6 +6,8 @@ import { isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './s
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
+  const { missing } = state.log;
+  if (state.rollout === null && missing) throw new Error(`${missing.reason}. ${missing.remedy}`);
   return {
     rollout: rolloutOf(state),
     stage: stageOf(state, nowMs),
@@ -24,6 +26,8 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
  * A store that accepts no lines blocks everything that follows, except requests that only pause.
  */
 export function waitingOf({ waiting, log }: ClusterState): RolloutWaiting | null {
+  // Not `failed`, because a fleet would give away its slot, and it continues by itself.
+  if (log.missing && log.problem === null) return { kind: 'held', ...log.missing };
   if (log.problem === null) return waiting;
   const { sinceMs } = log.problem;
   const store = storeWaiting(log.problem.reason);

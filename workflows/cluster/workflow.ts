@@ -33,7 +33,7 @@ import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, withRules } from './rules.ts';
-import { ClusterState, rolloutOf, stageOf } from './state.ts';
+import { ClusterState, rolloutOf, stageOf, unreadRollout } from './state.ts';
 import { waitingOf } from './status.ts';
 
 export async function migrateCluster(
@@ -85,7 +85,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
   const why = state.reason === null ? '' : `: ${state.reason}`;
-  const end = `${rolloutOf(state).rolloutId}: ${outcome}${why}`;
+  const end = `${(state.rollout ?? unreadRollout(state)).rolloutId}: ${outcome}${why}`;
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
   await condition(() => log.isWritten);
   state.outcome = outcome;

@@ -187,6 +187,11 @@ export function isPaused({ report }: FleetCluster): boolean {
   return report?.paused === true || report?.waiting?.kind === 'paused';
 }
 
+/** Its rollout has reported that the store lacks the pinned configuration. It knows no member. */
+export function isUnread({ standing, report }: FleetCluster): boolean {
+  return standing === 'under-way' && report?.total === 0 && report.waiting?.kind === 'held';
+}
+
 /** Its own report, or what the fleet knows while there is none. */
 export function reportOf(member: FleetCluster, rolloutId: string): ClusterReport {
   const { cluster, standing, reason, report, heardMs } = member;

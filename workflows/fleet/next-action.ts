@@ -62,6 +62,7 @@ const foreignMs = 30_000;
 const lookahead = 100;
 
 export function nextAction(state: FleetState, nowMs: number): FleetAction {
+  if (state.abandon !== undefined) return { do: 'end', outcome: 'abandoned' };
   return (
     toBegin(state, nowMs) ??
     toEnd(state, nowMs) ??

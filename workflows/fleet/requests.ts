@@ -10,7 +10,7 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { fleetLine } from './audit-lines.ts';
-import { isPaused, type FleetCluster } from './clusters.ts';
+import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import { endCluster, receiveReport } from './results.ts';
 import {
   clusterNamed,
@@ -27,8 +27,8 @@ import { fleetStatus, stageOf } from './status.ts';
 
 export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
 
-/** These only pause, so they do not wait for the audit log. */
-const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'throttle'];
+/** These only pause or end it, so they do not wait for the audit log. */
+const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   pause: { apply: (state) => hold(state, () => (state.paused = true)) },
@@ -62,7 +62,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   skip: {
     check: (state, { cluster }) => {
       const member = clusterNamed(state, cluster);
-      if (member === undefined || isStill(member)) return;
+      if (member === undefined || isStill(member) || isUnread(member)) return;
       refuseIn(state, `skip ${cluster} in`, 'the cluster must not be in progress', member.standing);
     },
     apply: (state, { cluster }) => {
@@ -71,7 +71,10 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       if (member === undefined) {
         state.skip = [...state.skip, cluster];
         leaveOut(state);
-      } else if (isStill(member)) endCluster(state, member, { outcome: 'skipped', reason });
+      } else if (isStill(member) || isUnread(member)) {
+        if (isUnread(member)) sendOrder(state, member, { order: 'abandon', reason });
+        endCluster(state, member, { outcome: 'skipped', reason });
+      }
     },
   },
   rollback: {
@@ -100,12 +103,26 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       }
     },
   },
+  abandon: {
+    check: (state) => require(state, state.outcome === null, 'abandon', 'it must not have ended'),
+    apply: (state, { by, reason }) => {
+      state.abandon ??= { by, reason };
+      // A cluster that still waits for the pinned configuration has done nothing.
+      for (const member of clustersAt(state, 'under-way')) {
+        if (member.report !== null && !isUnread(member)) continue;
+        sendOrder(state, member, { order: 'abandon', reason, ifUnread: true });
+      }
+    },
+  },
 };
 
 export function serveFleet(state: FleetState, log: FleetLog): void {
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
   setHandler(clusterReportSignal, (report) => receiveReport(state, report, Date.now()));
   serveUpdates(state, fleetRequests, {
+    check: (name) => {
+      if (state.abandon !== undefined) refuseIn(state, name, 'it must not have ended', 'abandoned');
+    },
     accept: (request) => {
       const { name, given } = request;
       const reason = reasonOf(request);
@@ -128,7 +145,7 @@ export function cancelFleet(state: FleetState): void {
 function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'throttle') return `${given.bytesPerSecond ?? 'no limit'}`;
   if (name === 'skip') return given.cluster;
-  return name === 'stop' || name === 'rollback' ? given.reason : '';
+  return name === 'stop' || name === 'rollback' || name === 'abandon' ? given.reason : '';
 }
 
 function hold(state: FleetState, set: () => void): void {

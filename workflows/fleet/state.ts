@@ -43,6 +43,8 @@ export interface FleetRequests {
   skip: { readonly cluster: string };
   rollback: { readonly reason: string };
   complete: object;
+  /** Ends the rollout. Clusters that have begun continue by themselves. */
+  abandon: { readonly reason: string };
 }
 
 /** A cluster that has not begun, with its position in the pinned configuration. */
@@ -103,6 +105,7 @@ export class FleetState {
   pauses = 0;
   stopped: Decision | null = null;
   rollback: Decision | null = null;
+  abandon?: Decision;
   bytesPerSecond: number | null = null;
   window: WindowState | null = null;
   waiting: RolloutWaiting | null = null;

@@ -5,7 +5,7 @@ import type { Tally } from '../../core/view/wave-view.ts';
 import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
-import { isPaused, reportOf, type Standing } from './clusters.ts';
+import { isPaused, isUnread, reportOf, type Standing } from './clusters.ts';
 import {
   clustersAt,
   countsOf,
@@ -119,6 +119,8 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   }
   if (state.paused) return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
   if (log.problem !== null) return storeWaiting(log.problem.reason);
+  const missing = log.missing ?? state.clusters.find(isUnread)?.report?.waiting;
+  if (missing) return { kind: 'failed', reason: missing.reason, remedy: missing.remedy };
   if (rollback !== null) return ofRollback(state);
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
@@ -207,5 +209,6 @@ function actionsOf(state: FleetState): string[] {
     ...(soaking > 0 ? ['complete'] : []),
     'skip',
     'throttle',
+    'abandon',
   ];
 }

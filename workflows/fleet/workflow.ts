@@ -23,12 +23,12 @@ import {
 } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
-import { AuditLog, untilStored } from '../shared/audit-log.ts';
+import { AuditLog, unlessAbandoned, untilStored } from '../shared/audit-log.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { fleetActions } from './actions.ts';
+import { fleetActions, type FleetRun } from './actions.ts';
 import { fleetLine } from './audit-lines.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
@@ -85,27 +85,46 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   const open = clustersAt(state, 'under-way', 'failed');
   void rollouts.coordinate(open.filter(({ absent, report }) => !absent && report === null));
 
-  let outcome: RolloutOutcome | null = null;
-  while (outcome === null) {
-    state.hasOldRules = !patched('fleet-rules-2');
-    state.hasSecondRules = !patched('fleet-rules-3');
-    const action = nextAction(state, Date.now());
-    show(state, log, Date.now());
-    if (action.do === 'end') ({ outcome } = action);
-    else if (isLong()) {
-      await condition(() => rollouts.areDelivered);
-      return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
-    } else await carryOut(fleetActions, run, action);
-  }
+  void showMissing(state, log);
+  // An action may wait for the store for ever.
+  const outcome = (await unlessAbandoned(state, untilEnd(run))) ?? 'abandoned';
 
   state.outcome = outcome;
+  if (outcome === 'abandoned') state.waiting = null;
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
   log.add(fleetLine(state, { action: 'end', reason: outcome, key }));
   notify(state, 'ended', `the rollout ${rolloutId} has ended: ${outcome}`);
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered);
-  return { outcome, counts: countsOf(state), reason: state.rollback?.reason ?? null };
+  const reason = (state.abandon ?? state.rollback)?.reason ?? null;
+  return { outcome, counts: countsOf(state), reason };
+}
+
+async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
+  const { state, rollouts, log } = run;
+  for (;;) {
+    state.hasOldRules = !patched('fleet-rules-2');
+    state.hasSecondRules = !patched('fleet-rules-3');
+    const action = nextAction(state, Date.now());
+    show(state, log, Date.now());
+    if (action.do === 'end') return action.outcome;
+    if (isLong()) {
+      await condition(() => rollouts.areDelivered);
+      if (state.abandon !== undefined) return 'abandoned';
+      return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
+    }
+    await carryOut(fleetActions, run, action);
+  }
+}
+
+/** The loop cannot show that the pinned configuration is missing, because it waits for it. */
+async function showMissing(state: FleetState, log: FleetLog): Promise<never> {
+  for (;;) {
+    await condition(() => state.log.missing !== undefined);
+    show(state, log, Date.now());
+    await condition(() => state.log.missing === undefined);
+  }
 }
 
 function isLong(): boolean {

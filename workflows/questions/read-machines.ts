@@ -60,8 +60,8 @@ export function listMachineReplicas(given: {
 }): Promise<Asked<ReplicaPage>[]> {
   const byHost = new Map(given.pages.map(({ host, ...page }) => [host, page]));
   return askAll([...byHost.keys()], (host) => {
-    const { after = null, limit = 1 } = byHost.get(host) ?? {};
-    return callsOf(host).listReplicas({ contractVersion, after, limit });
+    const { after = null, limit = 1, withInputs = false } = byHost.get(host) ?? {};
+    return callsOf(host).listReplicas({ contractVersion, after, limit, withInputs });
   });
 }
 

@@ -2,11 +2,11 @@
  * Lines that a rollout writes to the audit log, in their order, through the control plane's store.
  * A request, or a step that puts something at risk, takes effect only when its line is durable.
  */
-import { CancellationScope, condition, sleep } from '@temporalio/workflow';
+import { CancellationScope, condition, patched, sleep } from '@temporalio/workflow';
 
 import type { AuditEntry } from '../../activities/contract.ts';
-import type { RolloutWaiting } from '../messages.ts';
-import { failureOf } from './failures.ts';
+import type { Decision, RolloutWaiting } from '../messages.ts';
+import { failureOf, hasFailedWith } from './failures.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './wait-for-event.ts';
 
@@ -22,6 +22,9 @@ const lineMs = 10_000;
  */
 const refusedMs = 30_000;
 
+/** A missing pinned configuration may wait for days, and each attempt lengthens the history. */
+const missingMs = 5 * 60_000;
+
 /** A decision whose line takes longer than this is based on facts that are too old by then. */
 const freshMs = 2_000;
 
@@ -33,6 +36,8 @@ export interface LogState<Request> {
   lines: readonly { readonly entry: AuditEntry; readonly request?: Request }[];
   /** Why the store is waited for; null if it is not. */
   problem: { readonly reason: string; readonly sinceMs: number } | null;
+  /** Set while the store answers, but lacks the pinned configuration. */
+  missing?: Omit<RolloutWaiting, 'kind'> | undefined;
 }
 
 interface Logged<Request> {
@@ -49,6 +54,8 @@ export class AuditLog<Request> {
   constructor(state: Logged<Request>, apply: (request: Request) => void) {
     this.#state = state;
     this.#apply = apply;
+    // The call that found it missing belonged to the previous run.
+    delete state.log.missing;
     // A cancelled rollout still writes what it decides.
     void CancellationScope.nonCancellable(() => this.#write());
   }
@@ -116,6 +123,7 @@ export async function untilStored<Answer>(
     state.log.problem = { reason, sinceMs };
     state.news += 1;
   };
+  let wasMissing = false;
   for (;;) {
     let hasAnswered = false;
     const answer = call().finally(() => (hasAnswered = true));
@@ -125,12 +133,28 @@ export async function untilStored<Answer>(
       const given = await answer;
       if (state.log.problem !== null) state.news += 1;
       state.log.problem = null;
+      if (wasMissing) state.log.missing = undefined;
       return given;
     } catch (error) {
-      isAway(failureOf(error).reason);
+      const { reason, remedy } = failureOf(error);
+      if (hasFailedWith(error, ['snapshot.unknown']) && patched('missing-configuration')) {
+        wasMissing = true;
+        Object.assign(state.log, { problem: null, missing: { reason, remedy, sinceMs } });
+        await sleep(Math.min(missingMs, Math.max(refusedMs, (Date.now() - sinceMs) / 10)));
+        continue;
+      }
+      isAway(reason);
       await sleep(refusedMs);
     }
   }
+}
+
+/** Null if the run is abandoned first. Call it once for each run, because its condition stays. */
+export function unlessAbandoned<Result>(
+  state: { readonly abandon?: Decision | null },
+  work: Promise<Result>,
+): Promise<Result | null> {
+  return Promise.race([work, condition(() => state.abandon != null).then(() => null)]);
 }
 
 /** How a status shows it. */

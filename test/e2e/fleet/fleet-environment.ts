@@ -39,7 +39,7 @@ export class FleetEnvironment extends ProductEnvironment {
   readonly #withPrograms: readonly string[];
   readonly #commandOf: (name: string) => string;
   readonly #placed = new Map<string, Record<string, string>>();
-  /** Of the process `api`, which runs when it is named to {@link run}. */
+  /** Of the last process whose name begins with `api` that was named to {@link run}. */
   apiUrl = '';
 
   /** With these clusters, of three members each, spread over the machines; nothing runs yet. */
@@ -189,10 +189,10 @@ export class FleetEnvironment extends ProductEnvironment {
   async #runOne(name: string): Promise<void> {
     const ofMachine = this.machines.includes(name);
     const config = ['--config', this.path(ofMachine ? `${name}.json` : 'control.json')];
-    const kind = ofMachine ? 'agent' : name === 'api' ? 'api' : 'control';
+    const kind = ofMachine ? 'agent' : name.startsWith('api') ? 'api' : 'control';
     const args = [kind, ...(name === storeless ? [] : config)];
     const said = await this.launch(name, args, this.#commandOf(name));
-    if (name === 'api') this.apiUrl = /ready at (http:\S+),/.exec(said)?.[1] ?? '';
+    if (kind === 'api') this.apiUrl = /ready at (http:\S+),/.exec(said)?.[1] ?? '';
   }
 
   /** kill -9 of everything at once, the Temporal server included. */
@@ -200,8 +200,8 @@ export class FleetEnvironment extends ProductEnvironment {
     await Promise.all([this.#server.kill(), super.killAll()]);
   }
 
-  async restartServer(): Promise<void> {
-    await this.#server.restart({ emptied: false });
+  async restartServer({ emptied = false } = {}): Promise<void> {
+    await this.#server.restart({ emptied });
   }
 
   async restartAll(): Promise<void> {

@@ -1,0 +1,54 @@
+/** Finds the migrations that machines have open and no workflow runs. Changes nothing. */
+import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
+import type { Phase } from '../../core/phases.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import { inParallel } from '../in-parallel.ts';
+import { MachineClient } from './machine-client.ts';
+import { runState, WorkflowCalls, type ClientOptions } from './workflow-calls.ts';
+
+export interface Orphan {
+  readonly host: string;
+  readonly replica: ReplicaName;
+  readonly migrationId: string;
+  readonly phase: Phase | null;
+  /** How its workflow ended; `unknown` if Temporal has none. */
+  readonly workflow: string;
+  /** Null if the agent is of an earlier release, or names an input that is not this replica's. */
+  readonly input: MigrationInput | null;
+}
+
+const describedAtOnce = 16;
+
+/**
+ * @returns also why a machine or a record could not be read
+ * @throws `control.no-worker`
+ */
+export async function orphanedMigrations(
+  options: ClientOptions,
+  hosts: readonly string[],
+): Promise<{ orphans: Orphan[]; problems: string[] }> {
+  const calls = new WorkflowCalls(options);
+  const asked = await new MachineClient(options.client).replicas(hosts, { withInputs: true });
+  const all = asked.flatMap(({ host, answer }) => (answer ?? []).map((one) => ({ ...one, host })));
+  const found = await inParallel(all, describedAtOnce, async (one): Promise<Orphan[]> => {
+    const { host, replica, migrationId, phase, input } = one;
+    if (migrationId === null) return [];
+    const run = await calls.describe(replicaWorkflowId(replica));
+    const isIts = run !== null && run.memo?.['migrationId'] === migrationId;
+    const workflow = isIts ? runState(run.status.name) : 'unknown';
+    if (workflow === 'running') return [];
+    // A machine speaks only for itself.
+    const isOwn =
+      input?.host === host &&
+      input.migrationId === migrationId &&
+      replicaText(input.replica) === replicaText(replica);
+    return [{ host, replica, migrationId, phase, workflow, input: isOwn ? input : null }];
+  });
+  const problems = [
+    ...asked.flatMap(({ host, problem }) => (problem === null ? [] : `${host}: ${problem}`)),
+    ...all.flatMap(({ host, replica, problem }) =>
+      problem === null ? [] : `${replicaText(replica)} on ${host}: ${problem}`,
+    ),
+  ];
+  return { orphans: found.flat(), problems };
+}

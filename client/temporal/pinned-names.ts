@@ -1,0 +1,52 @@
+/**
+ * The digest of a pinned configuration covers the rollout's id and its requester, besides the
+ * files. This reads both from the runs and schedules that follow one.
+ */
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { defaultPayloadConverter } from '@temporalio/common';
+import { z } from 'zod';
+
+import { fleetWorkflowId, scheduleId } from '../../core/ids.ts';
+
+export interface PinnedName {
+  /** Who follows it, for messages. */
+  readonly of: string;
+  readonly snapshot: string;
+  readonly rolloutId: string;
+  readonly requestedBy: string;
+}
+
+const named = z.object({ fleet: z.string(), snapshot: z.string(), requestedBy: z.string() });
+const requestSchema = named.extend({ rolloutId: z.string() });
+const memoSchema = named.extend({ pinnedId: z.string() });
+
+export async function pinnedNames(client: Client, fleet: string): Promise<PinnedName[]> {
+  const run = await requestOf(client, fleet);
+  const names = run === null ? [] : [{ ...run, of: `rollout ${run.rolloutId}` }];
+  for await (const { scheduleId: id, memo } of client.schedule.list()) {
+    const { data } = memoSchema.safeParse(memo);
+    if (data?.fleet !== fleet) continue;
+    const of = `schedule ${id.slice(scheduleId('').length)}`;
+    names.push({ ...data, rolloutId: data.pinnedId, of });
+  }
+  return names;
+}
+
+async function requestOf(client: Client, fleet: string) {
+  const workflowId = fleetWorkflowId(fleet);
+  try {
+    await client.workflow.getHandle(workflowId).describe();
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return null;
+    throw error;
+  }
+  const { history } = await client.workflowService.getWorkflowExecutionHistory({
+    namespace: client.options.namespace,
+    execution: { workflowId },
+    maximumPageSize: 1,
+  });
+  const input = history?.events?.[0]?.workflowExecutionStartedEventAttributes?.input?.payloads?.[0];
+  if (input === undefined) return null;
+  const given = defaultPayloadConverter.fromPayload<{ state?: { request: unknown } }>(input);
+  return requestSchema.safeParse(given.state?.request ?? given).data ?? null;
+}

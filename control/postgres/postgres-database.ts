@@ -1,0 +1,145 @@
+/**
+ * The store in a PostgreSQL database, which processes of several machines share.
+ *
+ * Every change takes one advisory lock, so changes run one at a time, as they do in SQLite, and the
+ * audit log is one chain. Every change also stores a random id. If the connection is lost during
+ * the commit, the process takes the lock again, by which time the first attempt has ended one way
+ * or the other, and repeats the change only if that id is missing.
+ */
+import { randomUUID } from 'node:crypto';
+
+import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import type { PostgresConfig } from '../../schemas/control-config.ts';
+import { count, text } from '../store/control-tables.ts';
+import type { Row, StoreDatabase, Value } from '../store/store-database.ts';
+import { newerSchema, postgresMigrations } from '../store/store-schema.ts';
+import { PostgresConnection } from './postgres-connection.ts';
+import type { PostgresResult } from './postgres-messages.ts';
+
+/**
+ * The time-out frees the lock of a process whose machine has died. A commit must be durable even if
+ * the server's default is not, and a stricter default stays. The lock's number is "qshift".
+ */
+const beginChange = `BEGIN ISOLATION LEVEL READ COMMITTED;
+  SET LOCAL idle_in_transaction_session_timeout = '10s';
+  SELECT set_config('synchronous_commit', 'on', true)
+    WHERE current_setting('synchronous_commit') = 'off';
+  SELECT pg_advisory_xact_lock(${0x71_73_68_69_66_74})`;
+
+const ownTables = `CREATE TABLE store_version(version BIGINT NOT NULL);
+  INSERT INTO store_version VALUES (0);
+  CREATE TABLE store_change(id TEXT PRIMARY KEY, at TIMESTAMPTZ NOT NULL DEFAULT now());
+  CREATE INDEX store_change_at ON store_change(at)`;
+
+export class PostgresDatabase implements StoreDatabase {
+  readonly isShared = true;
+  readonly file: string;
+  readonly #connection: PostgresConnection;
+  #inTransaction = false;
+
+  /** The database must exist. @throws `store.unavailable`, `store.unusable` */
+  static open(config: PostgresConfig, { create }: { readonly create: boolean }): PostgresDatabase {
+    const database = new PostgresDatabase(new PostgresConnection(config));
+    try {
+      database.#transaction(beginChange, () => database.#migrate(create));
+      return database;
+    } catch (cause) {
+      database.close();
+      if (cause instanceof QuorumshiftError) throw cause;
+      throw fail('store.unusable', { file: database.file, reason: messageOf(cause) }, { cause });
+    }
+  }
+
+  private constructor(connection: PostgresConnection) {
+    this.#connection = connection;
+    this.file = connection.place;
+  }
+
+  change<Result>(work: () => Result): Result {
+    const id = randomUUID();
+    let attempt: { readonly result: Result } | null = null;
+    return this.#transaction(beginChange, () => {
+      const find = 'SELECT id FROM store_change WHERE id = ?';
+      if (attempt === null || this.one(find, id) === null) attempt = { result: work() };
+      // A write in either case, so that the commit waits for synchronous standbys.
+      this.#query(`DELETE FROM store_change WHERE at < now() - interval '1 hour';
+        INSERT INTO store_change(id) VALUES ('${id}') ON CONFLICT (id) DO UPDATE SET at = now()`);
+      return attempt.result;
+    });
+  }
+
+  read<Result>(work: () => Result): Result {
+    return this.#transaction('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', work);
+  }
+
+  all(sql: string, ...values: readonly Value[]): Row[] {
+    return this.#query(sql, values).rows;
+  }
+
+  one(sql: string, ...values: readonly Value[]): Row | null {
+    return this.all(sql, ...values)[0] ?? null;
+  }
+
+  run(sql: string, ...values: readonly Value[]): number {
+    const write = () => this.#query(sql, values).changed;
+    return this.#inTransaction ? write() : this.change(write);
+  }
+
+  now(): number {
+    const sql = 'SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS ms';
+    return count(this.one(sql) ?? {}, 'ms');
+  }
+
+  wholeRow(): string {
+    return '*';
+  }
+
+  /** PostgreSQL shows a commit only once it is durable. */
+  syncLog(): void {}
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  #query(sql: string, values: readonly Value[] = []): PostgresResult {
+    const send = () => this.#connection.query(sql, values);
+    return this.#inTransaction ? send() : this.#connection.withRetries(send);
+  }
+
+  #transaction<Result>(begin: string, work: () => Result): Result {
+    return this.#connection.withRetries(() => {
+      this.#inTransaction = true;
+      try {
+        this.#query(begin);
+        const result = work();
+        this.#query('COMMIT');
+        return result;
+      } catch (error) {
+        if (this.#connection.isConnected) this.#query('ROLLBACK');
+        throw error;
+      } finally {
+        this.#inTransaction = false;
+      }
+    });
+  }
+
+  #migrate(create: boolean): void {
+    const server =
+      this.one(`SELECT to_regclass('store_version')::text AS store,
+        current_setting('server_encoding') AS encoding,
+        current_setting('transaction_read_only') AS read_only`) ?? {};
+    const encoding = text(server, 'encoding');
+    if (encoding !== 'UTF8') throw new Error(`its encoding is ${encoding} instead of UTF8`);
+    if (server['read_only'] === 'on') throw new Error('it is read-only, or a standby');
+    if (server['store'] === null) {
+      if (!create) throw new Error('the database holds no store');
+      this.#query(ownTables);
+    }
+    const present = count(this.one('SELECT version FROM store_version') ?? {}, 'version');
+    const newer = newerSchema(present);
+    if (newer !== null) throw new Error(newer);
+    for (const sql of postgresMigrations.slice(present)) {
+      this.#query(`${sql}; UPDATE store_version SET version = version + 1`);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * What the store's tables need of a database: SQLite (control-tables.ts) or PostgreSQL
+ * (../postgres/). Both run the same SQL, with `?` for values. Calls block the store's thread.
+ */
+
+/**
+ * No buffers, because libsql mistakes a lone buffer for named parameters and aborts the process.
+ */
+export type Value = string | number | null;
+export type Row = Readonly<Record<string, unknown>>;
+
+export interface StoreDatabase {
+  /** Its path or URL, for messages. */
+  readonly file: string;
+  /** Whether processes of other machines may have it open. */
+  readonly isShared: boolean;
+  /**
+   * Runs `work` as one durable change, exclusive of all other processes. If the connection is lost,
+   * `work` may run again, and only its last run counts.
+   */
+  change<Result>(work: () => Result): Result;
+  /** Runs `work` on one unchanging view of all tables. It delays no change. */
+  read<Result>(work: () => Result): Result;
+  all(sql: string, ...values: readonly Value[]): Row[];
+  /** The only row, or null. */
+  one(sql: string, ...values: readonly Value[]): Row | null;
+  /** Outside a change, it is a change of its own. @returns how many rows changed */
+  run(sql: string, ...values: readonly Value[]): number;
+  /** Milliseconds since 1970, by a clock that all processes of the store share. */
+  now(): number;
+  /** The select list for all columns of a table, with texts that keep their NUL characters. */
+  wholeRow(table: string): string;
+  /** Makes durable what was read. */
+  syncLog(): void;
+  close(): void;
+}
+
+/** One statement per row would cost a round trip to a server for each. */
+export const rowsPerInsert = 100;
+
+/** A column that a row does not have is NULL. */
+export function insertRows(
+  database: StoreDatabase,
+  table: string,
+  rows: readonly Readonly<Record<string, Value>>[],
+): void {
+  for (let at = 0; at < rows.length; at += rowsPerInsert) {
+    const some = rows.slice(at, at + rowsPerInsert);
+    const columns = [...new Set(some.flatMap((row) => Object.keys(row)))];
+    database.run(
+      `INSERT INTO ${table}(${columns.join(', ')})
+         VALUES ${some.map(() => `(${placeholders(columns)})`).join(', ')}`,
+      ...some.flatMap((row) => columns.map((column) => row[column] ?? null)),
+    );
+  }
+}
+
+export function placeholders(values: readonly unknown[]): string {
+  return values.map(() => '?').join(', ');
+}

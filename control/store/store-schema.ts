@@ -1,0 +1,121 @@
+/** The tables of the control store, in SQLite's words and in PostgreSQL's. */
+
+/**
+ * One entry per version, in order, never changed once released. A new column must allow NULL, so
+ * that earlier backups can be restored.
+ */
+const versions = (auditRules: string): readonly string[] => [
+  `
+  CREATE TABLE snapshot(
+    digest TEXT PRIMARY KEY, policy TEXT NOT NULL, rollout_id TEXT NOT NULL,
+    requested_by TEXT NOT NULL, clusters INTEGER NOT NULL, at TEXT NOT NULL
+  ) STRICT, WITHOUT ROWID;
+  CREATE TABLE snapshot_cluster(
+    digest TEXT NOT NULL, position INTEGER NOT NULL, cluster TEXT NOT NULL,
+    hosts TEXT NOT NULL, members TEXT NOT NULL, PRIMARY KEY(digest, position)
+  ) STRICT, WITHOUT ROWID;
+  CREATE UNIQUE INDEX snapshot_cluster_name ON snapshot_cluster(digest, cluster);
+
+  CREATE TABLE inventory(
+    revision INTEGER PRIMARY KEY, digest TEXT NOT NULL, at TEXT NOT NULL, by TEXT NOT NULL,
+    content TEXT NOT NULL
+  ) STRICT;
+
+  CREATE TABLE audit(
+    seq INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at TEXT NOT NULL, by TEXT NOT NULL,
+    role TEXT, action TEXT NOT NULL, subject TEXT NOT NULL, reason TEXT NOT NULL,
+    digests TEXT NOT NULL, outcome TEXT, previous TEXT NOT NULL, hash TEXT NOT NULL
+  ) STRICT;
+  CREATE INDEX audit_subject ON audit(subject, seq);
+  CREATE INDEX audit_by ON audit(by, seq);
+  ${auditRules}
+
+  CREATE TABLE token(
+    id TEXT PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL UNIQUE, role TEXT NOT NULL,
+    created_at INTEGER NOT NULL, created_by TEXT NOT NULL, expires_at INTEGER,
+    last_used_at INTEGER, revoked_at INTEGER
+  ) STRICT, WITHOUT ROWID;
+  CREATE UNIQUE INDEX token_name ON token(name) WHERE revoked_at IS NULL;
+
+  CREATE TABLE operation(
+    principal TEXT NOT NULL, key TEXT NOT NULL, payload TEXT NOT NULL, begun_at INTEGER NOT NULL,
+    runner TEXT NOT NULL, status INTEGER, body TEXT, PRIMARY KEY(principal, key)
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX operation_begun ON operation(begun_at);
+
+  CREATE TABLE notice(
+    id TEXT PRIMARY KEY, at INTEGER NOT NULL, kind TEXT NOT NULL, subject TEXT NOT NULL,
+    text TEXT NOT NULL, attempts INTEGER NOT NULL, due_at INTEGER, failure TEXT
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX notice_due ON notice(due_at) WHERE due_at IS NOT NULL;
+  `,
+  `
+  CREATE TABLE rollout(
+    fleet TEXT NOT NULL, rollout_id TEXT NOT NULL, snapshot TEXT NOT NULL,
+    started_at INTEGER NOT NULL, PRIMARY KEY(fleet, rollout_id)
+  ) STRICT, WITHOUT ROWID;
+  CREATE TABLE cluster_result(
+    fleet TEXT NOT NULL, rollout_id TEXT NOT NULL, cluster TEXT NOT NULL, outcome TEXT NOT NULL,
+    reason TEXT, at INTEGER NOT NULL, PRIMARY KEY(fleet, rollout_id, cluster)
+  ) STRICT, WITHOUT ROWID;
+  `,
+  `
+  ALTER TABLE token ADD COLUMN suspended_at INTEGER;
+  ALTER TABLE operation ADD COLUMN lease_until INTEGER;
+  CREATE INDEX audit_restore ON audit(seq) WHERE action = 'store.restore';
+  CREATE TABLE schedule(
+    namespace TEXT NOT NULL, name TEXT NOT NULL, definition TEXT NOT NULL,
+    restored_at INTEGER, PRIMARY KEY(namespace, name)
+  ) STRICT, WITHOUT ROWID;
+  `,
+];
+
+/** Every table with its primary key. Backups and moves copy these, in this order. */
+export const tableKeys: Readonly<Record<string, readonly string[]>> = {
+  audit: ['seq'],
+  token: ['id'],
+  inventory: ['revision'],
+  snapshot: ['digest'],
+  snapshot_cluster: ['digest', 'position'],
+  rollout: ['fleet', 'rollout_id'],
+  cluster_result: ['fleet', 'rollout_id', 'cluster'],
+  operation: ['principal', 'key'],
+  notice: ['id'],
+  schedule: ['namespace', 'name'],
+};
+
+export const sqliteMigrations = versions(`
+  CREATE TRIGGER audit_follows BEFORE INSERT ON audit
+    WHEN NEW.seq IS NOT (SELECT coalesce(max(seq), 0) + 1 FROM audit)
+    BEGIN SELECT RAISE(ABORT, 'audit lines follow each other'); END;
+  CREATE TRIGGER audit_stays BEFORE UPDATE ON audit
+    BEGIN SELECT RAISE(ABORT, 'audit lines are never changed'); END;
+  CREATE TRIGGER audit_is_kept BEFORE DELETE ON audit
+    BEGIN SELECT RAISE(ABORT, 'audit lines are never deleted'); END;
+`);
+
+/** The collation "C" orders text by its bytes, as SQLite does. */
+export const postgresMigrations = versions(`
+  CREATE FUNCTION audit_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF TG_OP <> 'INSERT' THEN RAISE 'audit lines are never changed or deleted'; END IF;
+    IF NEW.seq <> (SELECT coalesce(max(seq), 0) + 1 FROM audit) THEN
+      RAISE 'audit lines follow each other';
+    END IF;
+    RETURN NEW;
+  END $$ SET search_path FROM CURRENT;
+  CREATE TRIGGER audit_follows BEFORE INSERT ON audit FOR EACH ROW EXECUTE FUNCTION audit_refuse();
+  CREATE TRIGGER audit_stays BEFORE UPDATE OR DELETE OR TRUNCATE ON audit
+    EXECUTE FUNCTION audit_refuse();
+`).map((sql) =>
+  sql
+    .replaceAll(/ STRICT(, WITHOUT ROWID)?/g, '')
+    .replaceAll('INTEGER', 'BIGINT')
+    .replaceAll('TEXT', 'TEXT COLLATE "C"'),
+);
+
+/** Why this release cannot open a store of this version; null if it can. */
+export function newerSchema(version: number): string | null {
+  const supported = sqliteMigrations.length;
+  if (version <= supported) return null;
+  return `it has version ${version}, and this release supports ${supported}`;
+}
