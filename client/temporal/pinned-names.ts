@@ -18,16 +18,18 @@ export interface PinnedName {
 
 const named = z.object({ fleet: z.string(), snapshot: z.string(), requestedBy: z.string() });
 const requestSchema = named.extend({ rolloutId: z.string() });
-const memoSchema = named.extend({ pinnedId: z.string() });
 
 export async function pinnedNames(client: Client, fleet: string): Promise<PinnedName[]> {
   const run = await requestOf(client, fleet);
   const names = run === null ? [] : [{ ...run, of: `rollout ${run.rolloutId}` }];
   for await (const { scheduleId: id, memo } of client.schedule.list()) {
-    const { data } = memoSchema.safeParse(memo);
+    const { data } = named.safeParse(memo);
     if (data?.fleet !== fleet) continue;
+    const { action } = await client.schedule.getHandle(id).describe();
+    const rolloutId = action.memo?.['pinnedId'];
+    if (typeof rolloutId !== 'string') continue;
     const of = `schedule ${id.slice(scheduleId('').length)}`;
-    names.push({ ...data, rolloutId: data.pinnedId, of });
+    names.push({ ...data, rolloutId, of });
   }
   return names;
 }

@@ -131,12 +131,14 @@ export class ScheduleClient {
           workflowId: scheduledRunWorkflowId(schedule),
           taskQueue: controlTaskQueue,
           args: [run],
+          // Earlier releases refuse another field in the schedule's own memo.
+          ...(pinnedId !== undefined && { memo: { pinnedId } }),
         },
         policies:
           overlap === 'skip'
             ? { catchupWindow, overlap: 'SKIP' }
             : { catchupWindow: bufferedWindow, overlap: 'BUFFER_ONE' },
-        memo: { ...memoOf(given), ...(pinnedId !== undefined && { pinnedId }) },
+        memo: memoOf(given),
         state: {
           paused: given.paused,
           ...(given.note !== '' && { note: given.note }),
