@@ -81,7 +81,7 @@ export class Changes {
   readonly #store: ControlStore;
   readonly #problemOf: (error: unknown, instance: string) => Problem;
   readonly #underWay = new Map<string, Promise<OperationAnswer>>();
-  #renewal: NodeJS.Timeout | null = null;
+  #isRenewing = false;
 
   constructor(options: {
     readonly store: ControlStore;
@@ -140,10 +140,12 @@ export class Changes {
       const names = [...this.#underWay.keys()].map((key) => ({ principal: storedAs, key }));
       // The operations themselves report a store that is down.
       if (names.length > 0) await this.#store.operations.renew(names).catch(() => {});
-      this.#renewal = null;
+      this.#isRenewing = false;
       if (this.#underWay.size > 0) this.#renewLater();
     };
-    this.#renewal ??= setTimeout(() => void renew(), leaseMs / 4).unref();
+    if (this.#isRenewing) return;
+    this.#isRenewing = true;
+    setTimeout(() => void renew(), leaseMs / 4).unref();
   }
 
   /** @throws `operation.not-found`, also for one whose server has died */

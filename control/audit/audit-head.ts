@@ -2,8 +2,8 @@
  * A second copy of the end of the audit chain: `audit.head` beside the database, written durably
  * after each append. If the database has lost its end (a restored backup, a lost write-ahead log,
  * deleted lines), it no longer reaches this head. No line is then appended, because it would take
- * the number of a lost line. With PostgreSQL, each machine has its own file, with the last line that
- * it wrote.
+ * the number of a lost line. With PostgreSQL, each machine has its own file, with the last line
+ * that it wrote.
  *
  * The file has two slots of one line each, used alternately, so that a write torn by a power loss
  * leaves the previous slot intact. The higher intact slot counts. It may lag by the appends that

@@ -18,13 +18,13 @@ import type { PostgresResult } from './postgres-messages.ts';
 
 /**
  * The time-out frees the lock of a process whose machine has died. A commit must be durable even if
- * the server's default is not, and a stricter default stays. The lock's number is "qshift".
+ * the server's default is not, and a stricter default stays. The lock's number is arbitrary.
  */
 const beginChange = `BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '10s';
   SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') = 'off';
-  SELECT pg_advisory_xact_lock(${0x71_73_68_69_66_74})`;
+  SELECT pg_advisory_xact_lock(124740486915700)`;
 
 const ownTables = `CREATE TABLE store_version(version BIGINT NOT NULL);
   INSERT INTO store_version VALUES (0);

@@ -5,10 +5,10 @@
 import { readFile } from 'node:fs/promises';
 import { workerData } from 'node:worker_threads';
 
-import pg from 'pg';
+import { Client, DatabaseError, types } from 'pg';
 
 import { messageOf } from '../../core/errors.ts';
-import type { Value } from '../store/store-database.ts';
+import type { Row, Value } from '../store/store-database.ts';
 import {
   connectMs,
   statementMs,
@@ -28,10 +28,10 @@ const lostStates = /^(08|57|25P03|25006)/;
 
 const nothing: PostgresResult = { rows: [], changed: 0 };
 
-let client: pg.Client | null = null;
+let client: Client | null = null;
 
-pg.types.setTypeParser(pg.types.builtins.INT8, Number);
-pg.types.setTypeParser(pg.types.builtins.TEXT, unescaped);
+types.setTypeParser(types.builtins.INT8, Number);
+types.setTypeParser(types.builtins.TEXT, unescaped);
 
 /** PostgreSQL's text cannot hold a NUL. The noncharacter U+FFFF escapes it, and itself. */
 function escaped(value: Value): Value {
@@ -53,7 +53,7 @@ async function connect(): Promise<void> {
     const password = await readFile(config.passwordFile, 'utf8');
     url.searchParams.set('password', password.replace(/\r?\n$/, ''));
   }
-  client = new pg.Client({
+  client = new Client({
     connectionString: url.href,
     fallback_application_name: 'quorumshift',
     connectionTimeoutMillis: connectMs,
@@ -79,7 +79,7 @@ async function query(sql: string, values: readonly Value[]): Promise<PostgresRes
   if (client === null) throw new Error('the connection was lost');
   let position = 0;
   const numbered = sql.replaceAll('?', () => `$${(position += 1)}`);
-  const result = [await client.query(numbered, values.map(escaped))].flat().at(-1);
+  const result = [await client.query<Row>(numbered, values.map(escaped))].flat().at(-1);
   return { rows: result?.rows ?? [], changed: result?.rowCount ?? 0 };
 }
 
@@ -89,7 +89,7 @@ async function answer(request: PostgresRequest): Promise<PostgresReply> {
     await (request.kind === 'connect' ? connect() : close());
     return nothing;
   } catch (error) {
-    const isRefusal = error instanceof pg.DatabaseError && !lostStates.test(error.code ?? '');
+    const isRefusal = error instanceof DatabaseError && !lostStates.test(error.code ?? '');
     const isLost = request.kind === 'connect' || !isRefusal;
     if (isLost) await close();
     return { failure: reasonOf(error), isLost };

@@ -7,7 +7,6 @@ import { join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
-import { openControlStore } from '../../control/store/control-store.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { missing } from '../setup/toolchain.ts';
 import {

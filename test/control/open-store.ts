@@ -56,8 +56,12 @@ export function postgresStores(): { withStore: WithStore; server: () => Promise<
 
 /** The same tests on SQLite and on PostgreSQL. @param skipsPostgres `missing('postgres')` */
 export function onBothDatabases(skipsPostgres: boolean, tests: (stores: WithStore) => void): void {
-  describe('in SQLite', () => tests(withStore));
-  describe.skipIf(skipsPostgres)('in PostgreSQL', () => tests(postgresStores().withStore));
+  describe('in SQLite', () => {
+    tests(withStore);
+  });
+  describe.skipIf(skipsPostgres)('in PostgreSQL', () => {
+    tests(postgresStores().withStore);
+  });
 }
 
 export function locationOf(controlDir: string): StoreLocation {

@@ -11,6 +11,7 @@ import { verifyStore } from '../../control/audit/audit-verification.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { eventually } from '../e2e/support/eventually.ts';
+import { freePort } from '../setup/free-ports.ts';
 import { missing } from '../setup/toolchain.ts';
 import { alter, auditFact, locationOf, postgresStores } from './open-store.ts';
 
@@ -129,6 +130,20 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       for (const given of [url.replace('@', ':hunter/2@'), `${url}&password=hunter2`]) {
         expect(await list(given)).toContain('must not contain a password');
       }
+
+      const setup = [
+        'setup',
+        'api',
+        '--root',
+        controlDir,
+        '--address',
+        `127.0.0.1:${await freePort()}`,
+      ];
+      const refused = await runCli([...setup, '--postgres', url.replace('@', ':hunter2@')]);
+      expect(`${refused.code} ${refused.stderr}`).toMatch(/^2 (?!.*hunter)/s);
+      const options = ['--postgres', url, '--postgres-password-file', passwordFile];
+      const { stdout } = await runCli([...setup, ...options]);
+      expect(stdout.toString('utf8')).toMatch(/accepts\s+the\s+connection/);
     }),
   );
 });

@@ -180,7 +180,11 @@ describe.skipIf(missing('postgres'))('a move to PostgreSQL', () => {
       const location = { ...locationOf(beside), controlDir: unpack(beside, 2) };
       const takeOver = async () => {
         const store = await openControlStore({ ...location, isMoving: true });
-        return store.copies.takeOver().finally(() => store.close());
+        try {
+          return await store.copies.takeOver();
+        } finally {
+          await store.close();
+        }
       };
       const setBack = () => {
         rmSync(location.controlDir, { recursive: true });

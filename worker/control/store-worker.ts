@@ -1,7 +1,7 @@
 /**
  * The store worker: runs the activities of the control plane's own store, sends its
- * notifications, and keeps the schedules.
- * There may be several processes: on SQLite's machine, or anywhere with PostgreSQL.
+ * notifications, and keeps the schedules. There may be several processes: on SQLite's machine, or
+ * anywhere with PostgreSQL.
  */
 import { Worker, type NativeConnection } from '@temporalio/worker';
 

@@ -37,7 +37,6 @@ import {
   memberNamed,
   membersAt,
   rollBack,
-  rolloutOf,
   unreadRollout,
   sendOrder,
   type ClusterRequests,

@@ -3,6 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { verifyStore } from '../../../control/audit/audit-verification.ts';
+import { readControlConfig } from '../../../control/control-config-file.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { PostgresServer } from '../../setup/postgres-server.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -19,8 +20,8 @@ describe.skipIf(missing('temporal') || missing('postgres'))('two control planes,
       const environment = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
       onTestFinished(() => environment.close());
       const file = environment.path('control.json');
-      const config = JSON.parse(await readFile(file, 'utf8'));
-      config.postgres = { url: await postgres.createDatabase('control') };
+      const url = await postgres.createDatabase('control');
+      const config = { ...(await readControlConfig(file)), postgres: { url } };
       await writeFile(file, JSON.stringify(config));
       await environment.run(['control', 'm1', 'api']);
       const first = environment.apiUrl;
