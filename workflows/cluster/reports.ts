@@ -64,7 +64,8 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     rolloutId,
     seq,
     slotMs: state.fleet.slotMs ?? 0,
-    stage: stageOf(state, nowMs),
+    // Without members, it would seem to have migrated all of them.
+    stage: state.rollout === null && state.outcome === null ? 'preflight' : stageOf(state, nowMs),
     waiting: waitingOf(state),
     moved: movedCount(state),
     total: members.length,

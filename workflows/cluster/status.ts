@@ -27,7 +27,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
  */
 export function waitingOf({ waiting, log }: ClusterState): RolloutWaiting | null {
   // Not `failed`, because a fleet would give away its slot, and it continues by itself.
-  if (log.missing && log.problem === null) return { kind: 'held', ...log.missing };
+  if (log.missing && log.problem === null) return { kind: 'host-unreachable', ...log.missing };
   if (log.problem === null) return waiting;
   const { sinceMs } = log.problem;
   const store = storeWaiting(log.problem.reason);

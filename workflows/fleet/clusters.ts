@@ -189,7 +189,7 @@ export function isPaused({ report }: FleetCluster): boolean {
 
 /** Its rollout has reported that the store lacks the pinned configuration. It knows no member. */
 export function isUnread({ standing, report }: FleetCluster): boolean {
-  return standing === 'under-way' && report?.total === 0 && report.waiting?.kind === 'held';
+  return standing === 'under-way' && report?.total === 0 && report.waiting !== null;
 }
 
 /** Its own report, or what the fleet knows while there is none. */
