@@ -29,7 +29,6 @@ export const gateAndAll: readonly string[] = [
   'activities/steps/repeated-attempts.test.ts',
   'cli/copy.test.ts',
   'cli/discard.test.ts',
-  'control/control-store.test.ts',
   'host/handover/handover.test.ts',
   'host/mirror/promotion.test.ts',
   'host/protocol/whole-tree.test.ts',

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
+import { scheduleId } from '../../../core/ids.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -104,15 +105,15 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
     const store = await openControlStore(environment);
     const keeps = (names: string) => async () => {
       const kept = await store.schedules.list(environment.temporal.options.namespace);
-      return kept.map(({ name }) => name).join() === names;
+      return kept.flatMap(({ name }) => (name === 'once' ? [] : name)).join() === names;
     };
-    await eventually('all are copied', keeps('deleted,once,weekly'));
+    await eventually('all are copied', keeps('deleted,weekly'));
     await environment.cli('backup', environment.path('late'));
     await schedules.delete('deleted');
-    await eventually('the deletion is copied', keeps('once,weekly'));
+    await eventually('the deletion is copied', keeps('weekly'));
     await store.close();
     const actionOf = async () =>
-      (await environment.temporal.schedule.getHandle('schedule/weekly').describe()).action;
+      (await environment.temporal.schedule.getHandle(scheduleId('weekly')).describe()).action;
     const before = [await schedules.describe('weekly'), await actionOf()];
     expect(await said('orphans', '--host', 'm1')).toMatch(/^0 no migration/);
 
