@@ -226,6 +226,11 @@ export interface Instance {
    * because a node starts without it.
    */
   readonly hazards: readonly string[];
+  /**
+   * The last entry in the snapshot that the program keeps elsewhere, if that is known. It is no
+   * part of the state, because all copies of the replica share that snapshot.
+   */
+  readonly externalIndex?: bigint | undefined;
   close(): Promise<void>;
 }
 
@@ -297,6 +302,8 @@ export interface FamilyLimits {
   readonly keepsListing?: boolean;
   votedFor(bytes: Uint8Array): string | null;
   path(path: string): string | null;
+  /** Whether its program can append only directly after the log's last entry. */
+  readonly isGapless?: boolean;
   /** Present if the family holds the state of one Raft library only. */
   readonly form?: StateForm;
 }
@@ -331,7 +338,7 @@ export interface StateOnDisk extends DurableState {
   readonly lastTerm: bigint;
 }
 
-export interface PeekedState extends Pick<Instance, 'warnings' | 'hazards'> {
+export interface PeekedState extends Pick<Instance, 'warnings' | 'hazards' | 'externalIndex'> {
   readonly state: DurableState;
 }
 

@@ -50,6 +50,7 @@ export interface ManagedInstanceOptions {
   readonly state: DurableState;
   readonly warnings?: readonly string[];
   readonly hazards?: readonly string[];
+  readonly externalIndex?: bigint | undefined;
 }
 
 export function manageInstance(
@@ -64,6 +65,7 @@ export class ManagedInstance implements Instance {
   readonly family: string;
   readonly warnings: readonly string[];
   readonly hazards: readonly string[];
+  readonly externalIndex: bigint | undefined;
   readonly snapshots: SnapshotStorage;
   readonly #engine: StoreEngine;
   readonly #options: ManagedInstanceOptions;
@@ -87,6 +89,7 @@ export class ManagedInstance implements Instance {
     this.family = options.family;
     this.warnings = options.warnings ?? [];
     this.hazards = options.hazards ?? [];
+    this.externalIndex = options.externalIndex;
     this.snapshots = {
       latest: async () => {
         this.#requireOpen('read snapshot of');

@@ -32,7 +32,7 @@ import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes } from './hook-checks.ts';
 import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkReplacement } from './replacement-checks.ts';
-import { checkLockedState } from './running-checks.ts';
+import { checkLockedState, checkLogEnd } from './running-checks.ts';
 import { checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
@@ -136,6 +136,7 @@ export async function preflight(
       return `${holders.length} files are open now (the stop hook must close them)`;
     },
   );
+  await checkLogEnd(context, input, check);
   const size = await checkSource(context, input, check);
   if (isCompaction) await reportCompaction(context, { input, bytes: size.bytes }, check);
   return { findings, mode, ...size };

@@ -1,4 +1,4 @@
-/** Checks the state of a program that has it locked, so that nothing is stopped in vain. */
+/** Checks a state that its program may have locked, so that nothing is stopped in vain. */
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PeekedState } from '../../storage/contracts.ts';
@@ -34,4 +34,32 @@ export async function checkLockedState(
       .join('; ')
       .slice(0, 500);
   });
+}
+
+/**
+ * Adds a finding only for a log that ends below the snapshot which its program keeps elsewhere.
+ * That snapshot is no part of the state, so a copy cannot empty the log as it does for any other.
+ */
+export async function checkLogEnd(
+  { files, families }: AgentContext,
+  { source, target }: MigrationInput,
+  check: Check,
+): Promise<void> {
+  if (families.limitsOf(target).isGapless !== true) return;
+  // The other checks report a source that cannot be read.
+  const peeked = await families
+    .familyOf(source)
+    .peek?.(source, { files })
+    .catch(() => undefined);
+  if (peeked?.externalIndex === undefined) return;
+  const { externalIndex, state } = peeked;
+  if (state.lastIndex < state.firstIndex || state.lastIndex >= externalIndex) return;
+  await check(
+    'log reaches snapshot',
+    'an entry after the snapshot that the node has received',
+    () => {
+      const ends = `the log ends at ${state.lastIndex} and the snapshot at ${externalIndex}`;
+      throw new Error(`${ends}, so the target would refuse the next entry`);
+    },
+  );
 }

@@ -19,6 +19,8 @@ export interface StateOutline {
   readonly absentFiles?: bigint;
   /** How many listed files, or files in listed directories, are on disk. Older outlines lack it. */
   readonly listedFiles?: bigint;
+  /** For an empty log, the end of the snapshot that the program keeps elsewhere, if it is known. */
+  readonly externalIndex?: bigint;
   readonly term: bigint;
   /** As text if it is short and printable, else its hash. */
   readonly vote: string | null;
@@ -27,6 +29,7 @@ export interface StateOutline {
 /** Reads the last entry only, and the names in the snapshot. */
 export async function outlineOf(instance: Instance): Promise<StateOutline> {
   const { firstIndex, lastIndex, meta, snapshot } = instance.state();
+  const { externalIndex } = instance;
   const snapshotIndex = snapshot?.lastIncludedIndex ?? 0n;
   let lastTerm = snapshot?.lastIncludedTerm ?? 0n;
   if (lastIndex >= firstIndex && lastIndex > snapshotIndex) {
@@ -41,6 +44,7 @@ export async function outlineOf(instance: Instance): Promise<StateOutline> {
     lastTerm,
     snapshotIndex,
     listedFiles,
+    ...(lastIndex < firstIndex && externalIndex !== undefined && { externalIndex }),
     term: meta.term,
     vote,
   };
@@ -64,7 +68,7 @@ export function regression(now: StateOutline, before: StateOutline): string | nu
     return `its vote in term ${now.term} is no longer for ${before.vote}`;
   }
   // A new leader may replace the end of a log by fewer entries of its own term.
-  if (endOf(now) < endOf(before) && now.lastTerm <= before.lastTerm) {
+  if (reachOf(now, before) < endOf(before) && now.lastTerm <= before.lastTerm) {
     return `it ends at index ${endOf(now)}, but ended at ${endOf(before)}`;
   }
   // A service that has listed absent files before may list more of them in its next snapshot.
@@ -82,12 +86,21 @@ export function regression(now: StateOutline, before: StateOutline): string | nu
 /** Whether a node has written to it since `before`, and it has lost nothing. */
 export function isAhead(now: StateOutline, before: StateOutline): boolean {
   const hasMore =
-    endOf(now) > endOf(before) ||
+    reachOf(now, before) > endOf(before) ||
     now.lastTerm > before.lastTerm ||
     now.snapshotIndex > before.snapshotIndex ||
     now.term > before.term ||
     now.vote !== before.vote;
   return hasMore && regression(now, before) === null;
+}
+
+/**
+ * A node may empty its log when it receives a snapshot. If it keeps that elsewhere, it counts only
+ * for a log that has been emptied since `before`, because it also advances beside a parked copy.
+ */
+function reachOf(now: StateOutline, before: StateOutline): bigint {
+  const { externalIndex = 0n } = before.lastIndex < before.firstIndex ? {} : now;
+  return externalIndex > endOf(now) ? externalIndex : endOf(now);
 }
 
 function endOf({ lastIndex, snapshotIndex }: StateOutline): bigint {

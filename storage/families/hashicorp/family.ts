@@ -63,7 +63,12 @@ export function raftFamily(format: StoreFormat): Family {
     programLock: (uris) => join(parseRaftUri(uris).directory, format.lockedFile),
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>
-      peeking(uris, context, ({ state, warnings, hazards }) => ({ state, warnings, hazards })),
+      peeking(uris, context, ({ state, warnings, hazards, externalIndex }) => ({
+        state,
+        warnings,
+        hazards,
+        externalIndex,
+      })),
     compactedBytes: (uris, context) =>
       peeking(uris, context, (directory) => estimateBytes(directory, format)),
   };

@@ -16,6 +16,7 @@ export function limitsOf(format: StoreFormat, uri?: RaftUri): FamilyLimits {
     maxIndex: 2n ** 63n - 2n,
     maxPayloadBytes: format.maxPayloadBytes,
     noOpPayload: true,
+    isGapless: format.isGapless,
     votedFor: () => null,
     path: (path) => (path === stateName ? null : `a snapshot has only the file ${stateName}`),
     form: {

@@ -36,14 +36,23 @@ export class RaftOpening {
       else await this.#held.holdPresent(mode);
       const readOnly = mode === 'read-only';
       const directory = await this.#openDirectory(readOnly ? 'read' : 'write');
-      const { state, warnings, hazards } = directory;
+      const { state, warnings, hazards, externalIndex } = directory;
       if (!readOnly) await directory.adopt({ first: state.firstIndex, last: state.lastIndex });
       if (mode === 'create') await this.#held.publish();
       const { format, uri } = this.#place;
       const [family, limits] = [format.name, limitsOf(format, uri)];
       const engine = new RaftEngine(directory, () => this.#held.letGo());
       const uris = this.#uris;
-      return manageInstance(engine, { uris, family, limits, readOnly, state, warnings, hazards });
+      return manageInstance(engine, {
+        uris,
+        family,
+        limits,
+        readOnly,
+        state,
+        warnings,
+        hazards,
+        externalIndex,
+      });
     });
   }
 

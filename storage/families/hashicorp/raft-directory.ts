@@ -29,6 +29,7 @@ export class RaftDirectory {
   readonly hazards: string[];
   /** As of the opening. */
   readonly state: DurableState;
+  externalIndex: bigint | undefined;
   readonly #place: RaftPlace;
   #sideFiles: SideFiles;
   #wantedFiles: SideFiles;
@@ -65,9 +66,12 @@ export class RaftDirectory {
     const covered = snapshots.meta?.lastIncludedIndex ?? 0n;
     // A writer removes what lies before a gap, so it must know them all.
     const gapsUpTo = uri.hasExternalSnapshots || mode === 'write' ? null : covered;
+    // Before the log, which a running Vault extends meanwhile.
+    const applied = uri.hasExternalSnapshots ? await vaultIndex(files, directory) : null;
     const store = await format.open({ files, directory, instance, mode, gapsUpTo });
     try {
       const opened = new RaftDirectory(place, { sideFiles, store, snapshots });
+      opened.externalIndex = applied ?? undefined;
       await opened.#judgeMissing(covered);
       return opened;
     } catch (error) {
@@ -83,7 +87,7 @@ export class RaftDirectory {
 
   /** Says which stored entries do not count, and checks that nothing needs them. */
   async #judgeMissing(covered: bigint): Promise<void> {
-    const { files, format, uri } = this.#place;
+    const { format, uri } = this.#place;
     const { gap, range } = this.store;
     const isNoted = this.store.stable.note !== null;
     const file = join(uri.directory, format.lockedFile);
@@ -93,7 +97,7 @@ export class RaftDirectory {
       );
       return;
     }
-    const applied = uri.hasExternalSnapshots ? await vaultIndex(files, uri.directory) : null;
+    const applied = this.externalIndex ?? null;
     if (
       applied !== null &&
       range !== null &&

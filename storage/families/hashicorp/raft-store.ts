@@ -56,6 +56,8 @@ export interface StoreFormat {
   readonly lockedFile: string;
   /** Whether the library stores numbers among the stable keys little-endian. */
   readonly isLittleEndian: boolean;
+  /** As in FamilyLimits. */
+  readonly isGapless: boolean;
   readonly maxPayloadBytes: number;
   /** About how many more bytes an entry takes on disk than in canonical form. */
   readonly entryOverhead: number;

@@ -5,7 +5,11 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
-import { formatOf, unpack } from '../../storage/families/hashicorp/raft-directories.ts';
+import {
+  formatOf,
+  unpack,
+  writeVaultDb,
+} from '../../storage/families/hashicorp/raft-directories.ts';
 import { families, planMachine } from './plan-machine.ts';
 
 const hook = { exec: ['/bin/true'] };
@@ -52,4 +56,13 @@ test("so is Vault's cut log, until both URIs say that its snapshot is elsewhere 
   expect(await refusals()).toEqual([expect.stringContaining(option)]);
   expect(await refusals(option)).toEqual(['uri.snapshots-differ']);
   expect(await refusals(option, option)).toEqual([]);
+});
+
+test('so is a move to wal of a log that ends below vault.db [FAM-12] [ROLL-2]', async () => {
+  const { directory, refusals } = await running('boltdb-never-voted');
+  const option = '?snapshots=external';
+  await writeVaultDb(directory, 2);
+  expect(await refusals(option, option)).toEqual([]);
+  await writeVaultDb(directory, 259);
+  expect(await refusals(option, option)).toEqual([expect.stringContaining('the log ends at 2')]);
 });

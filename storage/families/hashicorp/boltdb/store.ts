@@ -32,6 +32,7 @@ export const boltdbFormat: StoreFormat = {
   name: 'boltdb',
   lockedFile: fileName,
   isLittleEndian: false,
+  isGapless: false,
   maxPayloadBytes: 64 * 1024 * 1024,
   entryOverhead: 70,
   ownName: fileName,

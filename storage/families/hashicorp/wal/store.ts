@@ -40,6 +40,7 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
     name: 'wal',
     lockedFile: join(walName, metaName),
     isLittleEndian: true,
+    isGapless: true,
     // The frame's own fields take at most 26 bytes more than those of the canonical payload.
     maxPayloadBytes: maxEntryBytes - 32,
     entryOverhead: 0,

@@ -5,13 +5,13 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { isSameInstance } from '../../../../storage/binding/fences/parking.ts';
+import {
+  isAhead,
+  outlineOf,
+  regression,
+} from '../../../../storage/binding/migration/state-outline.ts';
 import type { Instance, Mutation } from '../../../../storage/contracts.ts';
 import { batchOf } from '../../../../storage/entry-batch.ts';
-import { BoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
-import {
-  BoltWriter,
-  createBoltFile,
-} from '../../../../storage/families/hashicorp/bbolt/bolt-writer.ts';
 import { defaultFamilies } from '../../../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { entriesOf, rejectsWith, snapshotOf } from '../../../../storage/testing/conformance-env.ts';
@@ -25,6 +25,7 @@ import {
   raftEntry,
   scratch,
   unpack,
+  writeVaultDb,
 } from './raft-directories.ts';
 
 const families = defaultFamilies();
@@ -183,16 +184,25 @@ test.each([
   [98, ['vault.db is at entry 98, but the log begins at 100']],
 ])('vault.db at entry %i, and a log that begins at 100 [FAM-10]', async (index, hazards) => {
   const directory = await unpack('wal-vault-killed');
-  const path = join(dirname(directory), 'vault.db');
-  await createBoltFile(files, path);
-  const handle = await files.open(path, 'read-write');
-  const writer = await BoltWriter.of(await BoltFile.of(handle, path), new Map());
-  await writer
-    .bucket('config')
-    .replace([{ key: 'latest_indexes', value: Buffer.of(8, 3, 16, index) }]);
-  await writer.commit({ listsAll: true, published: () => {} });
-  await handle.close();
+  await writeVaultDb(directory, index);
   expect(await opened(`wal://${directory}?snapshots=external`, (found) => found.hazards)).toEqual(
     hazards,
   );
 });
+
+test.skipIf(missing('go'))(
+  'a log that Vault has emptied for a snapshot has not gone backwards [CUT-12]',
+  async () => {
+    const directory = await unpack('wal-vault-killed');
+    const outline = () => opened(`wal://${directory}?snapshots=external`, outlineOf);
+    const before = await outline();
+    await oracle('delete', 'wal', directory, 100, 169);
+    await writeVaultDb(directory, 120);
+    expect(regression(await outline(), before)).toContain('but ended at 169');
+    await writeVaultDb(directory, 500);
+    const emptied = await outline();
+    expect([regression(emptied, before), isAhead(emptied, before)]).toEqual([null, true]);
+    await writeVaultDb(directory, 600);
+    expect(isAhead(await outline(), emptied)).toBe(false);
+  },
+);

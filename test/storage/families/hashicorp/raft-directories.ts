@@ -3,13 +3,18 @@ import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 import { expect, onTestFinished } from 'vitest';
 
 import type { Family, Instance, OpenMode } from '../../../../storage/contracts.ts';
 import { entryAt, type LogEntry } from '../../../../storage/entry-batch.ts';
+import { BoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
+import {
+  BoltWriter,
+  createBoltFile,
+} from '../../../../storage/families/hashicorp/bbolt/bolt-writer.ts';
 import { defaultFamilies } from '../../../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { go } from '../../../integrations/go/go-module.ts';
@@ -161,4 +166,17 @@ export function number(value: bigint): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(value);
   return bytes;
+}
+
+/** Beside the Raft directory, with an `index` below 16,384 as its last applied entry. */
+export async function writeVaultDb(directory: string, index: number): Promise<void> {
+  const path = join(dirname(directory), 'vault.db');
+  await createBoltFile(files, path);
+  const handle = await files.open(path, 'read-write');
+  const writer = await BoltWriter.of(await BoltFile.of(handle, path), new Map());
+  await writer
+    .bucket('config')
+    .replace([{ key: 'latest_indexes', value: Buffer.of(8, 3, 16, 0x80 | index, index >> 7) }]);
+  await writer.commit({ listsAll: true, published: () => {} });
+  await handle.close();
 }
