@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { roleChecks } from '../setup/role-checks.ts';
-import { roleFiles, type Role, type RoleOptions } from '../setup/role-files.ts';
+import { keyDir, roleFiles, type Role, type RoleOptions } from '../setup/role-files.ts';
 import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
@@ -17,8 +17,9 @@ interface SetupOptions extends RoleOptions {
 
 export async function setup(role: Role, options: SetupOptions): Promise<void> {
   const root = resolve(options.root);
+  const hasKeys = existsSync(join(root, keyDir, 'trusted-keys'));
   // All contents first, so that a wrong option leaves nothing behind.
-  const files = roleFiles(role, options).map((file) => {
+  const files = roleFiles(role, { ...options, hasKeys }).map((file) => {
     const path = join(root, file.path);
     return { path, mode: file.mode, content: existsSync(path) ? null : file.content() };
   });

@@ -19,6 +19,8 @@ export interface RoleOptions extends TemporalOptions {
   readonly host?: string;
   readonly storage?: readonly string[];
   readonly listen?: string;
+  /** Whether the machine has been given keys. */
+  readonly hasKeys?: boolean;
   readonly postgres?: string;
   readonly postgresPasswordFile?: string;
 }
@@ -32,6 +34,8 @@ export interface RoleFile {
 }
 
 export const environmentPath = '/etc/quorumshift/temporal.env';
+
+export const keyDir = '/etc/quorumshift/keys';
 
 export function configPath(role: Role): string {
   return `/etc/quorumshift/${role === 'agent' || role === 'host' ? `${role}.json` : 'control.yaml'}`;
@@ -56,7 +60,7 @@ export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
 function configuration(role: Role, options: RoleOptions): string {
   const json = (value: object) => `${JSON.stringify(value, null, 2)}\n`;
   if (role === 'control' || role === 'api') {
-    return controlConfiguration(options);
+    return controlConfiguration(options) + (options.hasKeys === true ? stringify({ keyDir }) : '');
   }
   if (options.storage === undefined) throw invalid(`the role ${role} needs --storage`);
   const roots = options.storage.map((path) => resolve(path));
@@ -66,7 +70,8 @@ function configuration(role: Role, options: RoleOptions): string {
       throw invalid('--listen needs an IP address');
     return json({ roots, replicas: [], metrics });
   }
-  const config = { host: options.host ?? hostname(), roots };
+  const signing = options.hasKeys === true && { signing: { keyDir, enforce: true } };
+  const config = { host: options.host ?? hostname(), roots, ...signing };
   if (agentConfigSchema.safeParse(config).success) return json(config);
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
 }

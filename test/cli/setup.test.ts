@@ -89,6 +89,19 @@ test('setup names a missing user and an unreachable server, and a wrong option w
   expect(said).toContain('problem Temporal');
 });
 
+test('setup switches signing on where the keys are in place', async () => {
+  const { root, setup, read } = await machine();
+  const env = { QUORUMSHIFT_KEY_DIR: join(root, 'etc/quorumshift/keys') };
+  expect((await runCli(['key', 'create', 'api'], { env })).code).toBe(0);
+  const address = ['--address', `127.0.0.1:${await freePort()}`];
+  await setup('agent', '--host', 'm1', '--storage', root, ...address);
+  await setup('control');
+  expect(JSON.parse(await read('quorumshift/agent.json'))).toMatchObject({
+    signing: { enforce: true },
+  });
+  expect(await read('quorumshift/control.yaml')).toContain('keyDir: /etc/quorumshift/keys');
+});
+
 test("the StatefulSet's configuration is valid", async () => {
   const [map] = parseAllDocuments(
     (await readFile('deploy/statefulset.yaml', 'utf8')).replaceAll('POD', 'kv-0'),
