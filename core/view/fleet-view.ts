@@ -42,6 +42,7 @@ interface ReportedFleet extends ReportedStatus, ReportedWaves {
   readonly wave: number;
   readonly clusters: readonly OpenCluster[];
   readonly bytesPerSecond: number | null;
+  readonly isLimitRemoved?: boolean;
 }
 
 /** A cluster of the pinned configuration. */
@@ -114,7 +115,10 @@ export function fleetView(
     from: familiesText(members.flatMap((one) => one.members.map(({ source }) => source))),
     to: targetText(policy),
     policy: [...rolloutSettings(policy), budget],
-    bytesPerSecond: status.bytesPerSecond ?? policy.replica.bytesPerSecond,
+    bytesPerSecond:
+      status.isLimitRemoved === true
+        ? null
+        : (status.bytesPerSecond ?? policy.replica.bytesPerSecond),
     total: status.counts.total,
     counts,
     waves: wavesOf(status, details, isOpen(report)),

@@ -296,6 +296,8 @@ const fleetStatusSchema = z
     startedMs: z.number(),
     paused: z.boolean(),
     bytesPerSecond: z.number().nullable(),
+    /** Present if an operator has removed the limit, so that the policy's does not apply. */
+    isLimitRemoved: z.boolean().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
   })

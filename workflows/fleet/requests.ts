@@ -54,6 +54,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   throttle: {
     apply: (state, { bytesPerSecond }) => {
       state.bytesPerSecond = bytesPerSecond;
+      state.isLimitRemoved = bytesPerSecond === null;
       for (const member of clustersAt(state, 'under-way', 'between-steps', 'failed')) {
         sendOrder(state, member, { order: 'throttle', bytesPerSecond });
       }

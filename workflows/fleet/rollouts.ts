@@ -183,7 +183,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const paused = isHeld(state);
     if (request.policy.approval === 'per-wave') sendOrder(state, member, { order: 'approve' });
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
-    if (sent.bytesPerSecond !== bytesPerSecond) {
+    const isRemoved = state.isLimitRemoved === true && patched('limit-is-removed');
+    if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });
     }
   }

@@ -107,6 +107,8 @@ export class FleetState {
   rollback: Decision | null = null;
   abandon?: Decision;
   bytesPerSecond: number | null = null;
+  /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
+  isLimitRemoved?: boolean;
   window: WindowState | null = null;
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;

@@ -36,6 +36,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     wave: shownWave(state),
     paused,
     bytesPerSecond,
+    ...(state.isLimitRemoved === true && { isLimitRemoved: true }),
     outcome,
     startedMs,
     stage: stageOf(state),

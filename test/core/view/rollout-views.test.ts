@@ -189,6 +189,16 @@ describe('the view of a fleet', () => {
     ]).toEqual([headline, waves, `3 clusters: ${counts}`, next && `quorumshift fleet ${next} f`]);
   });
 
+  test("shows its policy's limit, until an operator has removed it", () => {
+    const limit = (steps: Parameters<typeof statusAfter>[0]) => {
+      const status = statusAfter(steps);
+      const replica = { ...status.policy.replica, bytesPerSecond: 1000 };
+      const policy = { ...status.policy, replica };
+      return fleetView({ run: 'running', status: { ...status, policy } }).bytesPerSecond;
+    };
+    expect([limit([]), limit([set({ isLimitRemoved: true })])]).toEqual([1000, null]);
+  });
+
   test('that rolls back offers neither approve nor finalize', () => {
     const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
     expect(fleetView({ run: 'running', status }).actions).toEqual(['pause', 'stop', 'throttle']);
