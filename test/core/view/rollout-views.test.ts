@@ -201,7 +201,12 @@ describe('the view of a fleet', () => {
 
   test('that rolls back offers neither approve nor finalize', () => {
     const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
-    expect(fleetView({ run: 'running', status }).actions).toEqual(['pause', 'stop', 'throttle']);
+    expect(fleetView({ run: 'running', status }).actions).toEqual([
+      'pause',
+      'stop',
+      'throttle',
+      'abandon',
+    ]);
   });
 
   test('names the clusters of each wave, with the states of their members', () => {
