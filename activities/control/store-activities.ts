@@ -7,8 +7,10 @@ import {
   type ScheduleDescription,
 } from '@temporalio/client';
 
+import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { fail } from '../../core/errors.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
@@ -35,6 +37,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     readClusterRollout: asActivity((request) => snapshots.cluster(request)),
     readMembership: asActivity(membershipReader(store)),
     audit: asActivity(async (entry) => {
+      // Anyone who can write to the namespace can call this, and those lines explain missing ones.
+      if ([restoreAction, lossAction].includes(entry.action)) {
+        throw fail('request.invalid', { reason: `only a restore writes "${entry.action}"` });
+      }
       await store.audit.append(entry);
     }),
     notify: asActivity(async (notice) => {

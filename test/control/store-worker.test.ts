@@ -106,6 +106,16 @@ describe.skipIf(missing('temporal'))('the store worker', () => {
     expect(await verifyStore(store)).toMatchObject({ ok: true });
   });
 
+  test.each(['store.restore', 'store.loss'])('does not let a workflow write %s', async (action) => {
+    const entry = { id: action, by: 'm1', action, subject: 'store', reason: '', digests: [] };
+    await expect(call('audit', entry)).rejects.toMatchObject({
+      cause: { cause: { type: 'request.invalid' } },
+    });
+    expect(await store.audit.page({ limit: 10 })).not.toContainEqual(
+      expect.objectContaining({ action }),
+    );
+  });
+
   test('tells of windows, of workflows and of schedules, as the server has them', async () => {
     const windows = [{ from: '01:00', to: '02:00', timeZone: 'UTC' }];
     expect(await call('windowAt', { windows, atMs: 0 })).toEqual({
