@@ -25,6 +25,7 @@ func address(member string) raft.ServerAddress {
 	// The local family keeps votes that are IPv4 addresses.
 	return raft.ServerAddress(map[string]string{
 		"local": "127.0.0.1:7001", "rocksdb": "127.0.0.1:7002", "sqlite": "127.0.0.1:7003",
+		"boltdb": "127.0.0.1:7004", "wal": "127.0.0.1:7005",
 	}[member])
 }
 

@@ -21,12 +21,20 @@ func TestStableKeys(t *testing.T) {
 		const seed = 7
 		random := rand.New(rand.NewSource(seed))
 		want := map[string]string{
-			"": "the empty key", "empty": "", "text": "value", "hex:00": "looks encoded",
+			"empty": "", "text": "value", "hex:00": "looks encoded",
 			"\xff\xfe": "no text", "\x00": "a text of one zero", "__proto__": "a name of JavaScript",
 			"ключ": "value", "�": "the replacement character",
 		}
+		if member == "boltdb" || member == "wal" {
+			requireError(t, store.Set(nil, []byte("the empty key")), "limit.exceeded")
+		} else {
+			want[""] = "the empty key"
+		}
+		if member == "wal" {
+			requireError(t, store.SetUint64([]byte("undeclared"), 1), "uri.undeclared-key")
+		}
 		for range 20 {
-			key, value := make([]byte, 1+random.Intn(9)), make([]byte, random.Intn(99))
+			key, value := make([]byte, 1+random.Intn(9)), make([]byte, 9+random.Intn(90))
 			random.Read(key)
 			random.Read(value)
 			want[string(key)] = string(value)

@@ -109,4 +109,6 @@ func requireEntry(t *testing.T, store raft.LogStore, want *raft.Log) {
 }
 
 // sameBytes requires empty bytes to be read as nil.
-func sameBytes(got, want []byte) bool { return (got == nil) == (len(want) == 0) && string(got) == string(want) }
+func sameBytes(got, want []byte) bool {
+	return (got == nil) == (len(want) == 0) && string(got) == string(want)
+}

@@ -11,6 +11,7 @@ import {
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { anyStateFamily } from '../../../storage/testing/any-state-family.ts';
 import { appendOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
@@ -78,7 +79,7 @@ describe('a generation stamp', () => {
     const families = defaultFamilies();
     const context = { files: nodeFileLayer };
     try {
-      for (const family of families.families) {
+      for (const family of families.families.map(anyStateFamily)) {
         const uris = families.expand(`${family.schemes[0]}://${root}/${family.name}`);
         const [place] = family.places(uris);
         if (place === undefined) continue;

@@ -5,12 +5,13 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { anyStateFamily } from '../../../storage/testing/any-state-family.ts';
 import { storeCases } from '../../../storage/testing/conformance.ts';
 import { pairFamily } from '../../../storage/testing/pair-family.ts';
 import { isLong } from '../../setup/long.ts';
 import { makeMemoryDirectory } from '../../setup/memory-directory.ts';
 
-const { families } = defaultFamilies();
+const families = defaultFamilies().families.map(anyStateFamily);
 /**
  * In a long run every pair; else each family as the primary of one, and as the mirror of another.
  */

@@ -9,6 +9,7 @@ import { defaultFamilies } from '../../../storage/families/registry.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { preparedOn, tagOf } from '../../../storage/replication/snapshots/pair-snapshots.ts';
+import { anyStateFamily } from '../../../storage/testing/any-state-family.ts';
 import { snapshotOf } from '../../../storage/testing/conformance-env.ts';
 import { openPairAt, type PairFamilyOptions } from '../../../storage/testing/pair-family.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
@@ -19,7 +20,7 @@ import {
 } from '../../../storage/testing/state-model.ts';
 import { isLong } from '../../setup/long.ts';
 
-const { families } = defaultFamilies();
+const families = defaultFamilies().families.map(anyStateFamily);
 /**
  * In a long run every pair; else each family as the primary of one, and as the mirror of another.
  */

@@ -21,6 +21,9 @@ import (
 // Families that a replica's state may be kept in.
 var Families = []string{"local", "rocksdb", "sqlite", "boltdb", "wal"}
 
+// The wal family must be told which stable keys are numbers.
+var uriOptions = map[string]string{"wal": "?numbers=number"}
+
 // Cluster is the one that every host here serves.
 const Cluster = "kv"
 
@@ -75,7 +78,7 @@ func (h *Host) configure(settings map[string]any, members []string) error {
 		family, _, _ := strings.Cut(member, "-")
 		replicas = append(replicas, map[string]any{
 			"cluster": Cluster, "member": member, "create": true,
-			"uri": fmt.Sprintf("%s://%s/%s", family, h.Directory, member),
+			"uri": fmt.Sprintf("%s://%s/%s%s", family, h.Directory, member, uriOptions[family]),
 		})
 	}
 	whole := map[string]any{
