@@ -88,6 +88,7 @@ export async function accessOf(directory: string): Promise<PathAccess> {
   const { uid, gid, mode } = top;
   const above = await directoriesAbove(real);
   const inside = await contentOf(real);
+  const content = inside.filter(({ path }) => !ownName.test(basename(path)));
   let closed = closedBits(top, 0o5);
   for (const found of above) {
     const reachable = closedBits(found, 0o1);
@@ -96,16 +97,38 @@ export async function accessOf(directory: string): Promise<PathAccess> {
     closed |= group | (reachable & otherBits);
   }
   for (const found of inside) closed |= closedBits(found, found.attributes?.file ? 0o4 : 0o5);
-  return {
+  const access = {
     uid,
     gid,
     mode: mode & permissionBits & ~closed,
     ...uniformAccess({
       tops: [top],
-      inside: inside.filter(({ path }) => !ownName.test(basename(path))),
+      inside: content,
       admitted: admittedBy(above).filter((who) => rightsOf(top, who) !== 0),
     }),
   };
+  return { ...access, uid: lockedOutService(access, { top, content }) ?? uid };
+}
+
+/**
+ * A service may write to a directory that it does not own, and keep its files private, as bbolt
+ * does. A copy with `access` would lock that service out, so the service has to own the copy.
+ * @returns its user; null if there is none, or if it would gain the private files of another user
+ */
+function lockedOutService(
+  access: PathAccess,
+  { top, content }: { readonly top: PathAccess; readonly content: readonly PathAccess[] },
+): number | null {
+  const service = content.find(({ uid }) => uid !== 0 && uid !== top.uid);
+  if (service === undefined) return null;
+  const { uid, gid } = service;
+  if (content.some((found) => found.uid !== uid && (found.mode & 0o004) === 0)) return null;
+  const isWriter = (of: PathAccess) =>
+    [`user:${uid}`, `group:${gid}`].some((who) => (rightsOf(of, who) & 0o2) !== 0);
+  // Which other groups the user has is not known.
+  const mayWrite = isWriter(top) || (top.mode & 0o020) !== 0;
+  const keepsGroup = (top.mode & 0o002) === 0 && (access.mode & 0o020) !== 0;
+  return mayWrite && !isWriter(access) && !keepsGroup ? uid : null;
 }
 
 function seenAccess(path: string, found: Stats): SeenAccess {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { chmod, chown, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -43,5 +43,29 @@ test.runIf(process.getuid?.() === 0)(
 
     const ofOthers = ['b', 'votes', '-not', '-user', '65534'];
     expect(execFileSync('find', ofOthers, { cwd: directory, encoding: 'utf8' })).toBe('');
+  },
+);
+
+test.runIf(process.getuid?.() === 0).each([
+  ['its group', { gid: 64_002, mode: 0o770 }, 0o600, 64_001],
+  ['everyone', { gid: 0, mode: 0o777 }, 0o640, 64_001],
+  ['its group, which keeps its access,', { gid: 64_002, mode: 0o770 }, 0o660, 0],
+  ['nobody else', { gid: 0, mode: 0o755 }, 0o600, 0],
+] as const)(
+  "root's directory that %s may write to leaves the copy usable for the service, and for no more",
+  async (_, { gid, mode }, fileMode, owner) => {
+    const directory = await mkdtemp(join(tmpdir(), 'quorumshift-access-'));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const ownerOfCopy = async () =>
+      (await instanceAccess(where, families.expand(`boltdb://${directory}`)))?.uid;
+    await chown(directory, 0, gid);
+    await chmod(directory, mode);
+    const file = join(directory, 'raft.db');
+    await writeFile(file, '');
+    await chown(file, 64_001, 64_002);
+    await chmod(file, fileMode);
+    expect(await ownerOfCopy()).toBe(owner);
+    await writeFile(join(directory, 'secret'), '', { mode: 0o600 });
+    expect(await ownerOfCopy()).toBe(0);
   },
 );
