@@ -11,6 +11,8 @@ import {
   removeTrash,
   trashName,
 } from '../../storage/binding/fences/path-fence.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
+import { readJournal } from '../../storage/binding/record/journal.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
@@ -65,8 +67,31 @@ async function retire(
     else await tellWhere(files, path, { holds: 'directory', parked: aside });
     return isMoved || (await readFence(files, path))?.holds === 'deleted';
   });
-  if (deleteSource) await removeTrash(files, aside);
-  return wasThere ? aside : null;
+  if (!deleteSource) return wasThere ? aside : null;
+  const isDeleted = isInPlace(step.guard.migration)
+    ? await noteDeletion(step, { path, wasThere })
+    : wasThere;
+  await removeTrash(files, aside);
+  return isDeleted ? aside : null;
+}
+
+/**
+ * In place, no fence remains to tell a later attempt that the source was deleted and not lost. The
+ * journal does so instead, before the deletion begins.
+ * @returns whether this or an earlier attempt has found the directory
+ */
+async function noteDeletion(
+  { guard, store }: Step,
+  { path, wasThere }: { readonly path: string; readonly wasThere: boolean },
+): Promise<boolean> {
+  const { id, claim } = guard.migration;
+  const event = 'delete-source';
+  if (wasThere) {
+    await guard.note({}, { event, by: claim, details: { path } });
+    return true;
+  }
+  const lines = await readJournal(store.files, store.directory.journal);
+  return lines.some((line) => line['event'] === event && line['migration'] === id);
 }
 
 /**

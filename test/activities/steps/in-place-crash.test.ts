@@ -107,5 +107,6 @@ async function endOf(files: CrashFileLayer) {
   const state = await dumpState(instance);
   await instance.close();
   const paths = innerPaths(families, primary.uris);
-  return { paths, result: lastEnded?.result, state, names: await namesOf(files) };
+  const [result, source] = [lastEnded?.result, lastEnded?.last.info['source']];
+  return { paths, result, source, state, names: await namesOf(files) };
 }
