@@ -37,13 +37,16 @@ export async function withoutDeletedCopies(record: BindingRecord): Promise<Bindi
 /** False if that cannot be known, as for a module's family or a directory that is unreadable. */
 async function isDeleted({ uris, tag }: LeftAside): Promise<boolean> {
   // Few records name such copies, and the others need no families.
-  const [{ defaultFamilies }, { ownPaths }, { parkedName }] = await Promise.all([
+  const [{ defaultFamilies }, { directoryOf, innerPaths }, { parkedName }] = await Promise.all([
     import('../../storage/families/registry.ts'),
-    import('../../storage/binding/fences/parking.ts'),
+    import('../../storage/binding/fences/in-place.ts'),
     import('../../storage/binding/fences/path-fence.ts'),
   ]);
   try {
-    const paths = ownPaths(defaultFamilies(), uris).map((path) => parkedName(path, tag));
+    const families = defaultFamilies();
+    // A migration in place may have parked the directory that encloses the instance.
+    const moved = [...innerPaths(families, uris), directoryOf(families, uris) ?? []].flat();
+    const paths = moved.map((path) => parkedName(path, tag));
     const found = await Promise.all(paths.map((path) => nodeFileLayer.stat(path)));
     return paths.length > 0 && found.every((stat) => stat === null);
   } catch {
