@@ -4,7 +4,7 @@
  * to nothing.
  */
 import { fail } from '../core/errors.ts';
-import type { DurableState, Instance, SnapshotMeta } from './contracts.ts';
+import type { DurableState, Family, Instance, SnapshotMeta } from './contracts.ts';
 import { termAt, type EntryBatch } from './entry-batch.ts';
 import { externalSnapshotsKey } from './meta-rules.ts';
 
@@ -137,6 +137,23 @@ export async function requireStartable(instance: Instance, action: string): Prom
   }
   judge.end(snapshot);
   judge.require(action, instance.uris.log);
+}
+
+/**
+ * Refuses a log that ends below the snapshot which its program keeps elsewhere, for a target that
+ * cannot have a gap. That snapshot is no part of the state, so a copy cannot empty the log as it
+ * does for any other.
+ * @throws `log.behind-snapshot`
+ */
+export function requireContinuable(
+  source: Pick<Instance, 'uris' | 'state' | 'externalIndex'>,
+  target: Pick<Family, 'name' | 'limits'>,
+): void {
+  const { firstIndex, lastIndex: last } = source.state();
+  const { externalIndex: snapshot = last } = source;
+  if (target.limits.isGapless !== true || last < firstIndex || last >= snapshot) return;
+  const names = { instance: source.uris.log, family: target.name };
+  throw fail('log.behind-snapshot', { ...names, last: String(last), snapshot: String(snapshot) });
 }
 
 export function cutOf({ firstIndex, meta, snapshot }: DurableState): JudgedCut {

@@ -53,7 +53,6 @@ const remedies: Readonly<Record<string, string>> = {
     'use its primary as the source ("status --local" shows it); if a migration owns the replica, that must end first',
   'state consistent':
     'do not start a node on this state, because it would fail or lose data; restore it from its peers or a backup, or choose a target whose limits allow it',
-  'log reaches snapshot': 'write anything to the cluster while this node runs, and try again',
   'free space': 'free some space, or choose a target on another disk',
   'free inodes': 'delete files there, or choose a target on another file system',
 };

@@ -2,7 +2,7 @@
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PeekedState } from '../../storage/contracts.ts';
-import { cutOf, StateJudge } from '../../storage/state-judge.ts';
+import { cutOf, requireContinuable, StateJudge } from '../../storage/state-judge.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Check } from './findings.ts';
 
@@ -36,30 +36,24 @@ export async function checkLockedState(
   });
 }
 
-/**
- * Adds a finding only for a log that ends below the snapshot which its program keeps elsewhere.
- * That snapshot is no part of the state, so a copy cannot empty the log as it does for any other.
- */
+/** Adds a finding only if the target could not continue the log. The copy checks that again. */
 export async function checkLogEnd(
   { files, families }: AgentContext,
   { source, target }: MigrationInput,
   check: Check,
 ): Promise<void> {
-  if (families.limitsOf(target).isGapless !== true) return;
+  const family = families.familyOf(target);
+  if (family.limits.isGapless !== true) return;
   // The other checks report a source that cannot be read.
   const peeked = await families
     .familyOf(source)
     .peek?.(source, { files })
     .catch(() => undefined);
-  if (peeked?.externalIndex === undefined) return;
-  const { externalIndex, state } = peeked;
-  if (state.lastIndex < state.firstIndex || state.lastIndex >= externalIndex) return;
-  await check(
-    'log reaches snapshot',
-    'an entry after the snapshot that the node has received',
-    () => {
-      const ends = `the log ends at ${state.lastIndex} and the snapshot at ${externalIndex}`;
-      throw new Error(`${ends}, so the target would refuse the next entry`);
-    },
-  );
+  if (peeked === undefined) return;
+  try {
+    requireContinuable({ ...peeked, uris: source, state: () => peeked.state }, family);
+  } catch (error) {
+    const limit = 'an entry after the snapshot that the node has received';
+    await check('log reaches snapshot', limit, () => Promise.reject(error));
+  }
 }

@@ -69,7 +69,8 @@ export const storageErrors = {
   'instance.misnamed': {
     ...refused,
     message: 'Cannot open "{instance}": the URI of the instance at that path is {actual}',
-    remedy: 'Use that URI. Nothing is damaged.',
+    remedy:
+      'Use that URI. Nothing is damaged. If its family is not built in, also load the module, as with --family-module.',
   },
   'instance.stray-file': {
     ...refused,
@@ -300,6 +301,13 @@ export const storageErrors = {
     message: 'Cannot {action} "{instance}", because no node could start on its state: {problems}',
     remedy:
       'Restore the replica from a backup. Alternatively, remove the member from its group, empty its storage and add it again, so that the leader sends it everything. To read the state anyway, use "--force" with copy, export, import or verify.',
+  },
+  'log.behind-snapshot': {
+    ...refused,
+    message:
+      'Cannot copy "{instance}" to {family}: its log ends at {last} and its snapshot at {snapshot}, so the copy would refuse the next entry',
+    remedy:
+      'Nothing is damaged. Write anything to the cluster while this node runs, and try again. If a migration has stopped the node, roll it back first.',
   },
   'io.failed': {
     retryable: true,

@@ -6,6 +6,7 @@ import { fail, messageOf, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { Instance } from '../../../storage/contracts.ts';
 import type { EntryBatch } from '../../../storage/entry-batch.ts';
+import { requireContinuable } from '../../../storage/state-judge.ts';
 import { beginCheck, checkState, limitedAt } from '../../preflight/state-checks.ts';
 import type { Step } from '../../step-runner/step.ts';
 
@@ -19,7 +20,9 @@ export interface CopyCheck {
 
 /** Checks everything but the entries at once. */
 export async function checkOf({ context, guard }: Step, source: Instance): Promise<CopyCheck> {
-  const { input, target } = guard.migration;
+  const { input, target, direction } = guard.migration;
+  // A copy back must not be held up: such a node loses nothing, and its leader sends it a snapshot.
+  if (direction === 'forward') requireContinuable(source, context.families.familyOf(target.uris));
   const families = limitedAt(context.families, [source.uris, target.uris]);
   const refuse = (cause: unknown): never => {
     if (cause instanceof QuorumshiftError) throw cause;

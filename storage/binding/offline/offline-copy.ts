@@ -11,7 +11,7 @@ import { ownerProblem } from '../../files/node-file-access.ts';
 import { copyState } from '../../image/copy-state.ts';
 import type { StateDigest } from '../../image/state-section.ts';
 import type { TransferOptions } from '../../image/state-stream.ts';
-import { requireStartable, StateJudge } from '../../state-judge.ts';
+import { requireContinuable, requireStartable, StateJudge } from '../../state-judge.ts';
 import { openNamed } from '../../uris/open-checked-family.ts';
 import { requireSeparate } from '../fences/fence-obstacles.ts';
 import { instanceWriter } from '../fences/instance-writer.ts';
@@ -51,7 +51,10 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
   return reading(target, source, async (instance) => {
     await requireFitting(instance, target);
     await requireUnused(copy);
-    if (!copy.force) await requireStartable(instance, 'copy');
+    if (!copy.force) {
+      await requireStartable(instance, 'copy');
+      requireContinuable(instance, target.families.familyOf(target.uris));
+    }
     const access = await instanceAccess(target, source);
     const reason = access && ownerProblem(access);
     if (reason !== null) {

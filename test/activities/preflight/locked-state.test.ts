@@ -64,5 +64,5 @@ test('so is a move to wal of a log that ends below vault.db [FAM-12] [ROLL-2]', 
   await writeVaultDb(directory, 2);
   expect(await refusals(option, option)).toEqual([]);
   await writeVaultDb(directory, 259);
-  expect(await refusals(option, option)).toEqual([expect.stringContaining('the log ends at 2')]);
+  expect(await refusals(option, option)).toEqual(['log.behind-snapshot']);
 });
