@@ -7,8 +7,10 @@ import { join } from 'node:path';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { QuorumshiftError } from '../../core/errors.ts';
+import type { InstanceRef } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
+import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
@@ -67,11 +69,14 @@ async function prove(
   const { record, migration } = step.guard;
   const { generation } = record;
   const file = `${migration.id}-${generation}-${record.token.lease}_${record.token.step}.json`;
+  // In place, only their parked names tell the two copies apart.
+  const urisOf = (ref: InstanceRef) =>
+    isInPlace(migration) ? urisNow(step.context.families, ref) : ref.uris;
   const proof = makeProof({
     migrationId: migration.id,
     generation,
-    source: { uris: migration.source.uris, digest: comparison.a },
-    target: { uris: migration.target.uris, digest: comparison.b },
+    source: { uris: urisOf(migration.source), digest: comparison.a },
+    target: { uris: urisOf(migration.target), digest: comparison.b },
     createdAt: step.store.now(),
   });
   const path = join(step.store.directory.proofs, file);

@@ -1,20 +1,22 @@
 /** `quorumshift verify --proof`: compares an earlier proof with the current instances. */
 import { fail, hasCode } from '../../core/errors.ts';
+import type { Side } from '../../core/migration/losses.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
+import { provenCopies } from '../../storage/binding/migration/proven-copies.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import { checkProof, type ProofVerdict } from '../../storage/equivalence/check-proof.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { withProgress } from '../text/progress.ts';
-import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 
 /** The text for a side that cannot be read. */
-type SideVerdict = ProofVerdict | 'deleted';
+type SideVerdict = ProofVerdict | 'deleted' | 'not-found';
 
 const said: Readonly<Record<SideVerdict, string>> = {
   'as-proven': 'matches the proof',
@@ -22,6 +24,7 @@ const said: Readonly<Record<SideVerdict, string>> = {
   trimmed: 'cannot be checked, because a snapshot has replaced entries of the cut',
   'log-differs': 'its log differs from the proof: a leader has replaced entries, or it is damaged',
   deleted: 'deleted since',
+  'not-found': 'not found: it was deleted, or a later migration has moved it',
 };
 
 /**
@@ -35,24 +38,25 @@ export async function verifyProof(
 ): Promise<void> {
   const proof = await readProof(files, file);
   if (proof === null) throw fail('usage.invalid', { reason: `there is no file ${file}` });
-  if (sharedPaths(families, { source: proof.source.uris, target: proof.target.uris }) !== null) {
-    throw fail('usage.invalid', {
-      reason: `${file} is the proof of a migration in place, so its URIs do not tell the two copies apart; compare the digest that "quorumshift inspect <uri>" prints with ${proof.source.digest}`,
-    });
-  }
-  const source = await verdictOn(families, proof, proof.source.uris);
-  const target = await verdictOn(families, proof, proof.target.uris);
+  const inPlace = await provenCopies({ files, families }, proof);
+  const urisOf = (side: Side) => inPlace?.[side] ?? proof[side].uris;
+  const verdict = (side: Side) =>
+    inPlace === null
+      ? verdictOn(families, proof, proof[side].uris)
+      : verdictInPlace(families, proof, inPlace[side]);
+  const source = await verdict('source');
+  const target = await verdict('target');
   const { digest } = proof.source;
   const { firstIndex, lastIndex } = proof.cut;
   print(output, { t: 'proof', digest, cut: proof.cut, source, target }, () =>
     [
       `proof   ${digest} of ${firstIndex}..${lastIndex}, made ${proof.createdAt}`,
-      `source  ${proof.source.uris.log}: ${said[source]}`,
-      `target  ${proof.target.uris.log}: ${said[target]}`,
+      `source  ${urisOf('source').log}: ${said[source]}`,
+      `target  ${urisOf('target').log}: ${said[target]}`,
     ].join('\n'),
   );
   if (source !== 'log-differs' && target !== 'log-differs') return;
-  const { log } = source === 'log-differs' ? proof.source.uris : proof.target.uris;
+  const { log } = urisOf(source === 'log-differs' ? 'source' : 'target');
   throw fail('state.different', { summary: `"${log}": ${said['log-differs']}` });
 }
 
@@ -69,7 +73,24 @@ async function verdictOn(
     if (isFenced && hasCode(error, 'instance.missing')) return null;
     throw error;
   });
-  if (instance === null) return 'deleted';
+  return instance === null ? 'deleted' : checkAndClose(proof, instance);
+}
+
+async function verdictInPlace(
+  families: FamilyRegistry,
+  proof: Proof,
+  uris: InstanceUris | null,
+): Promise<SideVerdict> {
+  if (uris === null) return 'not-found';
+  const instance = await openNamed(families, uris, { files }).catch((error: unknown) => {
+    // A copy in another family has taken the path.
+    if (hasCode(error, 'instance.misnamed')) return null;
+    throw error;
+  });
+  return instance === null ? 'not-found' : checkAndClose(proof, instance);
+}
+
+async function checkAndClose(proof: Proof, instance: Instance): Promise<ProofVerdict> {
   try {
     return await withProgress('verify', (options) => checkProof(proof, instance, options));
   } finally {
