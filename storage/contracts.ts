@@ -355,6 +355,12 @@ export interface Family {
    * Whether {@link expand} is given the options at the end of a URI. Otherwise they are dropped.
    */
   readonly readsOptions?: boolean;
+  /**
+   * The names that an instance has in its one directory, apart from those that begin with
+   * `quorumshift`. It ignores any other file there, so no copy carries that. Absent if the family
+   * has several directories, or does not ignore other files.
+   */
+  readonly ownNames?: readonly string[];
   /** The three URIs of the short form. */
   expand(uri: string): InstanceUris;
   /** Directories of the instance; empty for a family without any. No I/O, except for `..`. */

@@ -3,6 +3,7 @@
  *
  *     <directory>/db/                         the database's own files, and vote-file.ts's
  *     <directory>/snapshots/<id>/tree/        snapshots (snapshot-tree.ts)
+ *     <directory>/quorumshift-family-<name>   for a module's family (family-marker.ts)
  *     <directory>/quorumshift-staging.json    while an import has not ended (staging-marker.ts)
  *     <directory>/quorumshift-checkpoint.json its last checkpoint (engine-staging.ts)
  *
@@ -22,6 +23,7 @@ import type {
   StagingInstance,
 } from '../contracts.ts';
 import { makeDirectories, readWhole, removeTree } from '../files/durable-files.ts';
+import { markFamily } from '../files/family-marker.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { refuseNewerFormat } from '../files/format-name.ts';
 import { InstanceDirectory, occupiedDirectory } from '../files/instance-directory.ts';
@@ -56,6 +58,8 @@ export interface EngineDefinition {
    * known such snapshots.
    */
   readonly listingVersion?: string;
+  /** Every process has such a family, so its directories need no marker that names it. */
+  readonly isBuiltIn?: boolean;
   readonly limits: FamilyLimits;
   openStore(options: StoreOpenOptions): Promise<ChunkStore>;
 }
@@ -88,6 +92,7 @@ export function engineFamily(definition: EngineDefinition): Family {
     schemes: [name],
     formatVersion,
     limits: { ...limits, keepsListing: true },
+    ownNames: ['db', 'snapshots'],
     expand: (uri) => ({ log: uri, meta: uri, snapshot: uri }),
     places: (uris) => [{ role: 'all', path: directoryOf(uris), shared: false }],
     relocate: (uris, move) => {
@@ -228,6 +233,8 @@ class EnginePlace {
   /** A new database in place of whatever an interrupted beginning left. */
   async #openEmpty(options: { bulk: boolean }): Promise<ChunkStore> {
     await removeTree(this.#files, this.#database);
+    const { name, isBuiltIn = false } = this.#definition;
+    await markFamily(this.#files, { directory: this.#directory, scheme: isBuiltIn ? null : name });
     await makeDirectories(this.#files, this.#database);
     const store = await this.#openStore({ mode: 'create', ...options });
     await store.write({ chunks: [], records: this.#formatRecord, durable: false });

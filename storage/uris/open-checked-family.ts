@@ -8,7 +8,8 @@ import { fail, hasCode } from '../../core/errors.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { Instance, InstanceUris, OpenContext } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
-import { parseUri } from './instance-uris.ts';
+import { markedScheme } from '../files/family-marker.ts';
+import { parseUri, withoutOptions } from './instance-uris.ts';
 
 /** The errors that opening under a wrong name produces. */
 const doubtful = ['data.corrupt', 'instance.missing', 'io.failed'] as const;
@@ -42,8 +43,8 @@ export async function requireOwnName(
 }
 
 /**
- * A name under which it opens: with another scheme, or without the `log` of its directory. Null if
- * there is none.
+ * A name under which it opens: with another scheme, or without the `log` of its directory. That may
+ * be the scheme of a module that is not loaded. Null if there is none.
  */
 async function otherName(
   families: FamilyRegistry,
@@ -59,7 +60,9 @@ async function otherName(
   const names = others.map(({ schemes }) => `${schemes[0]}://${parameter}`);
   if (posix.basename(parameter) === 'log') names.push(`${scheme}://${posix.dirname(parameter)}`);
   for (const name of names) if (await opens(families, name, { files })) return name;
-  return null;
+  const directory = parseUri(withoutOptions(short)).parameter;
+  const marked = await markedScheme(files, directory);
+  return marked === null || named.schemes.includes(marked) ? null : `${marked}://${directory}`;
 }
 
 async function opens(

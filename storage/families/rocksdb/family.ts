@@ -4,6 +4,7 @@ import { engineFamily, engineLimits } from '../../engines/engine-family.ts';
 
 export const rocksdbFamily: Family = engineFamily({
   name: 'rocksdb',
+  isBuiltIn: true,
   formatVersion: '3',
   // Its chunks have no checksums of their own.
   earlierVersions: ['2'],

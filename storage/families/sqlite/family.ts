@@ -4,6 +4,7 @@ import { engineFamily, engineLimits } from '../../engines/engine-family.ts';
 
 export const sqliteFamily: Family = engineFamily({
   name: 'sqlite',
+  isBuiltIn: true,
   formatVersion: '1',
   piecesVersion: '2',
   listingVersion: '3',

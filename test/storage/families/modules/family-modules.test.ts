@@ -13,6 +13,7 @@ import { requireUnnamed } from '../../../../storage/binding/record/named-instanc
 import { defaultFamilies, loadFamilies } from '../../../../storage/families/registry.ts';
 import type { FamilyRegistry } from '../../../../storage/family-registry.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
+import { openNamed } from '../../../../storage/uris/open-checked-family.ts';
 import { planMachine } from '../../../activities/preflight/plan-machine.ts';
 import {
   MachineDriver,
@@ -95,6 +96,22 @@ test('"family check" fails a family that breaks the contract, and leaves nothing
 });
 
 describe('a process without the module', () => {
+  test.each(['sqlite', 'rocksdb', 'local', 'boltdb'])(
+    'names its family when asked to open its storage as %s [FAM-6]',
+    async (scheme) => {
+      const directory = await scratch();
+      const families = await loadFamilies([module]);
+      const uri = `renamed://${directory}`;
+      await (await families.open(families.expand(uri), 'create', { files })).close();
+      const plain = defaultFamilies();
+      const opening = openNamed(plain, plain.expand(`${scheme}://${directory}`), { files });
+      await expect(opening).rejects.toMatchObject({
+        code: 'instance.misnamed',
+        message: expect.stringContaining(uri),
+      });
+    },
+  );
+
   test('passes the scheme on if it is a client, and plan names the machine [FAM-6]', async () => {
     const { context, data } = await planMachine();
     const [source, target] = [`local://${data}/first`, `renamed://${data}/second`];
