@@ -6,7 +6,11 @@ import { replicaText } from '../../core/ids.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { innerPaths, type SharedPaths } from '../../storage/binding/fences/in-place.ts';
+import {
+  familiesBetween,
+  innerPaths,
+  type SharedPaths,
+} from '../../storage/binding/fences/in-place.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { namesBeside } from '../steps/checks/uncopied-files.ts';
@@ -36,15 +40,17 @@ async function obstacle(
   context: AgentContext,
   { input, mode, shared }: InPlace,
 ): Promise<string | null> {
-  const { families } = context;
+  const { files, families } = context;
   if (mode === 'live') return 'a storage host serves it, and dual write needs two directories';
   const places = [input.source, input.target].flatMap((it) => families.familyOf(it).places(it));
   const store = places.find((place) => place.shared);
   if (store !== undefined) return `it shares the store ${store.path} with other groups`;
-  if (shared.enclosed !== input.source) return null;
   // What an earlier migration has left there moves aside with the source.
   const own = innerPaths(families, input.source).map((path) => `${basename(path)}.quorumshift-`);
-  const names = await namesBeside(context, input.source);
+  const names = await namesBeside(
+    { files, families: familiesBetween(families, input) },
+    input.source,
+  );
   const others = names.filter((name) => !own.some((start) => name.startsWith(start)));
   if (others.length === 0) return null;
   return `the whole of ${shared.paths.join(', ')} is replaced, and it also holds ${namesText(others)}`;

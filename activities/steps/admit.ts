@@ -1,4 +1,5 @@
 /** Admits the published target to its paths. From then on, a process may open it (CUT-7). */
+import { leaveGuards } from '../../storage/binding/fences/family-guards.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
@@ -7,12 +8,13 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
 import { unfenceInstance } from './fence.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
-import { isAtPath } from '../../storage/binding/migration/path-occupant.ts';
+import { isAtPath, isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export const admit: StepBody = async (step) => {
   const { target, targetTag } = step.guard.migration;
   const { generation } = step.guard.record;
   await stampTarget(step);
+  if (isInPlace(step.guard.migration)) await guardTarget(step);
   await giveTarget(step);
   await unfenceInstance(step, target.uris, targetTag);
   return {
@@ -50,5 +52,18 @@ async function stampTarget(step: Step): Promise<void> {
     const [directory = path] = innerPaths(families, now);
     const { replica, generation } = record;
     await writeStamp(files, directory, { replica, generation });
+  });
+}
+
+/** The fence at the path goes, so guards must keep out a node that was not repointed (CUT-15). */
+async function guardTarget({ context, guard }: Step): Promise<void> {
+  const { files, families } = context;
+  const { migration } = guard;
+  const source = parkedUris(families, migration.source.uris, migration.sourceTag);
+  const target = parkedUris(families, migration.target.uris, migration.targetTag);
+  const [parked = ''] = ownPaths(families, target);
+  await guard.effect(async () => {
+    const isParked = (await files.stat(parked))?.kind === 'directory';
+    if (isParked) await leaveGuards(context, { source, target });
   });
 }

@@ -6,7 +6,7 @@
 import { hasCode } from '../../core/errors.ts';
 import type { LeftAside } from '../../schemas/binding-record.ts';
 import { removeDraft, removeFence } from '../../storage/binding/fences/fence-file.ts';
-import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import {
   moveToTrash,
   parkedName,
@@ -22,11 +22,13 @@ import { regression } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
+import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf, expectedOutline, locationDoubt } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
 import { ifSourceIsThere } from './checks/source-checks.ts';
+import { namesBeside } from './checks/uncopied-files.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export const discard: StepBody = async (step) => {
@@ -82,6 +84,11 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
     ? await locationDoubt(inspection, 'target')
     : null;
   if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
+  const parked = parkedUris(step.context.families, target.uris, targetTag);
+  const others = isInPlace(step.guard.migration) ? await namesBeside(step.context, parked) : [];
+  if (others.length > 0) {
+    return keepTarget(step, `its directory also holds ${namesText(others).slice(0, 500)}`);
+  }
   // Before publishing, the data at a shared location does not belong to this migration.
   if (results.some(({ did }) => did === 'publish')) {
     try {

@@ -3,17 +3,13 @@
  * source may hold the only copy of the others, and finalize must not delete it (CUT-8). The same
  * holds for other files in a directory that a migration in place has moved as a whole.
  */
-import { basename } from 'node:path';
-
+import { guardsIn } from '../../../storage/binding/fences/family-guards.ts';
+import { directoryOf, ownNamesOf } from '../../../storage/binding/fences/in-place.ts';
 import { versionsOfCopies } from '../../../storage/binding/migration/migration-history.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { namesText, pathsThatAre } from '../../../storage/snapshots/snapshot-listing.ts';
 import type { Step } from '../../step-runner/step.ts';
-import {
-  directoryOf,
-  enclosingDirectory,
-  innerPaths,
-} from '../../../storage/binding/fences/in-place.ts';
+import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import { generationStampName } from '../../../storage/binding/record/generation-stamp.ts';
 
 /**
@@ -26,8 +22,7 @@ export async function whySourceIsKept(
 ): Promise<string | null> {
   if (!migration.input.policy.deleteSource) return null;
   for (const uris of locations) {
-    const isEnclosed = enclosingDirectory(context.families, uris) !== null;
-    const others = isEnclosed ? await namesBeside(context, uris) : [];
+    const others = isInPlace(migration) ? await namesBeside(context, uris) : [];
     if (others.length > 0) {
       return `the source was kept, because its directory also holds ${namesText(others).slice(0, 500)}`;
     }
@@ -40,14 +35,18 @@ export async function whySourceIsKept(
   return null;
 }
 
-/** What else the directory holds that encloses the instance's own, apart from its stamp. */
+/** The files that no copy carries in the one directory that is moved for the instance. */
 export async function namesBeside(
-  { files, families }: Step['context'],
+  { files, families }: Pick<Step['context'], 'files' | 'families'>,
   uris: InstanceUris,
 ): Promise<string[]> {
-  const directory = directoryOf(families, uris);
-  if (directory === null || (await files.stat(directory))?.kind !== 'directory') return [];
-  const own = innerPaths(families, uris).map((path) => basename(path));
-  const isOther = (name: string) => !own.includes(name) && !name.endsWith(generationStampName);
-  return (await files.list(directory)).filter(isOther).toSorted();
+  const [directory, own] = [directoryOf(families, uris), ownNamesOf(families, uris)];
+  if (directory === null || own === null) return [];
+  if ((await files.stat(directory))?.kind !== 'directory') return [];
+  const known = new Set([...own, ...(await guardsIn(files, directory))]);
+  const isOurs = (name: string) =>
+    /^\.?quorumshift/.test(name) || name.endsWith(generationStampName);
+  return (await files.list(directory))
+    .filter((name) => !known.has(name) && !isOurs(name))
+    .toSorted();
 }

@@ -6,7 +6,7 @@
  * and `rocksdb:///data/a` is `/data/a` itself. The enclosing directory is then fenced and parked
  * for both, so that a single exchange replaces one layout by the other.
  */
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 
 import type { Family, InstanceUris } from '../../contracts.ts';
 import { FamilyRegistry } from '../../family-registry.ts';
@@ -77,4 +77,13 @@ export function familiesBetween(
 /** The directory that is moved instead of the instance's own; null if there is none. */
 export function enclosingDirectory(families: FamilyRegistry, uris: InstanceUris): string | null {
   return families instanceof EnclosingFamilies ? parentOf(innerPaths(families, uris)) : null;
+}
+
+/**
+ * The instance's names in the one directory that is moved for it. Null if several directories are
+ * moved, or if its family does not ignore other files there.
+ */
+export function ownNamesOf(families: FamilyRegistry, uris: InstanceUris): readonly string[] | null {
+  if (enclosingDirectory(families, uris) === null) return families.familyOf(uris).ownNames ?? null;
+  return innerPaths(families, uris).map((path) => basename(path));
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 
 import { preflight } from '../../../activities/preflight/preflight.ts';
+import { withoutDeletedCopies } from '../../../cli/connection/machine-record.ts';
 import { contractVersion, inPlaceContractVersion } from '../../../core/ids.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
@@ -12,6 +13,9 @@ import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
+import { runCli } from '../../cli/run-cli.ts';
+import { command } from '../../e2e/in-place/program-parts.ts';
+import { writeVaultDb } from '../../storage/families/hashicorp/raft-directories.ts';
 import {
   machineContext,
   MachineDriver,
@@ -21,7 +25,6 @@ import {
 } from './machine-driver.ts';
 import { recordStoreOf } from './machine-invariants.ts';
 import { firstWrites, laterWrite } from './two-disks.ts';
-import { EntryType } from '../../../storage/entry-batch.ts';
 
 const families = defaultFamilies();
 
@@ -61,6 +64,23 @@ async function machineWith(from: string, writes = firstWrites) {
     driver: (scenario: Omit<Scenario, 'name'>) =>
       new MachineDriver(context, { name: '', ...scenario }),
     record: () => recordStoreOf(files, root).read(),
+    /** What `verify --proof` reports for each proof, oldest first. */
+    verdicts: async () => {
+      const { proofs } = recordStoreOf(files, root).directory;
+      const verdicts = (await readdir(proofs)).toSorted().map(async (name) => {
+        const { stdout, stderr } = await runCli([
+          'verify',
+          '--proof',
+          join(proofs, name),
+          '-o',
+          'json',
+        ]);
+        expect(stderr).toBe('');
+        const { source, target } = JSON.parse(stdout.toString('utf8')) as Record<string, string>;
+        return [source, target];
+      });
+      return Promise.all(verdicts);
+    },
     /** The names that migrations have left, without the three directories of `local`. */
     left: async () => {
       const names = [...(await readdir(join(root, 'data'))), ...(await readdir(directory))];
@@ -113,6 +133,9 @@ describe.each(pairs)('a migration in place from %s to %s [CUT-15]', (from, to) =
     expect(await stateAt(at(from))).toMatchObject({ lastIndex: 12n });
     expect((await record())?.primary).toEqual({ uris: at(from), parkedTag: null });
     expect(await left()).toEqual(['m1-source', 'm1-target']);
+    const ended = await record();
+    const shown = ended && (await withoutDeletedCopies(ended)).lastEnded?.leftAside;
+    expect(shown?.map(({ tag }) => tag)).toEqual(['m1-source', 'm1-target']);
   });
 });
 
@@ -126,24 +149,122 @@ describe('the plan of a migration in place [CUT-15]', () => {
     expect(size?.measured).toMatch(/^[\d.]+ KiB now, about [\d.]+ KiB afterwards$/);
   });
 
-  it('refuses a live replica, and a directory that holds other files', async () => {
-    const { inputOf, refusals, directory } = await machineWith('local');
-    const input = inputOf('m1', ['local', 'sqlite']);
-    expect(await refusals({ ...input, mode: 'live' })).toMatchObject([
+  it('refuses a live replica', async () => {
+    const { inputOf, refusals } = await machineWith('local');
+    expect(await refusals({ ...inputOf('m1', ['local', 'sqlite']), mode: 'live' })).toMatchObject([
       { code: 'migration.not-in-place', measured: expect.stringContaining('a storage host') },
-    ]);
-    await writeFile(join(directory, 'state.db'), '');
-    expect(await refusals(input)).toMatchObject([
-      { code: 'migration.not-in-place', measured: expect.stringContaining('state.db') },
     ]);
   });
 });
 
-it('finalize keeps a source whose directory has gained another file [CUT-8]', async () => {
-  const { inputOf, driver, directory, left } = await machineWith('local');
-  await writeFile(join(directory, 'state.db'), '');
-  await driver({ input: inputOf('m1', ['local', 'sqlite'], true) }).drive();
-  expect(await left()).toEqual(['retired-m1']);
+describe.each<Pair>([
+  ['local', 'sqlite'],
+  ['sqlite', 'local'],
+])('a file that the program keeps beside its storage, from %s to %s', (from, to) => {
+  it('is refused by the plan, and keeps finalize from deleting the source [CUT-8]', async () => {
+    const { inputOf, driver, directory, left, refusals } = await machineWith(from);
+    const input = inputOf('m1', [from, to], true);
+    await writeFile(join(directory, 'state.db'), '');
+    expect(await refusals(input)).toMatchObject([
+      { code: 'migration.not-in-place', measured: expect.stringContaining('state.db') },
+    ]);
+    await driver({ input }).drive();
+    expect(await left()).toEqual(['retired-m1']);
+  });
+
+  it('keeps a rollback from deleting the target [CUT-11]', async () => {
+    const { inputOf, driver, directory, left } = await machineWith(from);
+    const duringSoak = () => writeFile(join(directory, 'state.db'), '');
+    await driver({ input: inputOf('m1', [from, to]), rollbackAt: 'soak', duringSoak }).drive();
+    expect(await left()).toEqual(['m1-target']);
+  });
+});
+
+it.each([
+  ['local', ['log', 'raft_meta', 'snapshot']],
+  ['boltdb', ['raft.db']],
+  ['wal', ['wal']],
+])(
+  'a node that is still set to %s finds guards, and not a vacant path [CUT-15]',
+  async (from, names) => {
+    const { inputOf, driver, directory, at, refusals } = await machineWith(from, [command(1n)]);
+    const state = await stateAt(at(from));
+    for (const input of [inputOf('m1', [from, 'sqlite']), inputOf('m2', ['sqlite', 'sqlite'])]) {
+      await driver({ input }).drive();
+      for (const name of names) expect((await stat(join(directory, name))).isFile()).toBe(true);
+    }
+    const back = inputOf('m3', ['sqlite', from]);
+    expect(await refusals(back)).toEqual([]);
+    await driver({ input: back }).drive();
+    expect(await stateAt(at(from))).toEqual(state);
+  },
+);
+
+describe.each<Pair>([
+  ['local', 'sqlite'],
+  ['sqlite', 'sqlite'],
+])('verify --proof from %s to %s in place [CUT-9] [EQ-3]', (from, to) => {
+  const soaking = async () => {
+    const machine = await machineWith(from);
+    const duringSoak = async () => {
+      const instance = await families.open(machine.at(to), 'read-write', { files });
+      await applyToInstance(instance, laterWrite);
+      await instance.close();
+    };
+    return { ...machine, scenario: { input: machine.inputOf('m1', [from, to]), duringSoak } };
+  };
+
+  it('finds the retired source, and does not take the target for it once it is deleted', async () => {
+    const { driver, scenario, verdicts, directory } = await soaking();
+    await driver(scenario).drive();
+    expect(await verdicts()).toEqual([['as-proven', 'log-as-proven']]);
+    await rm(`${directory}.quorumshift-retired-m1`, { recursive: true });
+    expect(await verdicts()).toEqual([['not-found', 'log-as-proven']]);
+  });
+
+  it('tells the three copies of a copy back apart', async () => {
+    const { driver, scenario, verdicts } = await soaking();
+    await driver({ ...scenario, rollbackAt: 'soak' }).drive();
+    expect(await verdicts()).toEqual([
+      ['as-proven', 'log-as-proven'],
+      ['as-proven', 'as-proven'],
+    ]);
+  });
+});
+
+describe('a log that has fallen below vault.db [FAM-12]', () => {
+  const vault = async (from: string, to: string) => {
+    const machine = await machineWith(from, [command(1n)]);
+    const at = (scheme: string) => `${scheme}://${machine.directory}?snapshots=external`;
+    const sides = { source: families.expand(at(from)), target: families.expand(at(to)) };
+    return { ...machine, input: migrationInput('m1', sides) };
+  };
+
+  it('after the plan is not copied to wal, and the rollback that the error advises works', async () => {
+    const { input, driver, directory, refusals, record } = await vault('boltdb', 'wal');
+    expect(await refusals(input)).toEqual([]);
+    await writeVaultDb(directory, 259);
+
+    await expect(driver({ input }).drive()).rejects.toMatchObject({ code: 'log.behind-snapshot' });
+    await driver({ input, rollbackAt: 'copy' }).drive('claim-2');
+    expect((await record())?.lastEnded?.result).toBe('rolled-back');
+    const state = ['--state-dir', `${directory}-state`];
+    const copy = ['copy', input.source.log, `wal://${directory}-b?snapshots=external`, ...state];
+    expect((await runCli(copy)).stderr).toContain('[log.behind-snapshot]');
+  });
+
+  it('does not hold up a copy back to wal', async () => {
+    const { input, driver, directory } = await vault('wal', 'boltdb');
+    const duringSoak = async () => {
+      const instance = await families.open(input.target, 'read-write', { files });
+      const { auxiliary } = instance.state().meta;
+      await applyToInstance(instance, { ...command(2n), meta: { term: 1n, auxiliary } });
+      await instance.close();
+      await writeVaultDb(directory, 259);
+    };
+    await driver({ input, rollbackAt: 'soak', duringSoak }).drive();
+    expect(await stateAt(input.source)).toMatchObject({ lastIndex: 2n });
+  });
 });
 
 it('the record of a compaction has no new field, and a version that earlier agents refuse', async () => {
@@ -159,12 +280,6 @@ it('the record of a compaction has no new field, and a version that earlier agen
 });
 
 it('a rollback from wal copies the later writes back to a raft.db, past the guard [CUT-15]', async () => {
-  const command = (index: bigint) => {
-    // As docs/integrate/go-integration.md has it: version 1, a command, one byte of Data.
-    const payload = Buffer.concat([Buffer.of(1, 0, 4), Buffer.alloc(17), Buffer.of(7)]);
-    const list = [{ index, term: 1n, type: EntryType.DATA, payload }];
-    return { entries: { after: index - 1n, list }, meta: { term: 1n } };
-  };
   const { at, inputOf, driver, refusals, directory } = await machineWith('boltdb', [command(1n)]);
   const duringSoak = async () => {
     expect((await lstat(join(directory, 'raft.db'))).isSymbolicLink()).toBe(true);
