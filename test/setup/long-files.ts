@@ -126,7 +126,7 @@ export const onlyAll: readonly string[] = [
   'e2e/fleet/schedules.test.ts',
   'e2e/fleet/request-timing.test.ts',
   'e2e/hashicorp/compaction.test.ts',
-  'e2e/in-place/recover.test.ts',
+  'e2e/in-place/',
   'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',
   'e2e/replica/continued-as-new.test.ts',

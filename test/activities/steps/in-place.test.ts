@@ -1,96 +1,18 @@
-import { chmod, lstat, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, lstat, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
-import { preflight } from '../../../activities/preflight/preflight.ts';
 import { withoutDeletedCopies } from '../../../cli/connection/machine-record.ts';
-import { contractVersion, inPlaceContractVersion } from '../../../core/ids.ts';
-import type { MigrationInput } from '../../../schemas/migration.ts';
-import type { InstanceUris } from '../../../storage/contracts.ts';
-import { defaultFamilies } from '../../../storage/families/registry.ts';
+import { inPlaceContractVersion } from '../../../core/ids.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
-import { dumpState } from '../../../storage/testing/state-dump.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { command } from '../../e2e/in-place/program-parts.ts';
 import { writeVaultDb } from '../../storage/families/hashicorp/raft-directories.ts';
-import {
-  machineContext,
-  MachineDriver,
-  migrationInput,
-  replica,
-  type Scenario,
-} from './machine-driver.ts';
-import { recordStoreOf } from './machine-invariants.ts';
-import { firstWrites, laterWrite } from './two-disks.ts';
-
-const families = defaultFamilies();
-
-async function stateAt(uris: InstanceUris) {
-  const instance = await families.open(uris, 'read-only', { files });
-  const state = await dumpState(instance);
-  await instance.close();
-  return state;
-}
-
-/** A replica of the family `from` in the directory `data/a`. */
-async function machineWith(from: string, writes = firstWrites) {
-  const root = await mkdtemp(join(tmpdir(), 'quorumshift-in-place-'));
-  onTestFinished(() => rm(root, { recursive: true }));
-  const directory = join(root, 'data', 'a');
-  await mkdir(directory, { recursive: true });
-  const at = (scheme: string) => families.expand(`${scheme}://${directory}`);
-  const instance = await families.open(at(from), 'create', { files });
-  for (const mutation of writes) await applyToInstance(instance, mutation);
-  await instance.close();
-  const context = machineContext(files, { root, families });
-  const inputOf = (id: string, [source, target]: Pair, deleteSource = false): MigrationInput => {
-    const input = migrationInput(id, { source: at(source), target: at(target), deleteSource });
-    return source === target ? { ...input, policy: { ...input.policy, compact: true } } : input;
-  };
-  const plan = async (input: MigrationInput) => {
-    const config = { ...context.config, reserveBytes: 0 };
-    const request = { contractVersion, agentId: context.agentId, replica, input };
-    return (await preflight({ ...context, config }, request)).findings;
-  };
-  return {
-    directory,
-    at,
-    inputOf,
-    plan,
-    refusals: async (input: MigrationInput) => (await plan(input)).filter(({ ok }) => !ok),
-    driver: (scenario: Omit<Scenario, 'name'>) =>
-      new MachineDriver(context, { name: '', ...scenario }),
-    record: () => recordStoreOf(files, root).read(),
-    /** What `verify --proof` reports for each proof, oldest first. */
-    verdicts: async () => {
-      const { proofs } = recordStoreOf(files, root).directory;
-      const verdicts = (await readdir(proofs)).toSorted().map(async (name) => {
-        const { stdout, stderr } = await runCli([
-          'verify',
-          '--proof',
-          join(proofs, name),
-          '-o',
-          'json',
-        ]);
-        expect(stderr).toBe('');
-        const { source, target } = JSON.parse(stdout.toString('utf8')) as Record<string, string>;
-        return [source, target];
-      });
-      return Promise.all(verdicts);
-    },
-    /** The names that migrations have left, without the three directories of `local`. */
-    left: async () => {
-      const names = [...(await readdir(join(root, 'data'))), ...(await readdir(directory))];
-      const suffixes = names.flatMap((name) => name.split('.quorumshift-').slice(1));
-      return [...new Set(suffixes)].toSorted();
-    },
-  };
-}
-
-type Pair = readonly [source: string, target: string];
+import { families, machineWith, stateAt, type Pair } from './in-place-machine.ts';
+import { migrationInput } from './machine-driver.ts';
+import { laterWrite } from './two-disks.ts';
 
 const pairs: Pair[] = [
   ['local', 'rocksdb'],
@@ -199,38 +121,6 @@ it.each([
     expect(await stateAt(at(from))).toEqual(state);
   },
 );
-
-describe.each<Pair>([
-  ['local', 'sqlite'],
-  ['sqlite', 'sqlite'],
-])('verify --proof from %s to %s in place [CUT-9] [EQ-3]', (from, to) => {
-  const soaking = async () => {
-    const machine = await machineWith(from);
-    const duringSoak = async () => {
-      const instance = await families.open(machine.at(to), 'read-write', { files });
-      await applyToInstance(instance, laterWrite);
-      await instance.close();
-    };
-    return { ...machine, scenario: { input: machine.inputOf('m1', [from, to]), duringSoak } };
-  };
-
-  it('finds the retired source, and does not take the target for it once it is deleted', async () => {
-    const { driver, scenario, verdicts, directory } = await soaking();
-    await driver(scenario).drive();
-    expect(await verdicts()).toEqual([['as-proven', 'log-as-proven']]);
-    await rm(`${directory}.quorumshift-retired-m1`, { recursive: true });
-    expect(await verdicts()).toEqual([['not-found', 'log-as-proven']]);
-  });
-
-  it('tells the three copies of a copy back apart', async () => {
-    const { driver, scenario, verdicts } = await soaking();
-    await driver({ ...scenario, rollbackAt: 'soak' }).drive();
-    expect(await verdicts()).toEqual([
-      ['as-proven', 'log-as-proven'],
-      ['as-proven', 'as-proven'],
-    ]);
-  });
-});
 
 describe('a log that has fallen below vault.db [FAM-12]', () => {
   const vault = async (from: string, to: string) => {
