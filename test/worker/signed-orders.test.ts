@@ -288,6 +288,39 @@ describe('the member of a rollout [OPS-8]', () => {
     expect(await m.own(third, resumed)).toMatchObject({ kind: 'owned' });
   });
 
+  test('rolls back for a deadline that has passed during its probe, but not later', async () => {
+    const m = await machine();
+    const rollout = m.rollout({ deadlineSeconds: 3600 });
+    await m.own(inputOf(rollout, 'r-s1'), await m.signer.cluster(rollout));
+    await m.runTo('soak');
+    m.clock.ms += 2 * minuteMs;
+    await expect(m.send('decideRollback')).rejects.toMatchObject(refused('"rollback"'));
+    m.clock.ms -= 2 * minuteMs;
+    expect(await m.send('decideRollback')).toMatchObject({ rollingBack: true });
+  });
+
+  test('that has joined a cluster of a fleet obeys that fleet, except for its approval', async () => {
+    const m = await machine();
+    const rollout = m.rollout({ approval: 'per-wave', finalize: 'manual' });
+    const before = [{ ...rollout, members: rollout.members.slice(1) }];
+    const signed = {
+      ...(await m.signer.fleet({ fleet: 'f', rolloutId: 'r' }, before)),
+      members: new ClusterTree(before).membershipOf('kv'),
+      ...(await m.signer.cluster(rollout)),
+    };
+    const ofFleet = { subject: 'fleet/f', id: 'r' };
+    await m.own(inputOf(rollout, 'r-s1'), signed);
+    await m.runTo('swap');
+    const wave = await m.decide('approve', { ...ofFleet, wave: 0 });
+    await expect(m.send('swap', wave)).rejects.toMatchObject(refused('"approve"'));
+    await m.send('swap', await m.decide('approve', ofCluster));
+    await m.runTo('soak');
+    const ofOther = await m.decide('finalize', { ...ofFleet, subject: 'fleet/g' });
+    await expect(m.send('finalize', ofOther)).rejects.toMatchObject(refused('"finalize"'));
+    const final = await m.decide('finalize', ofFleet);
+    expect(await m.send('finalize', final)).toMatchObject({ phase: 'ended' });
+  });
+
   test('is not migrated again, nor after a later migration', async () => {
     const m = await machine();
     const rollout = m.rollout({ finalize: 'per-cluster' });

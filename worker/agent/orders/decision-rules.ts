@@ -19,6 +19,12 @@ import { migrationGrants, readOrders, slackMs, type Grant } from './grants.ts';
 import { OrderCheck, type Wanted } from './order-check.ts';
 import { approvableSinceMs, needsApproval } from './start-rules.ts';
 
+/**
+ * A deadline or the end of a window may pass while the probe runs. The rollback that it causes
+ * arrives after that step, and therefore this early in the soak.
+ */
+const afterProbeMs = 60_000;
+
 /** A migration that began with a signed order. */
 interface Open {
   readonly check: OrderCheck;
@@ -56,10 +62,11 @@ const rules = {
       ),
   }),
 
-  finalize: ({ check, migration, trusted, sinceMs }) => {
+  finalize: (open) => {
+    const { check, migration, trusted } = open;
     const { phase, input, id } = migration;
     if (!mayBegin('finalize', phase)) throw superseded(id, `the record is in phase ${phase}`);
-    const soakMs = sinceMs((line) => line['event'] === 'finish' && line['step'] === 'probe');
+    const soakMs = soakStartMs(open);
     const hasSoaked = check.given.nowMs + slackMs >= soakMs + input.policy.soakSeconds * 1000;
     const isAutomatic = trusted.some(
       ({ rollout }) => (rollout ?? input).policy.finalize !== 'manual',
@@ -69,15 +76,23 @@ const rules = {
   },
 
   /** Workflows roll back by themselves after failures, and have no key to sign that with. */
-  decideRollback: ({ migration, accepted, grants, sinceMs }) => ({
-    action: 'roll back',
-    kind: 'rollback',
-    sinceMs: sinceMs(({ event }) => event === 'own' || event === 'decide-forward-again'),
-    isGranted:
-      isInTransition(migration.phase) ||
-      (accepted.hasFailedProbe && migration.input.policy.probeFailures !== null) ||
-      grants.some(({ rollout }) => rollout !== null && rollout.policy.onFailure !== 'hold'),
-  }),
+  decideRollback: (open) => {
+    const { check, migration, accepted, grants, sinceMs } = open;
+    const policies = grants.flatMap(({ rollout }) => rollout?.policy ?? []);
+    const isTimed = policies.some(
+      ({ deadlineSeconds, atWindowEnd }) => deadlineSeconds !== null || atWindowEnd === 'detach',
+    );
+    return {
+      action: 'roll back',
+      kind: 'rollback',
+      sinceMs: sinceMs(({ event }) => event === 'own' || event === 'decide-forward-again'),
+      isGranted:
+        isInTransition(migration.phase) ||
+        (isTimed && check.given.nowMs < soakStartMs(open) + afterProbeMs) ||
+        (accepted.hasFailedProbe && migration.input.policy.probeFailures !== null) ||
+        policies.some(({ onFailure }) => onFailure !== 'hold'),
+    };
+  },
 
   decideForward: ({ sinceMs }) => ({
     action: 'cancel the rollback of',
@@ -151,6 +166,10 @@ async function openOf(check: OrderCheck, request: StepRequest): Promise<Open | n
     sinceMs: (fits) =>
       check.lastMs((line) => line['migration'] === migrationId && fits(line)) ?? nowMs,
   };
+}
+
+function soakStartMs({ sinceMs }: Open): number {
+  return sinceMs((line) => line['event'] === 'finish' && line['step'] === 'probe');
 }
 
 function superseded(migration: string, actual: string): Error {

@@ -35,7 +35,7 @@ export interface Grant {
   readonly by: string;
   /** When it was signed. For the run of a schedule, when that run was due. */
   readonly atMs: number;
-  /** The order and, in a rollout, the membership. */
+  /** The order and, in a rollout, the membership. Those of the fleet that it is within follow. */
   readonly texts: readonly string[];
   readonly rollout: GrantedRollout | null;
 }
@@ -43,6 +43,11 @@ export interface Grant {
 export interface GrantedRollout extends Membership {
   readonly rolloutId: string;
   readonly fleet: string | null;
+  /**
+   * The fleet whose rollout has this cluster, also if the order is the cluster's own. A member that
+   * has joined since the fleet was signed has only such an order.
+   */
+  readonly within: string | null;
   readonly isScheduled: boolean;
   /** The cluster's wave in its fleet, counted from 0. */
   readonly wave: number;
@@ -99,9 +104,26 @@ export function migrationGrants(
 
 /** The orders that make the replica on this machine a member of the rollout. */
 export function rolloutGrants(
-  { orders, texts }: StartOrders,
+  given: StartOrders,
   { host, replica, rolloutId }: OrderedReplica & { readonly rolloutId: string },
 ): RolloutGrant[] {
+  const ofCluster = clusterGrants(given, { cluster: replica.cluster, rolloutId });
+  const ofFleet = ofCluster.find(({ rollout }) => rollout.fleet !== null);
+  return ofCluster.flatMap(({ rollout, texts, ...grant }) => {
+    const spec = rollout.members.find(({ member }) => member === replica.member);
+    if (spec?.host !== host) return [];
+    const outer = rollout.fleet === null ? ofFleet : undefined;
+    const within = outer?.rollout.fleet ?? rollout.fleet;
+    const all = [...texts, ...(outer?.texts ?? [])];
+    return { ...grant, texts: all, rollout: { ...rollout, within, spec } };
+  });
+}
+
+/** The orders that make the cluster a part of the rollout. */
+function clusterGrants(
+  { orders, texts }: StartOrders,
+  { cluster, rolloutId }: { readonly cluster: string; readonly rolloutId: string },
+) {
   return orders.flatMap(({ order, key, text }) => {
     if (order.kind !== 'rollout') return [];
     const { by, fleet, root, clusters } = order;
@@ -110,12 +132,11 @@ export function rolloutGrants(
     if (isScheduled ? !(atMs > order.atMs - slackMs) : order.rolloutId !== rolloutId) return [];
     return texts.flatMap((proof) => {
       const membership = provenMembership(proof, root);
-      if (membership?.cluster !== replica.cluster) return [];
-      const { members, policy, position } = membership;
-      const spec = members.find(({ member }) => member === replica.member);
+      if (membership?.cluster !== cluster) return [];
+      const { policy, position } = membership;
       const wave = planWaves(policy.waves, clusters).findIndex(({ to }) => position < to);
-      if (spec?.host !== host || wave === -1) return [];
-      const rollout = { ...membership, rolloutId, fleet, isScheduled, wave, spec };
+      if (wave === -1) return [];
+      const rollout = { ...membership, rolloutId, fleet, isScheduled, wave };
       return { key, by, atMs, texts: [text, proof], rollout };
     });
   });
@@ -141,7 +162,7 @@ function dueMsOf(rolloutId: string): number {
 
 /** Whether the decision names this migration, or the rollout that one of the grants is for. */
 export function isAbout(
-  { subject, id, member, wave }: DecisionOrder,
+  { kind, subject, id, member, wave }: DecisionOrder,
   meant: { readonly replica: ReplicaName; readonly migrationId: string | null },
   grants: readonly Grant[],
 ): boolean {
@@ -150,7 +171,9 @@ export function isAbout(
   return grants.some(({ rollout }) => {
     if (rollout?.rolloutId !== id || (member ?? replica.member) !== replica.member) return false;
     if (subject === clusterWorkflowId(replica.cluster)) return true;
-    const isOfFleet = rollout.fleet !== null && subject === fleetWorkflowId(rollout.fleet);
+    // A wave is approved for the members that the fleet was signed with.
+    const fleet = kind === 'approve' ? rollout.fleet : rollout.within;
+    const isOfFleet = fleet !== null && subject === fleetWorkflowId(fleet);
     return isOfFleet && (wave ?? Infinity) >= rollout.wave;
   });
 }
