@@ -1,4 +1,5 @@
 /** Rollouts of fleets. */
+import { pinForStart } from '../../control/rollouts/pin-for-start.ts';
 import { assert } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
@@ -146,7 +147,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
         const [first] = rollouts;
         assert(first !== undefined, 'a selection that is not refused has a cluster');
         // The stored configuration has no effect until a rollout refers to it.
-        const snapshot = await store.snapshots.put(rollouts);
+        const snapshot = await pinForStart(store, { fleet, rollouts });
         const { rolloutId, policy, requestedBy } = first;
         const hosts = rollouts.flatMap(({ members }) => members.map(({ host }) => host));
         const start = { fleet, rolloutId, snapshot, policy, requestedBy, hosts, rollouts };

@@ -26,12 +26,14 @@ export function withTemporalControlPlane<T>(
 function byTemporal(given: ClientOptions, options: ControlStoreOptions): ControlPlane {
   const fleets = new FleetClient(given);
   const schedules = new ScheduleClient(given);
-  const stored = async (rollouts: readonly ClusterRollout[]) => {
+  /** @param fleet whose rollout is being started; absent for a schedule */
+  const stored = async (rollouts: readonly ClusterRollout[], fleet?: string) => {
     const [first] = rollouts;
     assert(first !== undefined, 'a rollout is of one cluster or more');
     const { withControlStore } = await import('../options/control-store-options.ts');
+    const { pinForStart } = await import('../../control/rollouts/pin-for-start.ts');
     const snapshot = await withControlStore(options, { create: false }, (store) =>
-      store.snapshots.put(rollouts),
+      fleet === undefined ? store.snapshots.put(rollouts) : pinForStart(store, { fleet, rollouts }),
     );
     const { rolloutId, policy, requestedBy } = first;
     return { rolloutId, policy, requestedBy, snapshot };
@@ -43,7 +45,8 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
     schedules,
     inventory: async () => null,
     startFleet: async (fleet, rollouts) => {
-      const start = { fleet, rollouts, hosts: hostsOf(rollouts), ...(await stored(rollouts)) };
+      const pinned = await stored(rollouts, fleet);
+      const start = { fleet, rollouts, hosts: hostsOf(rollouts), ...pinned };
       return { ...(await fleets.start(start)), snapshot: start.snapshot };
     },
     checkFleet: (fleet, rollouts) =>

@@ -60,6 +60,13 @@ export class RolloutTable {
     return opened;
   }
 
+  /** The digest of the pinned configuration that the rollout has begun with; null if it has not. */
+  pinned({ fleet, rolloutId }: FleetRollout): string | null {
+    const sql = 'SELECT snapshot FROM rollout WHERE fleet = ? AND rollout_id = ?';
+    const row = this.#tables.one(sql, fleet, rolloutId);
+    return row === null ? null : text(row, 'snapshot');
+  }
+
   /** Durable; a later result of the same cluster replaces it. */
   record({ fleet, rolloutId, cluster, outcome, reason }: FleetRollout & ClusterResult): void {
     this.#tables.run(
