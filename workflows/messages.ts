@@ -251,12 +251,15 @@ export type ClusterOrder = OfFleet &
 
 export const clusterOrderSignal = defineSignal<[ClusterOrder]>('clusterOrder');
 
+/** A fleet's answer to the report of a cluster that it has skipped, or of its earlier rollout. */
+export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('unfollowed');
+
 /* A fleet's rollout: `fleet/<name>`. */
 
 export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport extends ClusterReport, OfSlot {
-  /** The machines of its members; only if it waits for a slot. */
+  /** The machines of its members; only if it waits for a slot, or its members have changed. */
   readonly hosts?: readonly string[];
 }
 
@@ -310,4 +313,8 @@ export interface WatchScheduleRequest {
   readonly schedule: string;
   /** Missed runs that have been reported. */
   readonly told?: number;
+  /** Runs that the server has started too late, and that have counted themselves as missed. */
+  readonly late?: number;
 }
+
+export const lateRunSignal = defineSignal('lateRun');

@@ -5,6 +5,7 @@
 import {
   ScheduleAlreadyRunning,
   ScheduleNotFoundError,
+  WorkflowNotFoundError,
   type Client,
   type ScheduleDescription,
   type ScheduleHandle,
@@ -170,7 +171,20 @@ export class ScheduleClient {
 
   /** @throws `schedule.not-found` */
   async describe(schedule: string): Promise<ScheduleReport> {
-    return reportOf(await this.#found(schedule, (handle) => handle.describe()));
+    const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
+    if (report.overlap === 'skip') return report;
+    return { ...report, missed: report.missed + (await this.#lateRuns(schedule)) };
+  }
+
+  /** The missed runs that only the schedule's watcher has counted. */
+  async #lateRuns(schedule: string): Promise<number> {
+    try {
+      const watcher = this.#client.workflow.getHandle(scheduleWatchWorkflowId(schedule));
+      return Number((await watcher.describe()).memo?.['late'] ?? 0);
+    } catch (error) {
+      if (error instanceof WorkflowNotFoundError) return 0;
+      throw error;
+    }
   }
 
   /** Lists by name. Describes each schedule, which takes the server a moment. */

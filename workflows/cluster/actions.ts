@@ -89,7 +89,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     obeyEarly(state, log);
   },
 
-  amend: ({ state }, { members }) => amend(state, members),
+  amend({ state }, { members }) {
+    amend(state, members);
+    if (state.fleet.coordinator !== null && patched('amended-in-fleet')) state.isAmended = true;
+  },
+
   'go-on': ({ state }) => allFound(state),
 
   /** Records name the migrations that have begun; others may be waiting to begin. */

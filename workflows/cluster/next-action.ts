@@ -273,10 +273,10 @@ function untilOpen(state: ClusterState, nowMs: number): ClusterAction | null {
   return waitFor(windowWaiting(window), window.untilMs);
 }
 
-function untilApproved({ rollout, fleet }: ClusterState): ClusterAction {
+function untilApproved({ rollout, fleet, isAmended = false }: ClusterState): ClusterAction {
   const byWave = rollout?.policy.approval === 'per-wave' && fleet.coordinator !== null;
   const reason = 'the first cutover waits for approval';
-  return byWave
+  return byWave && !isAmended
     ? waitFor({ kind: 'wave-approval', reason, remedy: 'approve the wave, or this cluster' })
     : waitFor({ kind: 'approval', reason, remedy: 'approve' });
 }

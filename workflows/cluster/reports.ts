@@ -1,4 +1,6 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
+import { patched } from '@temporalio/workflow';
+
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
@@ -31,9 +33,17 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
       if (fleet.coordinator === null) return;
       fleet.reports += 1;
       const report = clusterReport(state, fleet.reports, Date.now());
-      await outbox.send(fleet.coordinator, clusterReportSignal, report);
+      const { asked } = fleet;
+      const isThere = await outbox.send(fleet.coordinator, clusterReportSignal, report);
+      // Unless the fleet has been started again meanwhile.
+      if (!isThere && fleet.asked === asked) noteUnfollowed(state);
     },
   });
+}
+
+/** The cluster stays in its fleet, whose slots and waves an operator now has to stand in for. */
+export function noteUnfollowed({ fleet }: ClusterState): void {
+  if (patched('unfollowed-clusters')) fleet.isUnfollowed = true;
 }
 
 /**
@@ -59,6 +69,7 @@ function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');
+  const namesHosts = waitsForSlot(state, nowMs) || state.isAmended === true;
   return {
     cluster,
     rolloutId,
@@ -72,6 +83,6 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     outcome: state.outcome,
     reason: state.reason ?? undecided?.reason ?? null,
     ...((state.paused || state.members.some(isWaitingPaused)) && { paused: true }),
-    ...(waitsForSlot(state, nowMs) && { hosts: members.map(({ host }) => host) }),
+    ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };
 }

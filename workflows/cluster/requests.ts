@@ -7,6 +7,7 @@ import {
   coordinateClusterSignal,
   memberReportSignal,
   signedOrdersSignal,
+  unfollowedSignal,
   type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
@@ -29,6 +30,7 @@ import {
   retry,
   type Member,
 } from './members.ts';
+import { noteUnfollowed } from './reports.ts';
 import { receiveCancel, receiveReport } from './results.ts';
 import { chooseRules, chooseThirdRules } from './rules.ts';
 import {
@@ -114,14 +116,17 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   rollback: {
-    check: (state, { member: name }) => {
+    check: (state, { member: name, signed }) => {
       const required = 'the member must have started and not be finalized';
+      // A repeated request brings the order that machines may have missed in the first.
+      const isPossible = (member: Member) =>
+        canGoBack(member) || (signed !== undefined && goingBack(state).includes(member));
       if (name === null) {
-        if (state.members.some(canGoBack)) return;
+        if (state.members.some(isPossible)) return;
         refuseIn(state, 'roll back', 'a member must have started and not be finalized', 'none is');
       }
       const member = knownMember(state, name);
-      if (canGoBack(member)) return;
+      if (isPossible(member)) return;
       refuseIn(state, `roll back ${name} of`, required, `it is ${member.stage}`);
     },
     apply: (state, { member, by, reason }) => {
@@ -170,8 +175,12 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   });
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
     state.fleet.coordinator = coordinator;
+    delete state.fleet.isUnfollowed;
     state.fleet.asked += 1;
     state.news += 1;
+  });
+  setHandler(unfollowedSignal, ({ rolloutId }) => {
+    if (rolloutId === state.rollout?.rolloutId) noteUnfollowed(state);
   });
   setHandler(signedOrdersSignal, (given) => takeSigned(state, given));
   setHandler(clusterOrderSignal, (order) => {
@@ -240,6 +249,8 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   state.fleet.asked += 1;
   state.news += 1;
   if (state.isOver || !isNew(state, order)) return;
+  // A fleet repeats the approval of its wave, which was given for other members.
+  if (order.order === 'approve' && state.isAmended === true) return;
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
     state.needsSlot = false;

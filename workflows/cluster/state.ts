@@ -125,6 +125,8 @@ export class ClusterState {
   abandon: Decision | null = null;
   /** The members that replace the present ones before the next action. */
   amendment?: readonly RolloutMember[];
+  /** Its members are no longer those of its fleet's pinned configuration. */
+  isAmended?: boolean;
   /** Its second step begins when its fleet has a slot. */
   needsSlot = false;
 
@@ -176,6 +178,8 @@ export interface FleetLink {
   reports: number;
   /** The slot of the last order that named one; absent if none has. */
   slotMs?: number;
+  /** The fleet has ended or skipped the cluster, so it no longer notifies for it. */
+  isUnfollowed?: boolean;
 }
 
 export function takeRollout(state: ClusterState, rollout: ClusterRollout): void {

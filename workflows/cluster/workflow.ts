@@ -33,7 +33,7 @@ import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, withRules } from './rules.ts';
-import { ClusterState, rolloutOf, stageOf, unreadRollout } from './state.ts';
+import { ClusterState, stageOf, unreadRollout } from './state.ts';
 import { waitingOf } from './status.ts';
 
 export async function migrateCluster(
@@ -102,15 +102,22 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   state.waiting = { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) };
 }
 
-/** A fleet notifies for its clusters. @returns whether the present event has been notified */
+/** A fleet notifies of its clusters' failures and ends, but not of these waits. */
+const ownWaits = ['approval', 'health', 'host-unreachable'];
+
+/** @returns whether the present event has been notified */
 function notifyAbout(state: ClusterState): () => boolean {
   if (!patched('cluster-notices')) return () => true;
   const event = (): NoticeEvent | null => {
-    const { outcome, reason, fleet } = state;
-    if (fleet.coordinator !== null) return null;
-    if (outcome === null) return waitEvent(state.waiting);
+    const { outcome, reason, fleet, waiting } = state;
+    if (fleet.coordinator !== null && fleet.isUnfollowed !== true) {
+      const isOwn = ownWaits.includes(waiting?.kind ?? '') && patched('waits-in-fleets');
+      return isOwn ? waitEvent(waiting) : null;
+    }
+    if (outcome === null) return waitEvent(waiting);
+    const { rolloutId } = state.rollout ?? unreadRollout(state);
     const why = reason === null ? '' : ` (${reason})`;
-    const text = `the rollout ${rolloutOf(state).rolloutId} has ended: ${outcome}${why}`;
+    const text = `the rollout ${rolloutId} has ended: ${outcome}${why}`;
     return { key: 'ended', kind: 'ended', text };
   };
   const subject = workflowInfo().workflowId;

@@ -20,7 +20,10 @@ export type Standing =
   /** Its result is being recorded. */
   | 'ended';
 
-export type Order = Unsigned<ClusterOrder, 'operationId' | 'by'>;
+export type Order =
+  | Unsigned<ClusterOrder, 'operationId' | 'by'>
+  /** Sent as a signal of its own, which workers of earlier releases ignore. */
+  | { readonly order: 'unfollowed'; readonly rolloutId: string };
 
 export class FleetCluster {
   readonly position: number;

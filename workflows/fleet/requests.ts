@@ -11,7 +11,7 @@ import {
 } from '../shared/requests.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
-import { endCluster, receiveReport } from './results.ts';
+import { endCluster, isUnfollowed, receiveReport } from './results.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -41,14 +41,16 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   approve: {
-    check: (state) => {
+    check: (state, { signed }) => {
       const isAsked = state.request.policy.approval === 'per-wave';
       require(state, isAsked, 'approve', 'its policy must require approval for each wave');
-      const isWaiting = state.approvedWaves <= waveNumber(state);
-      require(state, isWaiting, 'approve', 'a wave must be waiting for approval');
+      // A repeated request only brings the order that machines have missed in the first.
+      const isRepeated = signed !== undefined && countsOf(state).failed > 0;
+      const required = 'a wave must be waiting for approval';
+      require(state, isWaveWaiting(state) || isRepeated, 'approve', required);
     },
-    apply: (state) => {
-      state.approvedWaves = waveNumber(state) + 1;
+    apply: (state, { isRepeated = false }) => {
+      if (!isRepeated) state.approvedWaves = waveNumber(state) + 1;
     },
   },
   throttle: {
@@ -119,7 +121,13 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
 
 export function serveFleet(state: FleetState, log: FleetLog): void {
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
-  setHandler(clusterReportSignal, (report) => receiveReport(state, report, Date.now()));
+  setHandler(clusterReportSignal, (report) => {
+    if (isUnfollowed(state, report) && patched('unfollowed-clusters')) {
+      const { cluster: to, rolloutId } = report;
+      state.orders = [...state.orders, { to, order: { order: 'unfollowed', rolloutId } }];
+    }
+    receiveReport(state, report, Date.now());
+  });
   serveUpdates(state, fleetRequests, {
     check: (name) => {
       if (state.abandon !== undefined) refuseIn(state, name, 'it must not have ended', 'abandoned');
@@ -128,12 +136,24 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
       const { name, given } = request;
       const reason = reasonOf(request);
       const line = fleetLine(state, { by: given.by, action: name, reason, key: given.operationId });
-      const isThorough = name === 'resume' && patched('resume-paused-members');
-      const { pauses } = state;
-      const noted = name === 'resume' ? { name, given: { ...given, pauses, isThorough } } : request;
-      log.accept(line, noted, { isAtOnce: atOnce.includes(name) });
+      log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
     },
   });
+}
+
+/** Adds what the request meant when it arrived, because it takes effect later. */
+function noted(state: FleetState, request: PendingRequest<FleetRequests>): typeof request {
+  const { name, given } = request;
+  if (name === 'approve' && !isWaveWaiting(state)) {
+    return { name, given: { ...given, isRepeated: true } };
+  }
+  if (name !== 'resume') return request;
+  const isThorough = patched('resume-paused-members');
+  return { name, given: { ...given, pauses: state.pauses, isThorough } };
+}
+
+function isWaveWaiting(state: FleetState): boolean {
+  return state.approvedWaves <= waveNumber(state);
 }
 
 /** Cancelling the workflow is an emergency stop. Nothing is undone, and an operator decides. */

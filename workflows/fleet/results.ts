@@ -63,6 +63,16 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   }
 }
 
+/** Whether the report is of a running cluster whose failures this rollout will never notify. */
+export function isUnfollowed(state: FleetState, report: SentClusterReport): boolean {
+  if (report.outcome !== null) return false;
+  if (report.rolloutId !== state.request.rolloutId) return true;
+  const member = clusterNamed(state, report.cluster);
+  if (member !== undefined) return member.standing === 'ended';
+  // Until then, it may still be adopted.
+  return state.isOpened && state.adoptFrom === null;
+}
+
 /** An outcome that nobody requested is a failure. */
 function receiveEnd(
   state: FleetState,

@@ -6,7 +6,12 @@ import { messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { migrateCluster } from '../cluster/workflow.ts';
-import { clusterOrderSignal, coordinateClusterSignal, signedOrdersSignal } from '../messages.ts';
+import {
+  clusterOrderSignal,
+  coordinateClusterSignal,
+  signedOrdersSignal,
+  unfollowedSignal,
+} from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { Children } from '../shared/children.ts';
@@ -150,10 +155,14 @@ export class ClusterRollouts extends Children<Order, FleetState> {
 
   protected async send(to: string, order: Order): Promise<void> {
     const { state } = this;
+    const workflowId = clusterWorkflowId(to);
+    if (order.order === 'unfollowed') {
+      await this.outbox.send(workflowId, unfollowedSignal, { rolloutId: order.rolloutId });
+      return;
+    }
     const by = workflowInfo().workflowId;
     const { rolloutId } = state.request;
     const sent = { ...order, operationId: uuid4(), by, rolloutId, ...signedFor(state, order) };
-    const workflowId = clusterWorkflowId(to);
     const known = clusterNamed(state, to);
     const starts = known && this.#starts.get(known);
     const isThere = await this.outbox.inTurn(workflowId, async () => {

@@ -35,7 +35,10 @@ export interface FleetRequests {
     readonly isThorough?: boolean;
   };
   /** Lets the next wave begin. */
-  approve: object;
+  approve: {
+    /** No wave was waiting when it was requested. */
+    readonly isRepeated?: boolean;
+  };
   throttle: { readonly bytesPerSecond: number | null };
   /** Emergency stop: within seconds, nothing starts and everything in progress pauses. */
   stop: { readonly reason: string };

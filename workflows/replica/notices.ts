@@ -1,5 +1,5 @@
-/** What a migration notifies. A member of a rollout leaves all but its downtime to the rollout. */
-import { condition } from '@temporalio/workflow';
+/** What a migration notifies. A member of a running rollout leaves all but its downtime to that. */
+import { condition, patched } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
@@ -22,7 +22,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
 
 function runEvent(state: ReplicaState): NoticeEvent | null {
   const { stage, outcome, reason, input, rollout } = state;
-  if (rollout.coordinator !== null) return null;
+  if (rollout.coordinator !== null && !(rollout.isGone && patched('orphan-notices'))) return null;
   if (stage !== 'ended') return waitEvent(state.waiting);
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
   const text = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;

@@ -12,10 +12,15 @@ import {
   type ChildWorkflowHandle,
 } from '@temporalio/workflow';
 
-import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
+import { fleetWorkflowId, scheduledRolloutId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
-import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts';
+import {
+  lateRunSignal,
+  type ScheduledFleetRequest,
+  type ScheduledFleetResult,
+} from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
+import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
@@ -41,6 +46,7 @@ export async function scheduledFleet(
   const isLate = request.rolloutId === undefined && startTime.getTime() - at.getTime() > lateMs;
   if (overlap !== 'skip' && isLate && !hasWaited && patched('late-runs-are-missed')) {
     const reason = `${rolloutId} was missed, because Temporal was down when it was due`;
+    await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
     await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
     return { outcome: 'skipped', rolloutId, reason, busyUntilMs };
   }

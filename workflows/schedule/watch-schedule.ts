@@ -2,11 +2,21 @@
  * Reports a schedule's missed runs, which could not begin within the catch-up window because the
  * server was down. A missed run cannot report itself, and a one-time schedule has no later run that
  * could.
+ *
+ * The server counts no run of a `buffer-one` schedule as missed. It starts the run late, and the run
+ * reports itself. Their number is kept in this workflow's memo, which clients read without a worker.
  */
-import { continueAsNew, sleep, workflowInfo } from '@temporalio/workflow';
+import {
+  continueAsNew,
+  patched,
+  setHandler,
+  sleep,
+  upsertMemo,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
-import type { WatchScheduleRequest } from '../messages.ts';
+import { lateRunSignal, type WatchScheduleRequest } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */
@@ -15,9 +25,16 @@ const afterRunMs = 90_000;
 /** A schedule that is changed, or deleted, is detected after this time at the latest. */
 const longestSleepMs = 24 * 60 * 60_000;
 
-export async function watchSchedule({ schedule, told = 0 }: WatchScheduleRequest): Promise<void> {
+export async function watchSchedule(request: WatchScheduleRequest): Promise<void> {
+  const { schedule } = request;
   const store = storeCalls();
-  let known = told;
+  let { told: known = 0, late = 0 } = request;
+  if (late > 0) upsertMemo({ late });
+  setHandler(lateRunSignal, () => {
+    if (!patched('late-runs-are-counted')) return;
+    late += 1;
+    upsertMemo({ late });
+  });
   for (;;) {
     const { exists, missed, nextAtMs } = await store.describeSchedule({
       schedule: scheduleId(schedule),
@@ -30,7 +47,7 @@ export async function watchSchedule({ schedule, told = 0 }: WatchScheduleRequest
     }
     known = missed;
     if (workflowInfo().continueAsNewSuggested) {
-      await continueAsNew<typeof watchSchedule>({ schedule, told: known });
+      await continueAsNew<typeof watchSchedule>({ schedule, told: known, late });
     }
     const untilNextMs = nextAtMs === null ? longestSleepMs : nextAtMs - Date.now() + afterRunMs;
     await sleep(Math.min(longestSleepMs, Math.max(afterRunMs, untilNextMs)));

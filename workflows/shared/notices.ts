@@ -28,6 +28,8 @@ const waits: Readonly<Record<string, Pick<NoticeEvent, 'kind' | 'afterMs'>>> = {
   approval: { kind: 'waiting' },
   finalize: { kind: 'waiting' },
   cancelled: { kind: 'waiting' },
+  // Only once its fleet no longer follows the cluster.
+  slot: { kind: 'waiting' },
   'host-unreachable': { kind: 'waiting', afterMs: passingMs },
   health: { kind: 'waiting', afterMs: passingMs },
 };

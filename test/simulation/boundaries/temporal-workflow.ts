@@ -48,6 +48,8 @@ export function patched(): boolean {
 
 export function upsertSearchAttributes(): void {}
 
+export function upsertMemo(): void {}
+
 export function uuid4(): string {
   return WorkflowRun.active.server.newId();
 }
