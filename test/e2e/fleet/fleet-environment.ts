@@ -224,6 +224,25 @@ export class FleetEnvironment extends ProductEnvironment {
     return this.statusOnce(() => this.migrations.status(replica), what, holds);
   }
 
+  /** The notifications so far, each as `<subject> <kind>: <text>`. */
+  async notices(): Promise<string[]> {
+    const text = await readFile(this.path('notices'), 'utf8').catch(() => '');
+    return text
+      .split('\n')
+      .slice(0, -1)
+      .map((one) => {
+        const notice: Record<string, string> = JSON.parse(one);
+        return `${notice['subject']} ${notice['kind']}: ${notice['text']}`;
+      });
+  }
+
+  async untilNotified(text: RegExp): Promise<void> {
+    const ask = async () => ({ status: await this.notices() });
+    await this.statusOnce(ask, `a notification ${text}`, (all) =>
+      all.some((one) => text.test(one)),
+    );
+  }
+
   async outcome(fleet: string): Promise<string> {
     await this.until(fleet, 'the rollout has ended', ({ outcome }) => outcome !== null);
     return (await this.client.result(fleet)).outcome;

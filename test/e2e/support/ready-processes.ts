@@ -45,6 +45,10 @@ export class ReadyProcesses {
     await exited;
   }
 
+  signal(name: string, signal: NodeJS.Signals): void {
+    this.#processes.get(name)?.kill(signal);
+  }
+
   async killAll(): Promise<void> {
     await Promise.all([...this.#processes.keys()].map((name) => this.kill(name)));
   }

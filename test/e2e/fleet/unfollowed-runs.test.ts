@@ -1,0 +1,65 @@
+/** A run notifies by itself once its parent no longer does. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { missing } from '../../setup/toolchain.ts';
+import { FleetEnvironment } from './fleet-environment.ts';
+
+describe.skipIf(missing('temporal'))('a failure with a voter down is notified', () => {
+  let fleet: FleetEnvironment;
+
+  beforeAll(async () => {
+    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd'] });
+    await fleet.run();
+  });
+
+  afterAll(() => fleet.close());
+
+  async function start(name: string, id: string, clusters: readonly string[]): Promise<void> {
+    const files = await fleet.files({
+      approval: 'per-cluster',
+      waves: [{ clusters: '100%' }],
+      concurrency: { perMachine: 2 },
+    });
+    await fleet.cli('fleet', 'start', name, '--id', id, ...files, '--clusters', ...clusters);
+    for (const cluster of clusters) {
+      await fleet.untilCluster(cluster, 'approval', ({ waiting }) => waiting?.kind === 'approval');
+      await fleet.breakProbe(cluster);
+    }
+  }
+
+  test('by a cluster that its fleet has skipped, and by one whose fleet has another rollout', async () => {
+    await start('f', 'r1', ['a', 'b']);
+    await fleet.clusters.approve('a');
+    await fleet.untilNotified(/^fleet\/f failed: a failed/);
+    await fleet.client.skip('f', 'a');
+    await fleet.until('f', 'a is skipped', ({ counts }) => counts.skipped === 1);
+    expect((await fleet.notices()).join('\n')).not.toMatch(/^cluster\/a failed/m);
+    await fleet.clusters.resume('a');
+    await fleet.untilNotified(/^cluster\/a failed: .*probe/);
+
+    await fleet.client.abandon('f', 'a test');
+    await fleet.client.result('f');
+    await start('f', 'r2', ['c']);
+    await fleet.clusters.approve('b');
+    await fleet.untilNotified(/^cluster\/b failed: .*probe/);
+  });
+
+  test('by a member whose rollout was terminated', async () => {
+    await fleet.startCluster('d', { approval: 'per-cluster' });
+    const { members } = await fleet.untilCluster(
+      'd',
+      'approval',
+      ({ waiting }) => waiting?.kind === 'approval',
+    );
+    const { member = '', report } = members.find(({ stage }) => stage === 'moving') ?? {};
+    const replica = { cluster: 'd', member };
+    await fleet.workflow('cluster/d').terminate();
+    await fleet.breakProbe('d');
+    await fleet.migrations.pause(replica);
+    await fleet.untilReplica(replica, 'the pause', ({ waiting }) => waiting?.kind === 'paused');
+    await fleet.migrations.resume(replica);
+    const proof = report?.proof ?? { digest: '', generation: 0 };
+    await expect.poll(() => fleet.migrations.approve(replica, proof)).toBeDefined();
+    await fleet.untilNotified(/^replica\/d\/n\d failed: .*probe/);
+  });
+});

@@ -1,0 +1,123 @@
+/** Each kind of single migration, on a machine that enforces signed orders. */
+import { mkdir, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+
+import { MigrationClient } from '../../../client/temporal/migration-client.ts';
+import type { ReplicaName } from '../../../core/ids.ts';
+import { entriesOf } from '../../../storage/testing/conformance-env.ts';
+import type { TemporalServer } from '../../../worker/dev/temporal-server.ts';
+import { readEntries } from '../../host/support/host-session.ts';
+import { SteadyWriter } from '../../host/support/steady-writer.ts';
+import { startTestServer } from '../../setup/test-server.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
+import { runCli } from '../support/run-cli.ts';
+import { configure } from './signing-fleet.ts';
+
+describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => {
+  let server: TemporalServer;
+  let machine: MigrationEnvironment;
+  let signing: MigrationClient;
+
+  beforeAll(async () => {
+    server = await startTestServer();
+    machine = await MigrationEnvironment.create(server);
+    const [keyDir, own] = [machine.path('keys'), machine.path('own-keys')];
+    await runCli(machine, ['key', 'create', 'ann', '--key-dir', keyDir]);
+    await runCli(machine, ['key', 'enroll', machine.host, '--key-dir', keyDir, '--out', own]);
+    await configure(machine.configFile, { signing: { keyDir: own, enforce: true } });
+    signing = new MigrationClient({ client: machine.temporal, identity: 'ann', keyDir });
+    await Promise.all([machine.start('control'), machine.start('agent')]);
+  });
+
+  afterAll(async () => {
+    await machine.close();
+    await server.kill();
+  });
+
+  const until = (replica: ReplicaName, text: string) =>
+    eventually(text, async () => {
+      const { status, failure } = await signing.status(replica);
+      if (failure !== null) throw new Error(failure);
+      return status?.waiting?.reason.includes(text) === true && status;
+    });
+
+  const outcomeOf = async (replica: ReplicaName) => (await signing.result(replica)).outcome;
+
+  test('a live replica is approved and rolled back, then migrated and finalized, while it writes', async () => {
+    const { replica, client: keyless } = machine;
+    const host = await machine.startHost();
+    onTestFinished(() => host.end('SIGTERM'));
+    const writer = new SteadyWriter(host.client, replica.member, { pauseMs: 20 });
+    const sides = { source: machine.uri('local', 'a'), target: machine.uri('rocksdb', 'b') };
+    const policy = { approval: 'manual', finalize: 'manual' } as const;
+    await signing.start(machine.input({ ...sides, policy }));
+    const { view } = await until(replica, 'needs approval');
+    expect(view?.mode).toBe('live');
+    await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+    await until(replica, 'the soak has ended');
+    await keyless.rollback(replica, 'without a key');
+    await until(replica, 'refuses to roll back');
+    await signing.rollback(replica, 'with a key');
+    expect(await outcomeOf(replica)).toBe('rolled-back');
+
+    const compared = { finalize: 'manual', validateEverySeconds: 1 } as const;
+    await signing.start(machine.input({ ...sides, id: 'm2', policy: compared }));
+    await eventually('a comparison in the soak', async () =>
+      (await signing.status(replica)).status?.results.some(({ did }) => did === 'soak-validate'),
+    );
+    await signing.finalize(replica);
+    expect(await outcomeOf(replica)).toBe('finalized');
+    const last = await writer.stop();
+    const read = await readEntries(host.client, replica.member, { first: 1n, last });
+    expect(read).toEqual(entriesOf(1n, last));
+  });
+
+  test('a loss is accepted only with a key', async () => {
+    const replica = { cluster: 'lost', member: 'n1' };
+    const source = await machine.unpack('node-killed', 'old/a');
+    const { root } = await machine.digest(source);
+    const target = machine.uri('rocksdb', 'new/b');
+    await signing.start(machine.input({ replica, source, target, policy: { finalize: 'manual' } }));
+    await until(replica, 'the soak has ended');
+    const disk = join(machine.data, 'old');
+    await rename(disk, `${disk}-unmounted`);
+    await mkdir(disk);
+    await signing.rollback(replica, 'the disk has failed');
+    await until(replica, 'source-lost');
+    const loss = { loss: 'source-lost', reason: 'replaced' } as const;
+    await machine.client.accept(replica, loss);
+    await until(replica, 'refuses to accept');
+    await signing.accept(replica, loss);
+    expect(await outcomeOf(replica)).toBe('rolled-back');
+    expect(await machine.digest(source)).toMatchObject({ root });
+  });
+
+  test('a replica is migrated in place, and compacted by a workflow that starts from its record', async () => {
+    const replica = { cluster: 'here', member: 'n1' };
+    const source = await machine.unpack('node-killed', 'here');
+    const { root } = await machine.digest(source);
+    const target = machine.uri('rocksdb', 'here');
+    const repoint = { repoint: { exec: ['true'] } };
+    await machine.kill('agent');
+    await configure(machine.configFile, { replicas: { 'here/n1': { hooks: repoint } } });
+    await machine.start('agent');
+    await signing.start(machine.input({ replica, source, target }));
+    expect(await outcomeOf(replica)).toBe('finalized');
+
+    const policy = { compact: true, approval: 'manual' } as const;
+    await signing.start(machine.input({ replica, source: target, target, id: 'm2', policy }));
+    await until(replica, 'needs approval');
+    await machine.client.abandon(replica, 'a test');
+    await outcomeOf(replica);
+    expect(await runCli(machine, ['resume', 'here/n1', '--from-record'])).toMatchObject({
+      code: 0,
+    });
+    const { view } = await until(replica, 'needs approval');
+    await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+    expect(await outcomeOf(replica)).toBe('finalized');
+    expect(await machine.digest(target)).toMatchObject({ root });
+  });
+});
