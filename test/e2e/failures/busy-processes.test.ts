@@ -1,4 +1,4 @@
-/** Agents and control workers that are slow to answer. A stopped process stands in for a busy one. */
+/** Agents and control workers that answer late. A stopped process stands in for a busy one. */
 import { status } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

@@ -37,7 +37,8 @@ describe.skipIf(missing('temporal'))('a late run of a buffer-one schedule', () =
     await create('a');
     await runLate('a');
     const made = await fleet.cli('token', 'create', 'scrape', '--role', 'view', '-o', 'json');
-    const headers = { authorization: `Bearer ${JSON.parse(made).secret}` };
+    const { secret }: { secret: string } = JSON.parse(made);
+    const headers = { authorization: `Bearer ${secret}` };
     await expect
       .poll(async () => (await fetch(`${fleet.apiUrl}/metrics`, { headers })).text())
       .toContain('quorumshift_schedule_missed_runs{schedule="a"} 1');
