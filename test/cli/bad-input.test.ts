@@ -232,7 +232,8 @@ describe.skipIf(missing('python3'))('the question of complete, on a terminal', (
     child.stdout.setEncoding('utf8').on('data', (text: string) => (shown += text));
     const code = await new Promise<number | null>((done) => child.once('close', done));
     expect(shown).toContain('[usage.invalid]');
-    expect(shown).toContain(said);
+    // A terminal gets the message wrapped at words.
+    expect(shown.replaceAll(/\s+/g, ' ')).toContain(said);
     expect(code).toBe(2);
   });
 });
