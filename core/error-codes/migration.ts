@@ -89,7 +89,8 @@ export const migrationErrors = {
   'preflight.failed': {
     ...refused,
     message: 'Cannot start the migration of {replica}, because preflight checks failed: {summary}',
-    remedy: 'Nothing was changed. Fix the failed checks, then start again.',
+    remedy:
+      'No stored state was changed. Fix the failed checks, then start again. If the migration has already stopped the node, roll it back first.',
   },
   'migration.conflict': {
     ...refused,
