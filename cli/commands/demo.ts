@@ -8,6 +8,7 @@ import pc from 'picocolors';
 import { ApiConnection, keyHeader, type ApiPlace } from '../../client/http/api-connection.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { countText } from '../../core/text/amount-text.ts';
+import { quoted } from '../../core/text/shell-word.ts';
 import type { FleetView } from '../../core/view/fleet-view.ts';
 import { isFreePort } from '../../worker/dev/temporal-server.ts';
 import { clusters, fleet, machines, type DemoLayout } from '../demo/demo-layout.ts';
@@ -24,6 +25,9 @@ const downSeconds = 10;
 const pollMs = 2_000;
 
 const tutorial = fileURLToPath(new URL('../../../docs/tutorials/fleet.md', import.meta.url));
+
+/** In a clone, no `quorumshift` is on the PATH. */
+const program = fileURLToPath(new URL('../../../bin/quorumshift.mjs', import.meta.url));
 
 const commandsText = `Type a command here, and press Enter:
 
@@ -82,6 +86,7 @@ This tutorial does the same with hashicorp/raft: ${tutorial}
 
 Configurations and logs are in ${root}. To use the command line in another shell:
 
+  alias quorumshift=${quoted(`node ${quoted(program)}`)}
   export QUORUMSHIFT_API=${url}
   export QUORUMSHIFT_API_TOKEN=${token}
   quorumshift fleet status ${fleet}

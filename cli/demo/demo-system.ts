@@ -45,6 +45,7 @@ export class DemoSystem {
   readonly #daemons = new Map<string, DemoProcess>();
   readonly #nodes = new Map<Machine, DemoProcess>();
   #server: Promise<TemporalServer> | null = null;
+  #sweeper: DemoProcess | null = null;
   #isClosed = false;
 
   static async create(): Promise<DemoSystem> {
@@ -66,7 +67,11 @@ export class DemoSystem {
   async start({ apiPort, log }: { readonly apiPort: number; readonly log: Log }) {
     const { binary } = await findTemporalBinary({ env: process.env, install: true, log });
     this.#requireOpen();
-    this.#server = startTemporalServer({ bin: binary, dbFile: this.#path('temporal.db') });
+    this.#server = startTemporalServer({
+      bin: binary,
+      dbFile: this.#path('temporal.db'),
+      onSpawn: (pid) => this.#startSweeper(pid),
+    });
     const server = await this.#server;
     const reason = 'the Temporal server has exited';
     void server.exited.then(() => this.#fail(fail('demo.failed', { reason })));
@@ -137,6 +142,16 @@ export class DemoSystem {
     await Promise.all(all.map((one) => one.kill()));
     await (await this.#server?.catch(() => null))?.kill();
     rmSync(this.layout.root, { recursive: true, force: true, maxRetries: 5 });
+    await this.#sweeper?.kill();
+  }
+
+  #startSweeper(serverPid: number): void {
+    this.#sweeper = new DemoProcess({
+      name: 'the sweeper',
+      program: new URL('sweeper-child.js', import.meta.url),
+      args: [this.layout.root, String(serverPid)],
+      logFile: this.#path('sweeper.log'),
+    });
   }
 
   async #startMachine(machine: Machine, beganMs: number): Promise<void> {

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { RaftView } from '../../core/raft/raft-view.ts';
+import { whenDemoIsGone } from './demo-gone.ts';
 import { clusters, DemoLayout, machines, memberOn, type Machine } from './demo-layout.ts';
 import { connectHost, term } from './demo-log.ts';
 import { DemoNode } from './demo-node.ts';
@@ -29,7 +30,7 @@ export interface NodesReady {
 /** Its last reply: by cluster, the last acknowledged index. */
 export type Acknowledged = Readonly<Record<string, string>>;
 
-process.once('disconnect', () => process.exit());
+whenDemoIsGone(() => process.exit());
 
 const [{ root, machine, beganMs }] = (await once(process, 'message')) as [NodesOrder];
 const stopped = once(process, 'message');

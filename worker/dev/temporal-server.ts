@@ -55,6 +55,8 @@ export interface TemporalServerOptions {
   readonly namespace?: string;
   /** The server's own settings, by the names of its dynamic configuration. */
   readonly settings?: Readonly<Record<string, number | boolean>>;
+  /** Called as soon as the process exists, which is seconds before it answers. */
+  readonly onSpawn?: (pid: number) => void;
 }
 
 export interface TemporalServer {
@@ -101,6 +103,7 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
       resolve();
     });
   });
+  if (child.pid !== undefined) options.onSpawn?.(child.pid);
   await output.close();
   // An exit in between, such as Ctrl-C during startup, would never call stop().
   const endToo = () => child.kill('SIGTERM');

@@ -27,7 +27,7 @@ export async function spawnDemo(env: NodeJS.ProcessEnv = {}) {
   onTestFinished(async () => {
     child.kill('SIGKILL');
     await ended;
-    // Its Temporal server outlives a killed demo.
+    // The test does not wait for the demo's sweeper.
     for (const pid of await pidsNaming(join(parent, 'quorumshift-demo-'))) {
       try {
         process.kill(pid, 'SIGKILL');
