@@ -33,7 +33,7 @@ export function clusterText(report: ClusterReportSeen, options: TextOptions = {}
     const advice = silentRollout(run, `${cluster}/<member>`, unanswered);
     return [...lines, ...unansweredLines(view), ...advice].join('\n');
   }
-  const moved = `${view.moved} of ${countText(view.members.length, 'member')} moved`;
+  const moved = `${view.moved} of ${countText(view.members.length, 'member')} migrated`;
   return [
     ...lines,
     ...aimLines(view),

@@ -83,7 +83,7 @@ function clusterLines(
   { report, ...options }: TreeOptions,
 ): string[] {
   const seen = report.members.find((one) => one.cluster === cluster);
-  const count = moved && `, ${moved.members} of ${countText(moved.of, 'member')} moved`;
+  const count = moved && `, ${moved.members} of ${countText(moved.of, 'member')} migrated`;
   return [
     `${pc.bold(cluster)} ${headlineText(headline)}${count ?? ''}`,
     ...(reason === null ? [] : [pc.dim(oneLine(reason))]),
@@ -123,7 +123,7 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
     );
     for (const { cluster, hosts, members, bytes, refusals, warnings = [] } of named) {
       const size = bytes === null ? '' : `, ${bytesText(bytes)}`;
-      lines.push(`  ${cluster}: ${members} members on ${hosts.join(', ')}${size}`);
+      lines.push(`  ${cluster}: ${countText(members, 'member')} on ${hosts.join(', ')}${size}`);
       lines.push(...refusals.map((reason) => `    ${pc.red('refused')} ${reason}`));
       lines.push(...warnings.map((reason) => `    ${pc.yellow('warning')} ${reason}`));
     }
@@ -131,7 +131,8 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
     if (others > 0) lines.push(`  and ${others} more`);
   }
   const left = clusters.length - (waves.at(-1)?.to ?? 0);
-  if (left > 0) lines.push(pc.yellow(`${left} clusters are in no wave and will not be migrated`));
+  const unplanned = countText(left, 'cluster is', 'clusters are');
+  if (left > 0) lines.push(pc.yellow(`${unplanned} in no wave and will not be migrated`));
   return [...lines, ...assumptions.map((text) => pc.dim(text))].join('\n');
 }
 

@@ -134,19 +134,23 @@ const saidByRollout = ['approval', 'rollout', 'finalize', 'soak'];
 
 function memberView(
   reported: ReportedMember,
-  { status, migrations }: ClusterReport & { readonly status: ReportedCluster },
+  rollout: ClusterReport & { readonly status: ReportedCluster },
 ): MemberView {
+  const { status, migrations } = rollout;
   const { member, host, stage, reason, report } = reported;
   const spec = status.rollout.members.find((one) => one.member === member);
   const isActive = ['moving', 'soaking', 'failed'].includes(stage);
   const migration = migrations.find((one) => one.replica.member === member && one.status !== null);
   const own = isActive && migration !== undefined ? replicaView(migration) : null;
-  const { phase = null, waiting = null } = own ?? (isActive ? report : null) ?? {};
+  // It may have done anything since its last report.
+  const isLeft = isActive && stage !== 'failed' && !isOpen(rollout);
+  const { phase = null, waiting = null } = own ?? (isActive && !isLeft ? report : null) ?? {};
+  const said = isLeft ? headlineOf('independent') : reportedHeadline(reported);
   const isOwnState = own !== null && stage !== 'failed' && waiting?.kind !== 'finalize';
   return {
     member,
     host,
-    headline: isOwnState ? own.headline : reportedHeadline(reported),
+    headline: isOwnState ? own.headline : said,
     from: spec === undefined ? null : instanceText(spec.source),
     to: spec?.target ? instanceText(spec.target) : null,
     phase: phase === 'ended' ? null : phase,

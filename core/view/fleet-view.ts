@@ -191,10 +191,16 @@ function openCluster(
   { pinned = [], reports = [], isRunning }: FleetDetails & { readonly isRunning: boolean },
 ): FleetClusterView {
   const { cluster, stage, moved, total, outcome, reason, paused = false } = reported;
+  const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
+  // It may have done anything since its last report.
+  if (!isRunning && outcome === null && stage !== 'failed') {
+    const members = declared.map(({ member, host }) => ({ member, host, headline: null }));
+    const headline = headlineOf('independent');
+    return { cluster, headline, reason: null, moved: null, members, canSkip: false };
+  }
   const waiting = waitOf({ waiting: reported.waiting, paused });
   const report = reports.find((one) => one.cluster === cluster && one.status !== null);
   const own = report === undefined ? null : clusterView(report);
-  const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
   const areAllSoaking = stage === 'soaking' && total > 0 && moved === total;
   const ofAll = areAllSoaking ? headlineOf(stage) : null;
   const members = own?.members ?? declared.map((one) => ({ ...one, headline: ofAll }));

@@ -66,6 +66,7 @@ export function waveHeadline(
   if (failed > 0) return headlineOf('failed');
   const hasBegun = moving + soaking + finalized + partly + rolledBack > 0;
   if (!hasBegun) return headlineOf(pending === 0 ? 'skipped' : 'pending');
+  if (!isRunning && moving + soaking > 0) return headlineOf('independent');
   if (moving > 0 || (pending > 0 && goesOn)) return headlineOf(whileMoving(fleet));
   if (soaking > 0) return headlineOf('soaking');
   if (finalized + partly === 0) return headlineOf('rolled-back');

@@ -20,6 +20,7 @@ export function Concerned({
         {shown.map((name) => (
           <li key={name}>{name}</li>
         ))}
+        {count === 0 && <li>none</li>}
         {count > shown.length && <li>and {count - shown.length} more</li>}
       </ul>
     </>

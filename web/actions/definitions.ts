@@ -213,6 +213,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     },
     abandon: {
       label: 'Abandon',
+      isDangerous: true,
       role: 'approve',
       says: 'Ends the rollout. No further cluster starts, and those that have started continue independently.',
       reason: 'required',

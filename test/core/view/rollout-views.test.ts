@@ -74,6 +74,13 @@ describe('the view of a cluster', () => {
     ]);
     expect(view).toMatchObject({ from: 'local', to: 'rocksdb:///{member}' });
   });
+
+  test('that was abandoned does not claim that its members are as they last reported', () => {
+    const state = cluster({}, (begun) => reports(begun, 'n2'));
+    const status = { ...clusterStatus(state, nowMs), outcome: 'abandoned' };
+    const { members } = clusterView({ run: 'completed', status, migrations: [] });
+    expect(members[0]).toMatchObject({ headline: { state: 'independent' }, phase: null });
+  });
 });
 
 describe('the view of a fleet', () => {
@@ -187,6 +194,13 @@ describe('the view of a fleet', () => {
       view.counts && tallyText(view.total, view.counts),
       view.next,
     ]).toEqual([headline, waves, `3 clusters: ${counts}`, next && `quorumshift fleet ${next} f`]);
+  });
+
+  test('that was abandoned does not claim that its clusters are as they last reported', () => {
+    const status = statusAfter([...second, set({ outcome: 'abandoned' })]);
+    const { waves } = fleetView({ run: 'completed', status });
+    const shown = waves.flatMap((wave) => [wave, ...wave.clusters]);
+    expect(shown.map(({ headline }) => headline.state)).toEqual(Array(4).fill('independent'));
   });
 
   test("shows its policy's limit, until an operator has removed it", () => {

@@ -33,7 +33,7 @@ test.skipIf(missing('temporal'))(
     expect(await start()).toContain('updated the members');
     await environment.cli('cluster', 'status', 'kv', '--until', 'finalize');
     expect(await environment.cli('cluster', 'status', 'kv')).toMatch(
-      /3 of 3 members moved.*^next +quorumshift cluster finalize kv$/ms,
+      /3 of 3 members migrated.*^next +quorumshift cluster finalize kv$/ms,
     );
     expect(await environment.cli('cluster', 'finalize', 'kv', '--yes', '--wait')).toMatch(
       /outcome finalized\n$/,
