@@ -11,10 +11,6 @@ type Replica = { readonly cluster: string; readonly member: string };
 const everyMs = 5_000;
 const mostSamples = 720;
 
-/** The server measures 24 replicas at most, and other people may be watching too. */
-const mostFollowed = 12;
-const followEveryMs = 45_000;
-
 function historyOf({ cluster, member }: Replica, after: number): Promise<History> {
   const params = { path: { cluster, member }, query: { after } };
   return answered(calls.GET('/v1/migrations/{cluster}/{member}/history', { params }));
@@ -32,12 +28,4 @@ export function useHistory(replica: Replica): History & Pick<Answer<unknown>, 'r
   };
   const { data, refusal } = useAnswer(ask, `${replica.cluster}/${replica.member}`, everyMs);
   return { samples: known.current, problem: data, refusal };
-}
-
-/** Makes the server measure these replicas, so that their charts begin before they are opened. */
-export function useMeasured(replicas: readonly Replica[]): void {
-  const followed = replicas.slice(0, mostFollowed);
-  const ask = () => Promise.allSettled(followed.map((one) => historyOf(one, Date.now())));
-  const names = followed.map(({ cluster, member }) => `${cluster}/${member}`);
-  useAnswer(ask, names.toSorted().join(), followEveryMs);
 }

@@ -2,7 +2,8 @@
  * The recent measurements of replicas, for charts. They are kept in this process's memory only.
  *
  * A measurement costs a short workflow, so a replica is measured only after somebody has asked for
- * its history: often at first, then more rarely, and not at all once the last request is long ago.
+ * it, a viewer or moving-replicas.ts: often at first, then more rarely, and not at all once the
+ * last request is long ago.
  */
 import type { ReplicaLatency } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -73,6 +74,20 @@ export class ReplicaHistory {
 
   /** The oldest sample first. Starts or prolongs the measurements. */
   read(replica: ReplicaName): { samples: readonly Sample[]; problem: string | null } {
+    const { samples, problem } = this.#follow(replica);
+    return { samples: [...samples], problem };
+  }
+
+  /** Starts or prolongs the measurements. */
+  follow(replica: ReplicaName): void {
+    this.#follow(replica);
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #follow(replica: ReplicaName): Followed {
     const name = replicaText(replica);
     const fresh = { replica, samples: [], problem: null, askedMs: 0, measuredMs: -Infinity };
     const followed = this.#followed.get(name) ?? fresh;
@@ -82,11 +97,7 @@ export class ReplicaHistory {
     for (const old of [...this.#followed.keys()].slice(0, -this.#limits.kept)) {
       this.#followed.delete(old);
     }
-    return { samples: [...followed.samples], problem: followed.problem };
-  }
-
-  close(): void {
-    clearInterval(this.#timer);
+    return followed;
   }
 
   #measureDue(): void {

@@ -10,6 +10,7 @@ import {
   latencySchema,
 } from '../../schemas/http/replica.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
+import { MovingReplicas } from '../events/moving-replicas.ts';
 import { ReplicaHistory, type Measurement } from '../events/replica-history.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 
@@ -58,7 +59,14 @@ export function addReplicas(app: ApiApp, context: ApiContext): void {
 
 function addHistory(app: ApiApp, context: ApiContext): void {
   const history = new ReplicaHistory((replica) => measure(context, replica));
-  app.addHook('onClose', async () => history.close());
+  const moving = new MovingReplicas();
+  app.addHook('onListen', async () => {
+    moving.start(context.temporal, (replica) => history.follow(replica));
+  });
+  app.addHook('onClose', async () => {
+    history.close();
+    await moving.close();
+  });
   app.get(
     '/v1/migrations/:cluster/:member/history',
     {
@@ -67,8 +75,8 @@ function addHistory(app: ApiApp, context: ApiContext): void {
         tags,
         summary: 'List recent samples of a replica’s latency, write rate, mirror lag and copy rate',
         description:
-          'The server measures a replica from the first request until 15 minutes after the last, ' +
-          'and keeps the newest 720 samples in its memory.',
+          'The server measures a replica until 15 minutes after the last step of its migration ' +
+          'or the last request, and keeps the newest 720 samples in its memory.',
         operationId: 'getHistory',
         params: replicaParamsSchema,
         querystring: historyFilterSchema,
@@ -92,7 +100,7 @@ async function measure(context: ApiContext, replica: ReplicaName): Promise<Measu
     throw error;
   });
   const { progress = null, status = null } = report ?? {};
-  const view = report?.run === 'running' ? (status?.view ?? null) : null;
+  const view = status?.view ?? null;
   const copyBytesPerSecond = progress && (progress.paused ? 0 : progress.bytesPerSecond);
   if (view !== null && view.mode !== 'live') return { latency: null, copyBytesPerSecond };
   const host = status?.input.host ?? (await hostOf(context, replica));

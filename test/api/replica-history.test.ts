@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 
+import { MovingReplicas } from '../../api/events/moving-replicas.ts';
 import { ReplicaHistory, type HistoryLimits } from '../../api/events/replica-history.ts';
 import { eventually } from '../e2e/support/eventually.ts';
 
@@ -41,4 +42,25 @@ test('says why a measurement has failed', async () => {
   const { history } = historyWith({});
   const problem = await eventually('a problem', async () => history.read(replica('down')).problem);
   expect(problem).toBe('no agent');
+});
+
+test('a migration is followed while it runs steps, and not while it waits or soaks', () => {
+  const moving = new MovingReplicas();
+  const among = (...listed: readonly (readonly [string, string])[]) =>
+    moving
+      .among(
+        listed.map(([phase, state], i) => ({
+          workflowId: `replica/kv/n${i + 1}`,
+          attribute: (name) => (name === 'QuorumshiftPhase' ? phase : state),
+        })),
+      )
+      .map(({ member }) => member);
+  const [copies, asks] = [
+    ['copy', 'running'],
+    ['swap', 'waiting-approval'],
+  ] as const;
+  const soaks = ['soak', 'waiting-soak'] as const;
+  expect(among(copies, asks, soaks)).toEqual(['n1']);
+  // The cutover of n2 and all of n4 took place between two lists.
+  expect(among(copies, soaks, ['soak-validate', 'running'], soaks)).toEqual(['n1', 'n2', 'n4']);
 });

@@ -25,6 +25,10 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
     await demo.said(/There is no machine m9/);
     await demo.said(/(Restarted the .*){3}/s);
     await demo.said(/Next wave needs approval/);
+    // Nobody has asked for this history before.
+    const params = { path: { cluster: 'sessions', member: 'n2' } };
+    const history = demo.api.calls.GET('/v1/migrations/{cluster}/{member}/history', { params });
+    expect((await demo.api.answered(history)).samples).not.toEqual([]);
     await demo.approve();
     await demo.until('the second wave moves', ({ waves }) =>
       Boolean(waves[1]?.clusters[0]?.moved?.members),
@@ -47,6 +51,13 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
     demo.type('quit');
     expect(await demo.ended).toBe(1);
     expect(demo.output().match(/\S+: read back only/g)).toEqual(['sandbox/n2: read back only']);
+  });
+
+  test('leaves nothing after kill -9', async () => {
+    const demo = await spawnDemo();
+    await eventually('some processes', async () => (await pidsNaming(demo.parent)).length > 3);
+    demo.child.kill('SIGKILL');
+    await eventually('nothing is left', async () => (await leftIn(demo.parent)).length === 0);
   });
 
   test('leaves nothing after Ctrl-C during its start', async () => {

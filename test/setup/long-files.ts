@@ -172,6 +172,7 @@ export const onlyAll: readonly string[] = [
   'storage/replication/prepared-snapshots.test.ts',
   'storage/replication/random.test.ts',
   'web/many-clusters.test.ts',
+  'web/starting.test.ts',
   'worker/certificate-rotation.test.ts',
   'worker/sdk-log.test.ts',
   'worker/temporal-server.test.ts',

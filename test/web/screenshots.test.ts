@@ -63,9 +63,7 @@ test.runIf(isWanted)(
     const go = (path: string) => page.goto(`${demo.url}/#${path}`);
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
 
-    // The server measures the member that migrates while its fleet's page is open.
-    await page.getByRole('link', { name: /^prod/ }).click();
-    await page.getByRole('link', { name: 'n2', exact: true }).waitFor();
+    await page.getByRole('link', { name: /^prod/ }).waitFor();
     await go('/inventory');
     await camera.shoot('inventory', 'sandbox');
     await page.getByRole('link', { name: 'Plan a rollout for sandbox' }).click();
@@ -78,6 +76,14 @@ test.runIf(isWanted)(
     await page.getByRole('radio', { name: 'Replica' }).check();
     await press('Run the checks');
     await camera.shoot('plan-refused', 'It cannot start');
+    await press('Edit');
+    await page.getByRole('radio', { name: 'New directory' }).check();
+    await page.getByLabel('Backend family').selectOption('rocksdb');
+    await page.getByLabel('Throttle').fill('256KiB');
+    await press('Run the checks');
+    await camera.shoot('plan-replica', 'Ready to start');
+    await press('Start the migration');
+    await page.getByRole('heading', { name: 'Replica sandbox/n1' }).waitFor();
 
     await go('/start/schedule');
     await page.getByLabel('Fleet name').fill('staging');
@@ -92,13 +98,25 @@ test.runIf(isWanted)(
     await demo.said(/Next wave needs approval/);
     await go('/');
     await camera.shoot('overview', 'What to do: approve');
+    await go('/replicas/sandbox/n1');
+    await press('Approve cutover');
+    await camera.shoot('approve-cutover', '--proof');
+    await press('Approve cutover');
+    await camera.shoot('replica', 'left in the soak');
     await go('/replicas/sessions/n2');
-    await camera.shoot('replica', 'Append latency');
+    await camera.shoot('member', 'Append latency');
+    await go('/replicas/sandbox/n1');
     await page.emulateMedia({ colorScheme: 'dark' });
     const charts = page.locator('.panel', { hasText: 'Append latency' });
     await charts.scrollIntoViewIfNeeded();
     await charts.locator('.u-over').first().hover();
+    // Each legend then has the sample under the pointer, which is older than the newest.
+    const times = () => charts.locator('figcaption > small').allInnerTexts();
+    const hovered = await times();
     await charts.screenshot({ path: join(directory, 'charts-dark.png') });
+    await page.mouse.move(0, 0);
+    await expect.poll(times).not.toContain(hovered[0]);
+    expect(new Set(hovered).size).toBe(1);
     await go('/fleets/prod');
     await press('Finalize');
     await camera.shoot('finalize', 'This cannot be undone');
@@ -113,6 +131,9 @@ test.runIf(isWanted)(
     const throttle = { path: { fleet: 'prod' }, body: { bytesPerSecond: 32 * 1024 } };
     await demo.api.steer('/v1/fleets/{fleet}/throttle', throttle);
     await camera.shoot('fleet', '32.0 KiB/s');
+    await press('Throttle');
+    await camera.shoot('throttle', 'The current limit');
+    await press('Close');
     await go('/clusters/search');
     await camera.shoot('cluster', /% of/);
     await go('/audit');
@@ -121,6 +142,14 @@ test.runIf(isWanted)(
     demo.type('agent m3');
     await go('/machines');
     await camera.shoot('machines', 'Agent unreachable');
+    await go('/fleets/prod');
+    await press('Abandon');
+    await page.getByLabel('Reason').fill('the wrong target');
+    await camera.shoot('abandon', 'Clusters that continue independently');
+    await press('Abandon');
+    await camera.shoot('fleet-abandoned', 'Abandoned');
+    await go('/');
+    await camera.shoot('overview-ended', 'Recently ended');
     await go('/clusters/nobody');
     await camera.shoot('unknown', 'What to do');
     await press('Sign out');

@@ -6,7 +6,6 @@ import { clusterProgress } from '../../core/view/run-progress.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
 import type { Schemas } from '../api.ts';
-import { useMeasured } from '../history.ts';
 import { useLive } from '../live.ts';
 import { Goal } from '../parts/goal.tsx';
 import { Mark } from '../parts/mark.tsx';
@@ -64,6 +63,7 @@ function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
         approve: listed('Members that cut over', at('moving', 'pending', 'failed')),
         complete: listed('Soaking members', soaking),
         rollback: listed('Members that roll back', begun),
+        abandon: listed('Members that continue independently', begun),
       }}
     />
   );
@@ -75,9 +75,6 @@ function Status({ cluster, status }: Answered) {
   const isRunning = cluster.run === 'running';
   const next = members.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
   const progress = clusterProgress(summary);
-  const isMoving = isRunning && status.stage === 'moving';
-  const begun = members.filter(({ phase }) => isMoving && phase !== null);
-  useMeasured(begun.map(({ member }) => ({ cluster: cluster.cluster, member })));
   return (
     <>
       <Waiting waiting={waiting} />

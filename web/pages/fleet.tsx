@@ -6,7 +6,6 @@ import { tallyTexts, type Tally } from '../../core/view/wave-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
 import type { Schemas } from '../api.ts';
-import { useMeasured } from '../history.ts';
 import { useLive } from '../live.ts';
 import { Goal } from '../parts/goal.tsx';
 import { Mark, Shape } from '../parts/mark.tsx';
@@ -43,6 +42,9 @@ function FleetActions({ name, summary }: { readonly name: string; readonly summa
   const open = clusters.filter(({ headline }) => !isSettled(headline.state));
   const soaked = open.filter(({ moved }) => moved !== null && moved.members === moved.of);
   const wave = waves.find(({ headline }) => headline.state === 'waiting-approval');
+  const begun = (title: string) => (
+    <Concerned title={title} names={namesOf(open)} count={soaking + moving + failed} />
+  );
   return (
     <Actions
       subject={{ kind: 'fleet', name }}
@@ -61,13 +63,8 @@ function FleetActions({ name, summary }: { readonly name: string; readonly summa
           />
         ),
         complete: <Concerned title="Soaking clusters" names={namesOf(soaked)} count={soaking} />,
-        rollback: (
-          <Concerned
-            title="Clusters that roll back"
-            names={namesOf(open)}
-            count={soaking + moving + failed}
-          />
-        ),
+        rollback: begun('Clusters that roll back'),
+        abandon: begun('Clusters that continue independently'),
       }}
     />
   );
@@ -94,13 +91,8 @@ function Status({
   readonly summary: FleetView;
   readonly status: FleetStatus;
 }) {
-  const { waiting, waves, counts, outcome } = summary;
+  const { waiting, waves, counts } = summary;
   const progress = fleetProgress(summary);
-  const moving = waves
-    .flatMap((wave) => wave.clusters)
-    .flatMap(({ cluster, members }) => members.map((member) => ({ cluster, ...member })))
-    .filter(({ headline }) => headline?.tone === 'moving' && outcome === null);
-  useMeasured(moving);
   return (
     <>
       <Waiting waiting={waiting} />

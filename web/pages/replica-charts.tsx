@@ -32,6 +32,9 @@ export function ReplicaCharts({ migration }: { readonly migration: Schemas['Migr
     const timesMs = samples.map(({ atMs }) => atMs);
     return [<Chart key={title} {...{ title, unit, timesMs, annotations }} lines={drawn} />];
   };
+  // The storage host reports a lag of 0 without a mirror.
+  const hasMirror = (atMs: number) =>
+    annotations.spans.some(({ fromMs: from, toMs }) => atMs >= from && atMs <= (toMs ?? atMs));
   const hasCopied = samples.some(({ copyBytesPerSecond: rate }) => rate !== null && rate > 0);
   const charts = [
     ...chart('Append latency', 'ms', {
@@ -39,7 +42,9 @@ export function ReplicaCharts({ migration }: { readonly migration: Schemas['Migr
       median: ({ latency }) => latency?.appendP50Ms,
     }),
     ...chart('Write rate', 'entries/s', { writes: ({ latency }) => latency?.entriesPerSecond }),
-    ...chart('Mirror lag', 'ms', { p99: ({ latency }) => latency?.mirrorLagP99Ms }),
+    ...chart('Mirror lag', 'ms', {
+      p99: ({ atMs, latency }) => (hasMirror(atMs) ? latency?.mirrorLagP99Ms : null),
+    }),
     ...chart('Copy and validation', 'MiB/s', {
       rate: ({ copyBytesPerSecond: rate }) => (hasCopied ? (rate ?? 0) / bytesPerMebibyte : null),
     }),

@@ -30,6 +30,10 @@ const height = 150;
 /** The time axis is never shorter, so that a single sample has a scale too. */
 const leastSeconds = 60;
 
+/** The axis includes a span that began this long before the first sample, with a margin. */
+const markedSeconds = 15 * 60;
+const marginSeconds = 5;
+
 export function Chart(options: ChartOptions) {
   const { title, unit, timesMs, lines } = options;
   const box = useRef<HTMLDivElement>(null);
@@ -81,7 +85,8 @@ export function Chart(options: ChartOptions) {
 }
 
 function valueText(value: number | null, unit: string): string {
-  return value === null ? 'none' : `${value.toFixed(value < 100 ? 1 : 0)} ${unit}`;
+  if (value === null) return 'none';
+  return `${value.toFixed(value >= 100 ? 0 : value >= 1 || value === 0 ? 1 : 2)} ${unit}`;
 }
 
 function dataOf({ timesMs, lines }: ChartOptions): UPlot.AlignedData {
@@ -97,9 +102,12 @@ function settingsFor(
   const font = `11px ${style.fontFamily}`;
   const axis = { stroke: colour('--soft'), font, ticks: { show: false } };
   const timeRange = (): [number, number] => {
-    const { timesMs } = latest();
+    const { timesMs, annotations } = latest();
     const [first, last] = [(timesMs[0] ?? 0) / 1000, (timesMs.at(-1) ?? 0) / 1000];
-    return [Math.min(first, last - leastSeconds), last];
+    const marks = annotations.spans
+      .map(({ fromMs }) => fromMs / 1000 - marginSeconds)
+      .filter((at) => at > first - markedSeconds);
+    return [Math.min(first, last - leastSeconds, ...marks), last];
   };
   return {
     width: element.clientWidth,

@@ -1,0 +1,77 @@
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { openControlStore } from '../../control/store/control-store.ts';
+import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { missing } from '../setup/toolchain.ts';
+import { TestBrowser } from './browser.ts';
+
+describe.skipIf(missing('temporal') || missing('chromium'))('from the web page', () => {
+  let fleet: FleetEnvironment;
+  let browser: TestBrowser;
+  let secret: string;
+
+  beforeAll(async () => {
+    [fleet, browser] = await Promise.all([
+      FleetEnvironment.create({ machines: 3, clusters: ['kv', 'orders', 'users'] }),
+      TestBrowser.start(),
+    ]);
+    await fleet.run([...fleet.processes, 'api']);
+    const store = await openControlStore({ controlDir: fleet.controlDir });
+    const token = { name: 'ada', role: 'admin', createdBy: 'test', expiresAt: null } as const;
+    ({ secret } = await store.tokens.create(token));
+    await store.close();
+    await fleet.cli('inventory', 'put', fleet.path('inventory.yaml'));
+  });
+
+  afterAll(async () => {
+    await browser.close();
+    await fleet.close();
+  });
+
+  const open = async (path: string): Promise<Page> => {
+    const page = await browser.open(`${fleet.apiUrl}/#token=${secret}`);
+    await page.getByRole('heading', { name: 'Overview' }).waitFor();
+    await page.goto(`${fleet.apiUrl}/#${path}`);
+    await page.getByLabel('Target URI').fill('rocksdb://{path}-moved');
+    await page.getByLabel('Soak').first().fill('0s');
+    return page;
+  };
+
+  /** A dialog's button is the last of its name. */
+  const button = (page: Page, name: string) =>
+    page.getByRole('button', { name, exact: true }).last();
+
+  test('a single replica is migrated, after the approval of its proof', async () => {
+    const page = await open('/start/replica/kv/n2');
+    for (const name of ['Run the checks', 'Start the migration', 'Approve cutover']) {
+      await button(page, name).click();
+    }
+    await page.getByText(/^quorumshift approve kv\/n2 --proof [\da-f]{64}$/).waitFor();
+    await button(page, 'Approve cutover').click();
+    await page.getByText('Finalize or roll back', { exact: true }).waitFor();
+    await button(page, 'Finalize').click();
+    await page.getByLabel('Type kv/n2 to confirm').fill('kv/n2');
+    await button(page, 'Finalize').click();
+    await page.getByText('Finalized', { exact: true }).waitFor();
+    expect((await fleet.primaries('kv'))[1]).toBe(`${fleet.sources('kv')[1]}-moved`);
+  });
+
+  test('a fleet rollout is started and abandoned, and its canary continues', async () => {
+    const page = await open('/start/fleet');
+    await page.getByLabel('Fleet name').fill('prod');
+    await page.getByLabel('kv', { exact: true }).uncheck();
+    for (const name of ['Run the checks', 'Start the rollout']) await button(page, name).click();
+    await page.getByText('Next wave needs approval').waitFor();
+    expect(await button(page, 'Abandon').getAttribute('class')).toBe('danger');
+    await button(page, 'Abandon').click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByText('orders', { exact: true }).waitFor();
+    await dialog.getByLabel('Reason').fill('the wrong target');
+    await button(page, 'Abandon').click();
+    await page.getByText('Abandoned', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'orders' }).click();
+    await page.getByText('Finalize or roll back', { exact: true }).waitFor();
+    expect(browser.complaints.join('\n')).toBe('');
+  });
+});
