@@ -10,7 +10,7 @@ import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-clust
 import type { MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { planEstimateText } from './plan-text.ts';
-import { attemptLines, isAgentAway } from './status-text.ts';
+import { attemptLines, isTroubled } from './status-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
 import {
   aimLines,
@@ -61,7 +61,6 @@ function memberLines(
   const { member, host, headline, phase, progress, waiting, reason } = view;
   const own = report.status?.members.find((one) => one.member === member);
   const migration = report.migrations.find(({ replica }) => replica.member === member);
-  const isStuck = migration && (migration.attempt?.lastFailure != null || isAgentAway(migration));
   const at = phase === null || phase === 'soak' ? '' : `; ${phases[phase].says}`;
   const how = own?.size == null ? '' : pc.dim(`  ${own.size.mode}, ${bytesText(own.size.bytes)}`);
   const binary = own?.step === 'binary' ? ' (binary)' : '';
@@ -70,7 +69,7 @@ function memberLines(
     ...(verbose && own !== undefined ? detailLines(view, own) : []),
     ...(reason === null || reason === waiting?.reason ? [] : [`because  ${oneLine(reason)}`]),
     ...(progress === null ? [] : [`progress ${progress.text}`]),
-    ...(migration && (isStuck || verbose) ? attemptLines(migration) : []),
+    ...(migration && (verbose || isTroubled(migration)) ? attemptLines(migration) : []),
     ...waitingLines(waiting),
   ];
 }

@@ -5,6 +5,7 @@ import type { MigrationReport } from '../../client/migrations.ts';
 import type { AttemptReport } from '../../client/temporal/attempt-report.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { phases, type MigrationMode, type Phase } from '../../core/phases.ts';
+import { isSilent } from '../../core/temporal/stalled-progress.ts';
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { progressView } from '../../core/view/progress-view.ts';
 import type { StepView } from '../../core/view/replica-steps.ts';
@@ -35,13 +36,12 @@ export interface MergedReport extends MigrationReport {
 const takenWithinMs = 5_000;
 
 export function reportText(report: MergedReport, { verbose = false }: TextOptions = {}): string {
-  const { status, machine, attempt, failure } = report;
+  const { status, machine, failure } = report;
   const view = replicaView(report);
   const name = replicaText(report.replica);
   const head = headLine(view, { ...report, name, id: `migration ${report.migrationId ?? '?'}` });
   const failed = failure === null ? [] : [`${pc.red('failed')}   ${failure}`];
   if (status === null) return [head, ...failed, ...withoutStatus(report, view)].join('\n');
-  const isOrdinary = attempt?.lastFailure === null && !isAgentAway(report);
   return [
     head,
     ...(status.coordinator == null ? [] : [`part of  ${status.coordinator}`]),
@@ -52,7 +52,7 @@ export function reportText(report: MergedReport, { verbose = false }: TextOption
     ...pauseLines(status.results),
     ...(verbose ? [...machineLines(report), ...detailLines(status, view)] : problemLines(machine)),
     ...(view.phase === null ? [] : [`phase    ${phaseText(view.phase)}`]),
-    ...(isOrdinary && !verbose ? [] : attemptLines(report)),
+    ...(verbose || isTroubled(report) ? attemptLines(report) : []),
     ...progressLines(report),
     ...soakLines(view.soakEndsMs),
     ...waitingLines(view.waiting),
@@ -218,6 +218,13 @@ export function attemptLines({ attempt, status, run }: MigrationReport): string[
     lines.push(`${pc.yellow('agent')}    ${machine} ${says} The migration continues once it is`);
   }
   return lines;
+}
+
+/** Whether the running step has failed before, or its agent does not respond. */
+export function isTroubled(report: MigrationReport): boolean {
+  const { attempt } = report;
+  if (attempt === null) return false;
+  return attempt.lastFailure !== null || isSilent(attempt, Date.now()) || isAgentAway(report);
 }
 
 /** Whether a step waits for an agent that does not answer. */

@@ -33,6 +33,7 @@ import type {
   StartedMigration,
 } from '../migrations.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { currentProgress } from '../../core/temporal/stalled-progress.ts';
 import { attemptReport } from './attempt-report.ts';
 import { missingAgent } from './connected-machines.ts';
 import { MachineClient } from './machine-client.ts';
@@ -194,12 +195,14 @@ export class MigrationClient implements Migrations {
       ({ activityType }) => !isStoreCall(activityType?.name),
     );
     const migrationId = description.memo?.['migrationId'];
+    const progress = progressOf(pending?.heartbeatDetails?.payloads?.[0]);
+    const attempt = pending ? attemptReport(pending) : null;
     return {
       replica,
       migrationId: typeof migrationId === 'string' ? migrationId : null,
       ...report,
-      progress: progressOf(pending?.heartbeatDetails?.payloads?.[0]),
-      attempt: pending ? attemptReport(pending) : null,
+      progress: currentProgress(progress, { attempt, nowMs: Date.now() }),
+      attempt,
     };
   }
 

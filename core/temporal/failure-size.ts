@@ -4,7 +4,11 @@
  */
 const replacement = 'Failure exceeds size limit.';
 
+/** The server's words for a step whose agent was killed or cut off. */
+const silence = 'activity Heartbeat timeout';
+
 /** The real message of a failure, given its own and that of its cause. */
 export function failureMessage(own?: string | null, ofCause?: string | null): string | null {
+  if (own === silence) return 'its agent stopped reporting (heartbeat timeout)';
   return (own === replacement && ofCause) || (own ?? null);
 }

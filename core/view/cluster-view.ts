@@ -147,6 +147,9 @@ function memberView(
   const { phase = null, waiting = null } = own ?? (isActive && !isLeft ? report : null) ?? {};
   const said = isLeft ? headlineOf('independent') : reportedHeadline(reported);
   const isOwnState = own !== null && stage !== 'failed' && waiting?.kind !== 'finalize';
+  const isSaid = [...saidByRollout, ...(status.paused ? ['paused'] : [])].includes(
+    waiting?.kind ?? '',
+  );
   return {
     member,
     host,
@@ -155,7 +158,7 @@ function memberView(
     to: spec?.target ? instanceText(spec.target) : null,
     phase: phase === 'ended' ? null : phase,
     progress: own?.progress ?? null,
-    waiting: waiting === null || saidByRollout.includes(waiting.kind) ? null : waiting,
+    waiting: isSaid ? null : waiting,
     reason: ['failed', 'skipped', 'rolled-back'].includes(stage) ? reason : null,
     soakEndsMs: own?.soakEndsMs ?? null,
   };

@@ -78,7 +78,12 @@ export function fromGrpcError(error: unknown, socket: string): unknown {
     const named = JSON.parse(decodeURIComponent(given)) as Record<string, string>;
     return new QuorumshiftError(code, named, { cause: error });
   }
-  return fail('host.unreachable', { socket, reason: details }, { cause: error });
+  // gRPC wraps the system's error in words of its own, and appends an empty note.
+  const reason = details.replace(
+    /^No connection established\. Last error: (Error: )?|\. Resolution note: $/g,
+    '',
+  );
+  return fail('host.unreachable', { socket, reason }, { cause: error });
 }
 
 function isErrorCode(code: string): code is ErrorCode {

@@ -146,6 +146,7 @@ function Member({
   const { member, host, headline, phase, progress, waiting, reason, soakEndsMs } = view;
   const own = cluster.status?.members.find((one) => one.member === member);
   const { report, size, standing, step, migrationId = null } = own ?? {};
+  const attempt = cluster.migrations.find(({ replica }) => replica.member === member)?.attempt;
   const link = linkTo('replica', `${cluster.cluster}/${member}`);
   return (
     <li>
@@ -172,6 +173,11 @@ function Member({
           </p>
         )}
         <Progress progress={progress} />
+        {attempt?.lastFailure != null && (
+          <p>
+            Attempt {attempt.number}. The last one failed: {attempt.lastFailure}
+          </p>
+        )}
         {reason !== null && reason !== waiting?.reason && <p>{reason}</p>}
         {report?.soakProblem != null && <p>{report.soakProblem}</p>}
         {waiting !== null && (

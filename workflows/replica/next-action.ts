@@ -12,6 +12,7 @@
  */
 import type { BindingView } from '../../activities/contract.ts';
 import type { MigrationMode, StepPhase } from '../../core/phases.ts';
+import { durationText } from '../../core/text/amount-text.ts';
 import { isInTransition, isStepPhase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
@@ -233,7 +234,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const untilMs = Math.min(validateMs, probeMs, nowMs < endsMs ? endsMs : Infinity);
   const but = soak.problem === null ? '' : `; but: ${soak.problem}`;
   if (nowMs < endsMs) {
-    const reason = `the replica runs on the target for ${policy.soakSeconds} s${but}`;
+    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
   if (policy.finalize === 'auto' && soak.failures === 0) return { do: 'step', phase: 'finalize' };

@@ -10,6 +10,7 @@ import { loadClientConnectConfig } from '@temporalio/envconfig';
 import type { StepProgress } from '../../../activities/contract.ts';
 import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
 import { isStoreCall } from '../../../core/temporal/store-call.ts';
+import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
 import { failureMessage } from '../../../core/temporal/failure-size.ts';
 import { runStateByNumber } from '../../../core/temporal/run-state.ts';
 import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
@@ -112,6 +113,8 @@ function reportOf(
   if (status === null) return null;
   const pending =
     described.messages(3).find((one) => !isStoreCall(one.message(2)?.text(1))) ?? null;
+  const progress = payloadValue(pending?.message(4)?.message(1)) as StepProgress | null;
+  const attempt = pending && attemptOf(pending);
   return {
     replica,
     migrationId: payloadValue(info.message(10)?.entry(1, 'migrationId')) as string | null,
@@ -121,8 +124,8 @@ function reportOf(
     status,
     unanswered: null,
     outcome: run === 'completed' ? status.outcome : null,
-    progress: payloadValue(pending?.message(4)?.message(1)) as StepProgress | null,
-    attempt: pending && attemptOf(pending),
+    progress: currentProgress(progress, { attempt, nowMs: Date.now() }),
+    attempt,
     failure: null,
   };
 }

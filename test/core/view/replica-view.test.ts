@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { BindingView } from '../../../activities/contract.ts';
 import { firstPhase, nextPhase, phaseNames, type Phase } from '../../../core/phases.ts';
+import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
 import { progressView } from '../../../core/view/progress-view.ts';
 import { replicaView, type ReplicaReport } from '../../../core/view/replica-view.ts';
 import type { Waiting } from '../../../workflows/messages.ts';
@@ -154,4 +155,14 @@ test.each([
   [{ bytesTotal: 0, entriesTotal: 0 }, '1.0 KiB so far, 1.0 KiB/s'],
 ])('progress with %o claims only what is known', (more, text) => {
   expect(progressView({ ...copying, ...more }).text).toBe(text);
+});
+
+test.each([
+  ['runs', true, 1_000, '25 % of 4.0 KiB, 1.0 KiB/s, 3 s left'],
+  ['waits for a retry', false, 1_000, '25 % of 4.0 KiB, 0 B/s'],
+  ['has lost its agent', true, 20_000, '25 % of 4.0 KiB, 0 B/s'],
+])('the progress of a copy that %s', (_what, taken, agoMs, text) => {
+  const attempt = { taken, heartbeatAt: new Date(nowMs - agoMs).toISOString() };
+  const progress = currentProgress(copying, { attempt, nowMs });
+  expect(progress && progressView(progress).text).toBe(text);
 });
