@@ -147,6 +147,7 @@ export function scheduleText(report: ScheduleReport): string {
     `when     ${whenText(report.when, report.timeZone)}; overlap ${overlap}`,
     `next     ${next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
   ];
+  if (report.goal) lines.push(...aimLines({ ...report.goal, from: null, outcome: null }));
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
   if (running > 0) lines.push('running  a run is in progress');

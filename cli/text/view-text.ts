@@ -49,7 +49,10 @@ export function momentText(iso: string): string {
 }
 
 /** From where to where, and under which policy. */
-export function aimLines({ from, to, policy, bytesPerSecond, outcome }: RunView): string[] {
+export function aimLines(
+  view: Pick<RunView, 'from' | 'to' | 'policy' | 'bytesPerSecond' | 'outcome'>,
+): string[] {
+  const { from, to, policy, bytesPerSecond, outcome } = view;
   const settings = policy.map(({ name, value }) => `${name} ${value}`);
   const isThrottled = bytesPerSecond !== null && outcome === null;
   return [

@@ -23,6 +23,7 @@ import {
 } from '../../core/ids.ts';
 import { clockChangeNotes } from '../../core/time/clock-changes.ts';
 import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts';
+import { plannedGoal } from '../../core/view/rollout-policy.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
@@ -79,6 +80,8 @@ export interface ScheduleReport {
    * this.
    */
   readonly notes?: readonly string[];
+  /** The target and the policy of its runs. The API of an earlier release omits this. */
+  readonly goal?: ReturnType<typeof plannedGoal>;
 }
 
 /** A {@link FleetSchedule} is a request with every field filled in. */
@@ -309,6 +312,8 @@ const memoSchema = fleetScheduleSchema
     asCron: z.boolean().default(false),
   });
 
+const runSchema = z.object({ policy: fleetScheduleSchema.shape.policy });
+
 function memoOf(given: FleetSchedule): Record<string, unknown> {
   const { fleet, snapshot, when, timeZone, overlap, requestedBy } = given;
   return { fleet, snapshot, when, timeZone, overlap, requestedBy, asCron: true };
@@ -327,13 +332,15 @@ function notesOf({ when, timeZone, asCron }: z.infer<typeof memoSchema>): string
 }
 
 /** @throws `schedule.not-found` for a foreign schedule that has Quorumshift's prefix */
-function reportOf({ scheduleId: id, memo, state, info }: ScheduleDescription): ScheduleReport {
+function reportOf(described: ScheduleDescription): ScheduleReport {
+  const { scheduleId: id, memo, state, info, action } = described;
   const schedule = id.slice(idPrefix.length);
   const parsed = memoSchema.safeParse(memo ?? {});
   if (!parsed.success) throw fail('schedule.not-found', { schedule }, { cause: parsed.error });
   const { fleet, snapshot, when, timeZone, overlap, requestedBy } = parsed.data;
   const { paused, note = '', remainingActions } = state;
   const isOver = remainingActions === 0;
+  const run = runSchema.safeParse(action.args?.[0]).data;
   return {
     schedule,
     fleet,
@@ -354,5 +361,6 @@ function reportOf({ scheduleId: id, memo, state, info }: ScheduleDescription): S
     missed: info.numActionsMissedCatchupWindow,
     skipped: info.numActionsSkippedOverlap,
     notes: notesOf(parsed.data),
+    ...(run && { goal: plannedGoal(run.policy) }),
   };
 }

@@ -2,12 +2,7 @@
 import type { Places } from '../text/instance-text.ts';
 import { clusterView, type ClusterReport } from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
-import {
-  familiesText,
-  rolloutSettings,
-  targetText,
-  type ReportedPolicy,
-} from './rollout-policy.ts';
+import { familiesText, plannedGoal, type ReportedPolicy } from './rollout-policy.ts';
 import {
   answerTo,
   bareView,
@@ -109,12 +104,10 @@ export function fleetView(
   const { pinned = [], reports = [] } = details;
   const counts = fleetTally(status);
   const members = [...pinned, ...reports.flatMap((one) => one.status?.rollout ?? [])];
-  const budget = { name: 'failure budget', value: String(policy.failureBudget) };
   return {
     ...bareView(report),
     from: familiesText(members.flatMap((one) => one.members.map(({ source }) => source))),
-    to: targetText(policy),
-    policy: [...rolloutSettings(policy), budget],
+    ...plannedGoal(policy),
     bytesPerSecond:
       status.isLimitRemoved === true
         ? null

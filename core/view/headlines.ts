@@ -56,7 +56,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'rolled-back': ['back', 'Rolled back'],
   partly: ['held', 'Partly migrated'],
   abandoned: ['held', 'Abandoned'],
-  independent: ['held', 'Continued independently'],
+  independent: ['waits', 'Continued alone'],
   superseded: ['held', 'Replaced by another run'],
   done: ['done', 'Done'],
   ended: ['waits', 'Ended'],

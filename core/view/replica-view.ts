@@ -8,6 +8,7 @@ import { replicaSteps, type StepView, type TimedStep } from './replica-steps.ts'
 import {
   answerTo,
   bareView,
+  deletedAtFinalize,
   isOpen,
   openHeadline,
   soakSetting,
@@ -100,7 +101,7 @@ function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] 
     { name: 'approval', value: decided(policy.approval) },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: decided(policy.finalize) },
-    ...(policy.deleteSource ? [{ name: 'source', value: 'deleted at finalize' }] : []),
+    ...(policy.deleteSource ? [{ name: 'source', value: deletedAtFinalize }] : []),
   ];
 }
 

@@ -1,7 +1,7 @@
 /** What the views of clusters and fleets say about a rollout's policy. */
 import { durationText } from '../text/amount-text.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
-import { soakSetting, type Setting } from './run-view.ts';
+import { deletedAtFinalize, soakSetting, type RunView, type Setting } from './run-view.ts';
 
 export interface ReportedPolicy {
   readonly shape: string;
@@ -31,7 +31,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: policy.finalize },
     { name: 'on failure', value: policy.onFailure },
-    ...(replica.deleteSource ? [{ name: 'sources', value: 'deleted at finalize' }] : []),
+    ...(replica.deleteSource ? [{ name: 'sources', value: deletedAtFinalize }] : []),
     ...windows.map(({ days = ['daily'], from, to, timeZone }) => ({
       name: 'window',
       value: `${days.join('/')} ${from} to ${to} ${timeZone}`,
@@ -40,6 +40,19 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
       ? []
       : [{ name: 'deadline', value: `${durationText(deadlineSeconds * 1000)} after the start` }]),
   ];
+}
+
+/** The target and the policy of a rollout, before an operator has changed its throttle. */
+export function plannedGoal(
+  policy: ReportedPolicy & { readonly failureBudget?: number | string },
+): Pick<RunView, 'to' | 'policy' | 'bytesPerSecond'> {
+  const { failureBudget, replica } = policy;
+  const budget = { name: 'failure budget', value: String(failureBudget) };
+  return {
+    to: targetText(policy),
+    policy: [...rolloutSettings(policy), ...(failureBudget === undefined ? [] : [budget])],
+    bytesPerSecond: replica.bytesPerSecond,
+  };
 }
 
 /** With its placeholders, such as `{member}`. */

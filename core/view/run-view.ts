@@ -149,6 +149,9 @@ export function usefulActions(
   return actions.filter((action) => isUseless[action] !== true);
 }
 
+/** The value of the setting for sources that are not kept. */
+export const deletedAtFinalize = 'deleted at finalize';
+
 export function soakSetting(soakSeconds: number): Setting {
   return { name: 'soak', value: soakSeconds === 0 ? 'none' : durationText(soakSeconds * 1000) };
 }

@@ -40,6 +40,14 @@ export const scheduleSchema = z
     skipped: z.number().int(),
     /** Notes on where the schedule deviates from its cron expressions. */
     notes: z.array(z.string()).exactOptional(),
+    goal: z
+      .object({
+        to: z.string().nullable(),
+        policy: z.array(z.object({ name: z.string(), value: z.string() })),
+        bytesPerSecond: z.number().nullable(),
+      })
+      .describe('the target and the policy of its runs')
+      .exactOptional(),
   })
   .meta({ id: 'Schedule' });
 

@@ -35,7 +35,11 @@ class Camera {
   /** @param text what the view shows once it is complete */
   async shoot(view: string, text: string | RegExp): Promise<void> {
     const page = this.#page;
-    await page.getByText(text).first().waitFor();
+    try {
+      await page.getByText(text).first().waitFor();
+    } catch (cause) {
+      throw new Error(`${view} shows: ${await page.locator('body').innerText()}`, { cause });
+    }
     const fullPage = (await page.getByRole('dialog').count()) === 0;
     for (const [look, colorScheme, viewport] of looks) {
       await page.emulateMedia({ colorScheme });
@@ -64,6 +68,16 @@ test.runIf(isWanted)(
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
 
     await page.getByRole('link', { name: /^prod/ }).waitFor();
+    await go('/start/schedule');
+    await page.getByLabel('Fleet name').fill('staging');
+    await page.getByLabel('Clusters with the label').selectOption('env=staging');
+    await page.getByLabel('Schedule name').fill('weekly');
+    await camera.shoot('start-schedule', '1 cluster, in this order');
+    await press('Run the checks');
+    await camera.shoot('plan-schedule', 'Ready to start');
+    await press('Create the schedule');
+    await camera.shoot('schedules', 'Next runs');
+
     await go('/inventory');
     await camera.shoot('inventory', 'sandbox');
     await page.getByRole('link', { name: 'Plan a rollout for sandbox' }).click();
@@ -83,17 +97,7 @@ test.runIf(isWanted)(
     await press('Run the checks');
     await camera.shoot('plan-replica', 'Ready to start');
     await press('Start the migration');
-    await page.getByRole('heading', { name: 'Replica sandbox/n1' }).waitFor();
-
-    await go('/start/schedule');
-    await page.getByLabel('Fleet name').fill('staging');
-    await page.getByLabel('Clusters with the label').selectOption('env=staging');
-    await page.getByLabel('Schedule name').fill('weekly');
-    await camera.shoot('start-schedule', '1 cluster, in this order');
-    await press('Run the checks');
-    await camera.shoot('plan-schedule', 'Ready to start');
-    await press('Create the schedule');
-    await camera.shoot('schedules', 'Next runs');
+    await page.getByRole('heading', { name: 'Replica sandbox/n1', level: 1 }).waitFor();
 
     await demo.said(/Next wave needs approval/);
     await go('/');

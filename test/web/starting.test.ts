@@ -2,6 +2,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { openControlStore } from '../../control/store/control-store.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { missing } from '../setup/toolchain.ts';
 import { TestBrowser } from './browser.ts';
@@ -21,7 +22,9 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     const token = { name: 'ada', role: 'admin', createdBy: 'test', expiresAt: null } as const;
     ({ secret } = await store.tokens.create(token));
     await store.close();
-    await fleet.cli('inventory', 'put', fleet.path('inventory.yaml'));
+    const env = { QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: secret };
+    const put = await runCli(['inventory', 'put', fleet.path('inventory.yaml')], { env });
+    expect(put.code, put.stderr).toBe(0);
   });
 
   afterAll(async () => {
@@ -44,6 +47,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
 
   test('a single replica is migrated, after the approval of its proof', async () => {
     const page = await open('/start/replica/kv/n2');
+    await page.getByLabel('Delete the source').check();
     for (const name of ['Run the checks', 'Start the migration', 'Approve cutover']) {
       await button(page, name).click();
     }
@@ -51,10 +55,26 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     await button(page, 'Approve cutover').click();
     await page.getByText('Finalize or roll back', { exact: true }).waitFor();
     await button(page, 'Finalize').click();
+    await page.getByText('The old storage is deleted.').waitFor();
     await page.getByLabel('Type kv/n2 to confirm').fill('kv/n2');
     await button(page, 'Finalize').click();
     await page.getByText('Finalized', { exact: true }).waitFor();
     expect((await fleet.primaries('kv'))[1]).toBe(`${fleet.sources('kv')[1]}-moved`);
+  });
+
+  test('a schedule shows what its runs will do, and is deleted', async () => {
+    const page = await open('/start/schedule');
+    await page.getByLabel('Fleet name').fill('weekend');
+    await page.getByLabel('Schedule name').fill('weekly');
+    await page.getByLabel('kv', { exact: true }).uncheck();
+    for (const name of ['Run the checks', 'Create the schedule', 'Run now']) {
+      await button(page, name).click();
+    }
+    await page.getByRole('dialog').getByText('rocksdb://{path}-moved').waitFor();
+    for (const name of ['Close', 'Delete']) await button(page, name).click();
+    await page.getByLabel('Type weekly to confirm').fill('weekly');
+    await button(page, 'Delete').click();
+    await page.getByText('There are no schedules.').waitFor();
   });
 
   test('a fleet rollout is started and abandoned, and its canary continues', async () => {

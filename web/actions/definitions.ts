@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import { deletedAtFinalize } from '../../core/view/run-view.ts';
 import type { GoalShown } from '../parts/goal.tsx';
 
 export type SubjectKind = 'replica' | 'cluster' | 'fleet' | 'schedule';
@@ -118,7 +119,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage is moved aside, or deleted if the policy says so.',
+      says: 'The old storage is moved aside.',
       loses: finalizes,
     },
     abandon: {
@@ -160,7 +161,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking member is moved aside, or deleted if the policy says so.',
+      says: 'The old storage of every soaking member is moved aside.',
       loses: finalizes,
     },
     abandon: {
@@ -208,7 +209,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking cluster is moved aside, or deleted if the policy says so.',
+      says: 'The old storage of every soaking cluster is moved aside.',
       loses: finalizes,
     },
     abandon: {
@@ -239,6 +240,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     },
   },
 };
+
+/** What the action does under this policy. */
+export function effectText({ says }: Action, goal: GoalShown | undefined): string {
+  const deletes = goal?.policy.some(({ value }) => value === deletedAtFinalize) === true;
+  return deletes ? says.replace('moved aside', 'deleted') : says;
+}
 
 /** What cannot be undone is dangerous too. */
 export function isDangerous(action: Action): boolean {

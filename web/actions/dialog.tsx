@@ -8,6 +8,7 @@ import { Goal, rateText } from '../parts/goal.tsx';
 import { Refused } from '../parts/refused.tsx';
 import {
   commandOf,
+  effectText,
   isDangerous,
   requestOf,
   writtenRate,
@@ -56,7 +57,7 @@ export function ActionDialog(options: DialogOptions) {
     });
   };
   const request = requestOf(subject, name, given);
-  const isDecision = action.role === 'approve' && action.asks !== 'part';
+  const isDecision = (action.role === 'approve' && action.asks !== 'part') || name === 'trigger';
   const shownProof = name === 'approve' && proof !== null ? <code>{proof.digest}</code> : null;
 
   return (
@@ -65,7 +66,7 @@ export function ActionDialog(options: DialogOptions) {
         <h2 id={title}>
           {action.label}: {subject.name}
         </h2>
-        <p>{action.says}</p>
+        <p>{effectText(action, goal)}</p>
         {action.loses !== undefined && (
           <p class="callout tone-failed">
             <strong>This cannot be undone.</strong> {name === 'complete' && loses} {action.loses}

@@ -29,7 +29,9 @@ export function Fleet({ name }: { readonly name: string }) {
       <RunHead name={`Fleet ${name}`} id={rolloutId} summary={summary} report={state}>
         <FleetActions name={name} summary={summary} />
       </RunHead>
-      {status !== null && <Status summary={summary} status={status} />}
+      {status !== null && (
+        <Status summary={summary} status={status} hasEnded={state.run !== 'running'} />
+      )}
     </>
   );
 }
@@ -87,8 +89,10 @@ function sizeOf({ first, last }: WaveView): number {
 function Status({
   summary,
   status,
+  hasEnded,
 }: {
   readonly summary: FleetView;
+  readonly hasEnded: boolean;
   readonly status: FleetStatus;
 }) {
   const { waiting, waves, counts } = summary;
@@ -99,7 +103,7 @@ function Status({
       <div class="columns">
         <Panel title="Waves" note={progress?.text}>
           {progress !== null && <Bar parts={progress.parts} />}
-          {counts !== null && <Counts counts={counts} />}
+          {counts !== null && <Counts counts={counts} hasEnded={hasEnded} />}
           <ol class="waves">
             {waves.map((wave) => (
               <Wave key={wave.name} wave={wave} />
@@ -114,10 +118,11 @@ function Status({
   );
 }
 
-function Counts({ counts }: { readonly counts: Tally }) {
+function Counts({ counts, hasEnded }: { readonly counts: Tally; readonly hasEnded: boolean }) {
   const names = (Object.keys(tallyTones) as (keyof Tally)[]).filter((name) => counts[name] > 0);
   return (
     <p class="counts">
+      {hasEnded && <span>When it ended:</span>}
       {names.map((name) => (
         <Mark key={name} tone={tallyTones[name]} text={`${counts[name]} ${tallyTexts[name]}`} />
       ))}

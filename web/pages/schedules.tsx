@@ -5,6 +5,7 @@ import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { Facts, Lines } from '../parts/facts.tsx';
+import { Goal } from '../parts/goal.tsx';
 import { Badge } from '../parts/mark.tsx';
 import { Loading } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
@@ -44,6 +45,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
     <Lines texts={all.slice(0, shownTimes).map((iso) => zonedText(iso, schedule.timeZone))} />
   );
   const hasRun = recent.length > 0;
+  const goal = schedule.goal && { ...schedule.goal, from: null };
   return (
     <section class="panel">
       <div class="panel-head">
@@ -54,6 +56,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         <Actions
           subject={{ kind: 'schedule', name }}
           allowed={[paused ? 'resume' : 'pause', 'trigger', 'delete']}
+          {...(goal && { goal })}
           onDone={onDone}
         />
       </div>
@@ -71,6 +74,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
           'Created by': personOf(schedule.requestedBy),
         }}
       />
+      {goal && <Goal summary={goal} />}
     </section>
   );
 }

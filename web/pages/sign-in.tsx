@@ -29,8 +29,9 @@ export function SignIn() {
         <p role="alert">{reason}</p>
       </form>
       <p class="soft">
-        An administrator can create one with <code>quorumshift token create NAME --role view</code>.
-        The token is kept only in this tab, until you close it.
+        An administrator can create a token with{' '}
+        <code>quorumshift token create NAME --role view</code>. The token is kept only in this tab,
+        until you close it.
       </p>
     </main>
   );

@@ -4,8 +4,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
-import { familiesText, rolloutSettings, targetText } from '../../core/view/rollout-policy.ts';
-import { soakSetting } from '../../core/view/run-view.ts';
+import { familiesText, plannedGoal, targetText } from '../../core/view/rollout-policy.ts';
+import { deletedAtFinalize, soakSetting } from '../../core/view/run-view.ts';
 import { Concerned } from '../actions/concerned.tsx';
 import { useChange, useTask } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
@@ -87,7 +87,7 @@ function Waves({ plan, draft }: { readonly plan: Plan; readonly draft: Draft }) 
   const { waves, left, times } = plan;
   const runs = times?.next.map((iso) => zonedText(iso, draft.timeZone)) ?? [];
   return (
-    <Panel title="Waves">
+    <Panel title={times === null ? 'Waves' : 'Waves and times'}>
       {waves.map(({ name, clusters }) => (
         <Concerned key={name} title={name} names={clusters} />
       ))}
@@ -177,7 +177,8 @@ function Confirm({
     if (items[0]?.digest !== stored.digest) return 'outdated';
     await send({ path, body: { ...body, ...(reason.trim() !== '' && { reason }) } });
     announce(`${label}: accepted`);
-    location.hash = link;
+    // The user may have left for another view meanwhile.
+    if (location.hash.startsWith('#/start')) location.hash = link;
     return 'started';
   };
   return (
@@ -241,7 +242,7 @@ function goalOf(draft: Draft, clusters: readonly Cluster[]): GoalShown {
   if (draft.kind !== 'replica') {
     const members = selectedOf(draft, clusters).flatMap((one) => one.members);
     const from = familiesText(members.map(({ source }) => source));
-    return { from, to: targetText(policy), policy: rolloutSettings(policy), bytesPerSecond };
+    return { from, ...plannedGoal(policy) };
   }
   const { source, target, policy: own } = migrationOf(draft, clusters);
   return {
@@ -252,7 +253,7 @@ function goalOf(draft: Draft, clusters: readonly Cluster[]): GoalShown {
       { name: 'approval', value: own.approval },
       soakSetting(own.soakSeconds),
       { name: 'finalize', value: own.finalize },
-      ...(deleteSource ? [{ name: 'source', value: 'deleted at finalize' }] : []),
+      ...(deleteSource ? [{ name: 'source', value: deletedAtFinalize }] : []),
     ],
     bytesPerSecond,
   };
