@@ -1,6 +1,6 @@
 /** Temporal keeps the last heartbeat of a step, with its rate, after the step has stopped. */
 
-/** An agent reports every second. The rest allows for a busy machine, and for clocks that differ. */
+/** An agent reports every second. The rest allows for a busy machine and for clock skew. */
 const silentAfterMs = 15_000;
 
 interface Attempt {
