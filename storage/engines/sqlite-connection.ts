@@ -4,6 +4,7 @@
  * (https://github.com/tursodatabase/libsql/issues/2251). If a statement is the last to go, it is
  * closed once. So each connection keeps one statement alive until it has been closed.
  */
+// oxlint-disable-next-line no-restricted-imports -- the one place that opens connections
 import Database from 'libsql';
 
 const lastStatements = new WeakMap<Database.Database, Database.Statement>();
