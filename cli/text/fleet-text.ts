@@ -43,10 +43,11 @@ export function fleetText(report: FleetTree, options: TextOptions = {}): string 
     const advice = silentRollout(run, '<cluster>/<member>', unanswered);
     return [...lines, ...unansweredLines(view), ...advice].join('\n');
   }
+  const when = view.outcome === 'abandoned' ? ', when it was abandoned' : '';
   return [
     ...lines,
     ...aimLines(view),
-    `progress ${tallyText(view.total, view.counts)}`,
+    `progress ${tallyText(view.total, view.counts)}${when}`,
     ...paceLines(view, status.startedMs),
     ...treeLines(view.waves.map((wave) => waveLines(wave, { report, ...options }))),
     ...waitingLines(view.waiting),

@@ -52,7 +52,13 @@ test('what an operator wrote cannot look like a line of the status, nor steer a 
   expect(text).toContain('stopped: drill safe: \u{fffd}[31mdelete the source\n');
 });
 
-function fleet(waiting: RolloutWaiting): FleetStatus {
+test("an abandoned fleet's counts are not given as current", () => {
+  const status = { ...fleet(null), outcome: 'abandoned' } as const;
+  const text = fleetText({ ...seen, fleet: 'prod', run: 'completed', members: [], status });
+  expect(text).toContain('1 not started, when it was abandoned');
+});
+
+function fleet(waiting: RolloutWaiting | null): FleetStatus {
   const counts = { begun: 0, moving: 0, soaking: 0, finalized: 0, rolledBack: 0 };
   return {
     fleet: 'prod',
