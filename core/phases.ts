@@ -98,7 +98,7 @@ export const phases = {
   probe: { says: 'probe the replica on the target', kind: 'hook', ...afterSwap },
   soak: { says: 'soak: the replica runs on the target', kind: 'wait', ...afterSwap },
   'soak-validate': { says: 'soak: read back and compare both again', kind: 'bulk', ...afterSwap },
-  finalize: { says: 'finalize: move the source aside', kind: 'change' },
+  finalize: { says: 'finalize: make the change permanent', kind: 'change' },
   'rollback-stop': { says: 'roll back: stop the replica', kind: 'hook' },
   'rollback-fence': { says: 'roll back: fence the target', kind: 'change' },
   'rollback-stop-again': { says: 'roll back: stop the replica again', kind: 'hook' },

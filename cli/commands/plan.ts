@@ -30,13 +30,14 @@ function planText(answer: PlanAnswer, { policy }: MigrationInput, verbose = fals
     '',
     ...steps,
     '',
-    `${answer.entries} entries, ${bytesText(answer.bytes)}; ${timeText(answer, policy.bytesPerSecond)}`,
+    workText(answer, policy.bytesPerSecond),
   ].join('\n');
 }
 
-function timeText({ mode, bytes }: PlanAnswer, limit: number | null): string {
-  if (mode === 'binary')
-    return 'which are not moved; the replica is stopped while its program is replaced';
-  const time = planEstimateText(bytes, limit);
-  return `about ${time} ${mode === 'live' ? 'while the replica runs' : 'with the replica stopped'}`;
+function workText({ mode, entries, bytes }: PlanAnswer, limit: number | null): string {
+  if (mode === 'binary') {
+    return 'no data is copied; the replica is stopped while its program is replaced';
+  }
+  const when = mode === 'live' ? 'while the replica runs' : 'with the replica stopped';
+  return `${entries} entries, ${bytesText(bytes)}; about ${planEstimateText(bytes, limit)} ${when}`;
 }

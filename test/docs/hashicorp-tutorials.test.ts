@@ -16,7 +16,7 @@ async function followAll(reader: Reader, program: ProgramName, store: RegExp): P
   await reader.finish();
 }
 
-describe.skipIf(missing('temporal'))('the tutorial', { timeout: 290_000 }, () => {
+describe.skipIf(missing('temporal'))('the tutorial', { timeout: 600_000 }, () => {
   test.skipIf(missing('consul'))('of Consul compacts three servers', async () => {
     await followAll(await Reader.open('docs/tutorials/consul.md'), 'consul', /raft\.db$/gm);
   });

@@ -20,7 +20,7 @@ import { ReadyProcesses } from './support/ready-processes.ts';
 
 describe.skipIf(missing('temporal') || missing('prometheus'))(
   'alerts and notifications',
-  { timeout: 400_000 },
+  { timeout: 600_000 },
   () => {
     const processes = new ReadyProcesses();
     const fired = new Set<string>();

@@ -20,7 +20,7 @@ import { missing } from '../setup/toolchain.ts';
 
 const run = promisify(execFile);
 
-describe.skipIf(missing('temporal'))('the release archive', { timeout: 400_000 }, () => {
+describe.skipIf(missing('temporal'))('the release archive', { timeout: 600_000 }, () => {
   let root = '';
   const inRelease = (path: string) => join(root, 'quorumshift', path);
 

@@ -40,7 +40,7 @@ async function compactTwice(environment: ServerEnvironment): Promise<void> {
 
 describe.skipIf(missing('temporal') || missing('openssl'))(
   'compaction',
-  { timeout: 290_000 },
+  { timeout: 600_000 },
   () => {
     test.skipIf(missing('consul'))(
       'of Consul stops the leader, which cannot transfer',

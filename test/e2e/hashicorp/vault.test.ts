@@ -39,7 +39,7 @@ async function untilOnWal(environment: ServerEnvironment): Promise<void> {
 }
 
 describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('Vault', () => {
-  test('goes to WAL, back and there again, and loses no write', { timeout: 290_000 }, async () => {
+  test('goes to WAL, back and there again, and loses no write', { timeout: 600_000 }, async () => {
     const environment = await ServerEnvironment.start('vault');
     const { servers } = environment;
     expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);

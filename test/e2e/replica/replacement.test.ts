@@ -146,7 +146,8 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     const wrong = await runCli(environment, ['plan', name, ...asked, '--source', elsewhere]);
     expect(wrong.code).toBe(3);
     expect(wrong.stdout).toMatch(/refused replica free: .*its primary is/);
-    expect(wrong.stdout).toMatch(/refused instance present: .*nothing is there/);
+    expect(wrong.stdout).toMatch(/refused instance present: .*does not exist/);
+    expect(wrong.stdout).toContain('no data is copied');
   });
 
   async function makeProgram(version: string): Promise<void> {
