@@ -3,6 +3,7 @@ import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
 import { storeTaskQueue } from '../../core/ids.ts';
+import { isUnavailableCall } from './grpc-status.ts';
 
 /** A worker polls at least once a minute. A worker that is gone stays listed for five minutes. */
 const freshMs = 90_000;
@@ -36,7 +37,12 @@ export async function recentPollers(
     .map(({ identity }) => identity ?? '');
 }
 
-/** Whether a control worker has been serving a control store. */
+/** Whether a control worker has been serving a control store. False if the server does not say. */
 export async function hasStore(client: Client): Promise<boolean> {
-  return (await recentPollers(client, { name: storeTaskQueue, kind: 'activity' })).length > 0;
+  try {
+    return (await recentPollers(client, { name: storeTaskQueue, kind: 'activity' })).length > 0;
+  } catch (error) {
+    if (isUnavailableCall(error)) return false;
+    throw error;
+  }
 }

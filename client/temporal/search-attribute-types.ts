@@ -1,11 +1,12 @@
 /** Which of Quorumshift's search attributes a namespace has. Needs only read permission. */
 import { status } from '@grpc/grpc-js';
-import { isGrpcServiceError, type Client } from '@temporalio/client';
+import type { Client } from '@temporalio/client';
 
 import {
   searchAttributeNames,
   type SearchAttributeName,
 } from '../../core/temporal/search-attributes.ts';
+import { hasStatus, isUnavailableCall } from './grpc-status.ts';
 
 /** `temporal.api.enums.v1.IndexedValueType`. */
 const keywordType = 2;
@@ -22,7 +23,7 @@ export async function presentAttributes(
     return new Map(present.map((name) => [name, types[name] === keywordType]));
   } catch (error) {
     // Temporal Cloud does not permit that call. A query is refused for an unknown attribute.
-    if (!hasStatus(error, status.PERMISSION_DENIED, status.UNIMPLEMENTED)) throw error;
+    if (!isUnavailableCall(error)) throw error;
     if (await canQuery(client, searchAttributeNames)) {
       return new Map(searchAttributeNames.map((name) => [name, true]));
     }
@@ -42,8 +43,4 @@ async function canQuery(client: Client, names: readonly string[]): Promise<boole
     if (hasStatus(error, status.INVALID_ARGUMENT)) return false;
     throw error;
   }
-}
-
-function hasStatus(error: unknown, ...codes: readonly status[]): boolean {
-  return isGrpcServiceError(error) && codes.includes(error.code);
 }

@@ -15,13 +15,14 @@ import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import proto from '@temporalio/proto';
 
+import { hasStatus } from '../../client/temporal/grpc-status.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { KeptSchedule } from '../../control/store/schedule-table.ts';
 import { messageOf } from '../../core/errors.ts';
 import { controlTaskQueue, scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import { hasStatus, schedulesOf } from './move-schedules.ts';
+import { schedulesOf } from './move-schedules.ts';
 
 const { CreateScheduleRequest } = proto.temporal.api.workflowservice.v1;
 

@@ -8,16 +8,11 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { status } from '@grpc/grpc-js';
-import {
-  Client,
-  isGrpcServiceError,
-  ServiceError,
-  WorkflowNotFoundError,
-  type WorkflowHandle,
-} from '@temporalio/client';
+import { Client, WorkflowNotFoundError, type WorkflowHandle } from '@temporalio/client';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import type { NativeConnection } from '@temporalio/worker';
 
+import { hasStatus } from '../../client/temporal/grpc-status.ts';
 import { messageOf } from '../../core/errors.ts';
 import {
   controlTaskQueue,
@@ -178,9 +173,4 @@ function countIn(
   const [first] = given?.payloads ?? [];
   if (first === undefined) return 0;
   return defaultPayloadConverter.fromPayload<Record<string, number>>(first)[name] ?? 0;
-}
-
-export function hasStatus(error: unknown, code: status): boolean {
-  const cause = error instanceof ServiceError ? error.cause : error;
-  return isGrpcServiceError(cause) && cause.code === code;
 }
