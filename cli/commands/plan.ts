@@ -25,13 +25,7 @@ function planText(answer: PlanAnswer, { policy }: MigrationInput, verbose = fals
   const steps = answer.steps.map(
     (phase, i) => `${String(i + 1).padStart(2)}. ${phases[phase].says}`,
   );
-  return [
-    ...checks,
-    '',
-    ...steps,
-    '',
-    workText(answer, policy.bytesPerSecond),
-  ].join('\n');
+  return [...checks, '', ...steps, '', workText(answer, policy.bytesPerSecond)].join('\n');
 }
 
 function workText({ mode, entries, bytes }: PlanAnswer, limit: number | null): string {
