@@ -3,7 +3,7 @@ import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
 import { storeTaskQueue } from '../../core/ids.ts';
-import { isUnavailableCall } from './grpc-status.ts';
+import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
 /** A worker polls at least once a minute. A worker that is gone stays listed for five minutes. */
 const freshMs = 90_000;

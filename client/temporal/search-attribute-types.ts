@@ -6,7 +6,7 @@ import {
   searchAttributeNames,
   type SearchAttributeName,
 } from '../../core/temporal/search-attributes.ts';
-import { hasStatus, isUnavailableCall } from './grpc-status.ts';
+import { hasStatus, isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
 /** `temporal.api.enums.v1.IndexedValueType`. */
 const keywordType = 2;

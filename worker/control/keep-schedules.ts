@@ -15,7 +15,7 @@ import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import proto from '@temporalio/proto';
 
-import { hasStatus } from '../../client/temporal/grpc-status.ts';
+import { hasStatus } from '../temporal/grpc-status.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { KeptSchedule } from '../../control/store/schedule-table.ts';
 import { messageOf } from '../../core/errors.ts';

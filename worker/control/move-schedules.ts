@@ -12,7 +12,7 @@ import { Client, WorkflowNotFoundError, type WorkflowHandle } from '@temporalio/
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import type { NativeConnection } from '@temporalio/worker';
 
-import { hasStatus } from '../../client/temporal/grpc-status.ts';
+import { hasStatus } from '../temporal/grpc-status.ts';
 import { messageOf } from '../../core/errors.ts';
 import {
   controlTaskQueue,
