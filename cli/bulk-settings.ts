@@ -3,9 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 
 import { collectEverything } from '../storage/bulk/buffer-collection.ts';
 import { nativePart } from '../storage/bulk/native-addon.ts';
-
-/** In bytes of bytecode that a function has run. Code that runs for each entry still reaches it. */
-const interruptBudget = 2_000_000;
+import { deferOptimization } from '../storage/bulk/optimizer.ts';
 
 /**
  * Objects that survive two young-generation collections become old, along with their buffers. By
@@ -19,13 +17,12 @@ export function setUpForBulk(): void {
 }
 
 /**
- * With the native addon, JavaScript runs once per megabyte. Node 20 would still optimize it, which
- * takes a tenth of the processor time and 10 MB, and would grow the young generation by 24 MB as
- * the work continues. Later versions have different settings, and keep their defaults.
+ * Node 20 would grow the young generation by 24 MB as the work continues. Later versions have
+ * different settings, and keep their defaults.
  */
 function setUpNode20(): void {
   const keepYoungSmall = () => setFlagsFromString('--semi-space-growth-factor=1');
-  setFlagsFromString(`--interrupt-budget=${interruptBudget}`);
+  deferOptimization();
   keepYoungSmall();
   // V8 raises that factor to 2 whenever it makes a heap, as for the thread of a SQLite database.
   process.on('worker', (worker) => worker.once('online', keepYoungSmall));

@@ -14,6 +14,7 @@
  * raft-wal cannot tell empty bytes from nil, so empty bytes are nil here.
  */
 import { ownMemory, PieceSlots } from '../../bulk/buffer-pool.ts';
+import { expectWorkPerEntry } from '../../bulk/optimizer.ts';
 import type { ReadOptions } from '../../contracts.ts';
 import {
   entryHeaderBytes,
@@ -56,6 +57,10 @@ export class LogFields {
   dataBytes = 0;
   extensionsAt = 0;
   extensionsBytes = 0;
+
+  constructor() {
+    expectWorkPerEntry();
+  }
 
   get canonicalBytes(): number {
     return headerBytes + this.extensionsBytes + this.dataBytes;
