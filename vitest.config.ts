@@ -2,6 +2,7 @@ import { defineConfig } from 'vitest/config';
 
 import { LongestFirst } from './test/setup/longest-first.ts';
 import { RunReport } from './test/setup/run-report.ts';
+import { filesAtOnce } from './test/setup/suites.ts';
 
 // Tests run as compiled by `npm run build`, so that worker threads, spawned processes and the
 // workflow bundle are the files that ship.
@@ -15,8 +16,7 @@ export default defineConfig({
     // As Node loads them by itself: vitest rewrites the test files alone.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js$)/] } },
     pool: 'forks',
-    // Two cores are busy with three files: many wait for processes most of the time.
-    maxWorkers: 3,
+    maxWorkers: filesAtOnce,
     // More than what a test waits for: what it has seen by then is shown.
     testTimeout: 240_000,
     hookTimeout: 240_000,

@@ -3,6 +3,9 @@ import { readdirSync } from 'node:fs';
 
 import { gateAndAll, onlyAll } from './long-files.ts';
 
+/** Three files keep two cores busy, because many wait for processes most of the time. */
+export const filesAtOnce = 3;
+
 const skipped = { quick: [...gateAndAll, ...onlyAll], gate: onlyAll, all: [] } as const;
 
 export type Suite = keyof typeof skipped;

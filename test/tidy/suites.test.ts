@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 
 import { committedDurations, readDurations } from '../setup/durations.ts';
 import { gateAndAll, onlyAll } from '../setup/long-files.ts';
-import { filesOf, matches, type Suite } from '../setup/suites.ts';
+import { filesAtOnce, filesOf, matches, type Suite } from '../setup/suites.ts';
 
 /** The gate runs at least one of the files of each kind. */
 const kinds = {
@@ -20,9 +20,6 @@ const kinds = {
   replay: /^e2e\/replay/,
   upgrade: /^e2e\/fleet\/upgrade/,
 };
-
-/** A third file at once (vitest.config.ts) uses what the others leave. */
-const cores = 2;
 
 /** Names of tests that run only with QUORUMSHIFT_LONG=1, and so prove nothing in a suite. */
 const longTests = /\.runIf\(\s*isLong\b.*?\)\(\s*(['"`]).*?\1/g;
@@ -59,5 +56,6 @@ test.for([
   const seconds = filesOf(suite)
     .map((file) => durations[`dist/test/${file.replace(/\.ts$/, '.js')}`] ?? 0)
     .reduce((sum, each) => sum + each, 0);
-  expect(seconds / cores / 60).toBeLessThan(minutes);
+  // A duration is wall time, measured beside the other files that ran at once.
+  expect(seconds / filesAtOnce / 60).toBeLessThan(minutes);
 });
