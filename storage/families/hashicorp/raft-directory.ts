@@ -43,13 +43,13 @@ export class RaftDirectory {
     this.store = store;
     this.snapshots = snapshots;
     this.#sideFiles = this.#wantedFiles = sideFiles;
-    this.warnings = [...store.warnings, ...snapshots.warnings];
-    this.hazards = [...store.hazards];
+    this.warnings = [...store.stable.warnings, ...store.warnings, ...snapshots.warnings];
     const { keys, note } = store.stable;
     const meta = metaOf(place, { keys, sideFiles, voteIsOpen: note?.voteIsOpen ?? false });
     const { first, last } =
       note === null ? this.#asNodeReads(store.range) : (store.range ?? emptyAt(note.firstIndex));
     this.state = { firstIndex: first, lastIndex: last, meta, snapshot: snapshots.meta };
+    this.hazards = [...store.hazards, ...this.#lostSnapshots()];
   }
 
   /** The caller holds the locks. Changes nothing. */
@@ -71,6 +71,9 @@ export class RaftDirectory {
     const store = await format.open({ files, directory, instance, mode, gapsUpTo });
     try {
       const opened = new RaftDirectory(place, { sideFiles, store, snapshots });
+      // A writer would remove the files from which the loss can still be repaired.
+      const [reason] = mode === 'write' ? opened.hazards : [];
+      if (reason !== undefined) throw fail('data.corrupt', { file: directory, offset: 0, reason });
       opened.externalIndex = applied ?? undefined;
       await opened.#judgeMissing(covered);
       return opened;
@@ -83,6 +86,23 @@ export class RaftDirectory {
   #asNodeReads(stored: LogRange | null): LogRange {
     const covered = this.snapshots.meta?.lastIncludedIndex ?? 0n;
     return stored === null || stored.last < covered ? emptyAt(covered + 1n) : stored;
+  }
+
+  /**
+   * The library names a snapshot only when it is complete, so the node has acknowledged the index
+   * in that name. Vault's own store writes no `meta.json`.
+   */
+  #lostSnapshots(): string[] {
+    if (this.#place.uri.hasExternalSnapshots) return [];
+    const { lastIndex, snapshot } = this.state;
+    const covered = snapshot?.lastIncludedIndex ?? 0n;
+    const end = lastIndex > covered ? lastIndex : covered;
+    return this.snapshots.unreadable
+      .filter(({ index }) => index > end)
+      .map(
+        ({ path, index }) =>
+          `only ${path} holds entries ${end + 1n}..${index}, and its meta.json is unreadable`,
+      );
   }
 
   /** Says which stored entries do not count, and checks that nothing needs them. */

@@ -44,6 +44,7 @@ export interface Transaction {
 
 export class StableFile {
   readonly file: BoltFile;
+  readonly warnings: string[] = [];
   readonly hazards: string[] = [];
   readonly #options: StableFileOptions;
   #committed: Transaction;
@@ -97,6 +98,8 @@ export class StableFile {
     }
     if (this.file.hasLostTransaction) {
       this.hazards.push(`the last transaction of ${path} is damaged, and a node would lose it`);
+    } else if (this.file.hasInvalidMeta) {
+      this.warnings.push(`${path} has an invalid meta page, so its last transaction may be lost`);
     }
     this.#keys = new Map((await this.items(stableBucket)).map(({ key, value }) => [key, value]));
     const [note] = await this.items(noteBucket);

@@ -51,12 +51,15 @@ export class BoltFile {
   readonly meta: BoltMeta;
   /** Whether a newer transaction is known to be damaged. bbolt silently goes back to `meta`. */
   readonly hasLostTransaction: boolean;
+  /** Whether the other meta page is invalid, be it newer or older. */
+  readonly hasInvalidMeta: boolean;
 
   private constructor(handle: FileHandle, pages: PageReader, found: FoundMeta) {
     this.handle = handle;
     this.pages = pages;
     this.meta = found.meta;
     this.hasLostTransaction = found.hasLostTransaction;
+    this.hasInvalidMeta = found.hasInvalidMeta;
   }
 
   /** The caller closes `handle`. @throws `data.corrupt` */
@@ -187,6 +190,7 @@ function childFor(branch: TreePage, key: string): number {
 interface FoundMeta {
   readonly meta: BoltMeta;
   readonly hasLostTransaction: boolean;
+  readonly hasInvalidMeta: boolean;
 }
 
 async function newestMeta(handle: FileHandle): Promise<FoundMeta | null> {
@@ -199,12 +203,14 @@ async function newestMeta(handle: FileHandle): Promise<FoundMeta | null> {
     const decoded = decodeMeta(secondPage);
     const second = decoded?.pageSize === pageSize ? decoded : null;
     if (first !== null && second !== null) {
-      return { meta: second.txid > first.txid ? second : first, hasLostTransaction: false };
+      const meta = second.txid > first.txid ? second : first;
+      return { meta, hasLostTransaction: false, hasInvalidMeta: false };
     }
     const meta = first ?? second;
     if (meta === null) continue;
     const lost = metaBeforeFlip(first === null ? firstPage : secondPage);
-    return { meta, hasLostTransaction: lost !== null && lost.txid > meta.txid };
+    const hasLostTransaction = lost !== null && lost.txid > meta.txid;
+    return { meta, hasLostTransaction, hasInvalidMeta: true };
   }
   return null;
 }

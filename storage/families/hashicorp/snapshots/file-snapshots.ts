@@ -18,8 +18,8 @@ import type {
   SnapshotStorage,
   SnapshotWriter,
 } from '../../../contracts.ts';
-import { makeDirectories, readWhole, removeTree } from '../../../files/durable-files.ts';
-import type { FileLayer } from '../../../files/file-layer.ts';
+import { isErrno, makeDirectories, readWhole, removeTree } from '../../../files/durable-files.ts';
+import type { FileLayer, FileStat } from '../../../files/file-layer.ts';
 import {
   canonicalMeta,
   fieldsOf,
@@ -27,7 +27,15 @@ import {
   newestFirst,
   type StoredSnapshot,
 } from './snapshot-meta.ts';
-import { filesOf, openState, readStored, stateWriter, tagName } from './state-file.ts';
+import {
+  filesOf,
+  metaName,
+  openState,
+  readStored,
+  stateName,
+  stateWriter,
+  tagName,
+} from './state-file.ts';
 
 export interface FileSnapshotsOptions {
   readonly files: FileLayer;
@@ -66,6 +74,8 @@ async function removeTag(files: FileLayer, path: string): Promise<void> {
 
 export class FileSnapshots implements SnapshotStorage {
   readonly warnings: string[] = [];
+  /** The snapshots without a readable `meta.json`, each with the index in its name. */
+  readonly unreadable: { readonly path: string; readonly index: bigint }[] = [];
   readonly #options: FileSnapshotsOptions;
   readonly #found: PreparedDirectory[] = [];
   #newest: StoredSnapshot | null = null;
@@ -77,16 +87,28 @@ export class FileSnapshots implements SnapshotStorage {
     this.#options = options;
   }
 
-  /** Changes nothing. @throws `data.corrupt` if a node could not load the newest snapshot */
+  /**
+   * Changes nothing.
+   * @throws `data.corrupt` if a node could not load the newest snapshot, `instance.stray-file`
+   */
   static async open(options: FileSnapshotsOptions): Promise<FileSnapshots> {
     const { files, directory } = options;
     const snapshots = new FileSnapshots(options);
     const all: (StoredSnapshot & { name: string })[] = [];
+    await snapshots.#refuseStrays(directory, (_, { kind }) => kind === 'directory');
     for (const name of (await snapshots.#directories()).filter((one) => !one.endsWith('.tmp'))) {
       const path = join(directory, name);
       const stored = await readStored(files, path);
-      if (stored !== null && stored.version <= 1n) all.push({ ...stored, name });
-      else snapshots.warnings.push(`${path} has no readable meta.json, and is ignored`);
+      if (stored !== null && stored.version <= 1n) {
+        await snapshots.#refuseStrays(path, (file) =>
+          [metaName, stateName, tagName].includes(file),
+        );
+        all.push({ ...stored, name });
+        continue;
+      }
+      snapshots.warnings.push(`${path} has no readable meta.json, and is ignored`);
+      const [, index] = /^\d+-(\d+)-\d+$/.exec(name) ?? [];
+      if (index !== undefined) snapshots.unreadable.push({ path, index: BigInt(index) });
     }
     const [newest = null] = all.toSorted(newestFirst);
     const reason = newest && problemOf(newest);
@@ -95,6 +117,26 @@ export class FileSnapshots implements SnapshotStorage {
     }
     snapshots.#newest = newest;
     return snapshots;
+  }
+
+  /** An empty file does not count. The library creates one to test its permissions. */
+  async #refuseStrays(
+    directory: string,
+    isKnown: (name: string, stat: FileStat) => boolean,
+  ): Promise<void> {
+    const { files, instance } = this.#options;
+    const names = await files.list(directory).catch((error: unknown) => {
+      if (isErrno(error, 'ENOENT')) return [];
+      throw error;
+    });
+    for (const name of names) {
+      const path = join(directory, name);
+      const stat = await files.stat(path);
+      if (stat === null || isKnown(name, stat) || (stat.kind === 'file' && stat.bytes === 0))
+        continue;
+      const reason = 'is no part of a snapshot, and no copy would carry it';
+      throw fail('instance.stray-file', { instance, path, reason });
+    }
   }
 
   get meta(): SnapshotMeta | null {

@@ -30,7 +30,7 @@ import {
 export const stateName = 'state.bin';
 /** In a prepared snapshot that outlives its opening (DUAL-7). */
 export const tagName = 'quorumshift-tag';
-const metaName = 'meta.json';
+export const metaName = 'meta.json';
 
 const pieceBytes = 1024 * 1024;
 const maxMetaBytes = 1024 * 1024;
