@@ -1,5 +1,5 @@
 /** Preflight of a migration whose source and target name the same directory (CUT-15). */
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -11,6 +11,8 @@ import {
   innerPaths,
   type SharedPaths,
 } from '../../storage/binding/fences/in-place.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { isMountPoint } from '../../storage/os/mount-points.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { namesBeside } from '../steps/checks/uncopied-files.ts';
@@ -45,6 +47,10 @@ async function obstacle(
   const places = [input.source, input.target].flatMap((it) => families.familyOf(it).places(it));
   const store = places.find((place) => place.shared);
   if (store !== undefined) return `it shares the store ${store.path} with other groups`;
+  for (const path of shared.paths) {
+    const part = await partElsewhere(files, path);
+    if (part !== null) return `${part}, and the target would not be stored there`;
+  }
   // What an earlier migration has left there moves aside with the source.
   const own = innerPaths(families, input.source).map((path) => `${basename(path)}.quorumshift-`);
   const names = await namesBeside(
@@ -54,6 +60,24 @@ async function obstacle(
   const others = names.filter((name) => !own.some((start) => name.startsWith(start)));
   if (others.length === 0) return null;
   return `the whole of ${shared.paths.join(', ')} is replaced, and it also holds ${namesText(others)}`;
+}
+
+/**
+ * Describes a directory in `directory` that is stored elsewhere. A mount would move aside with the
+ * source, and after a reboot it would hide the target's files behind old ones, or behind none.
+ */
+async function partElsewhere(files: FileLayer, directory: string): Promise<string | null> {
+  if ((await files.stat(directory))?.kind !== 'directory') return null;
+  for (const name of await files.list(directory)) {
+    const path = join(directory, name);
+    const kind = (await files.stat(path))?.kind;
+    if (kind === 'directory' && (await isMountPoint(path))) return `${path} is a mount point`;
+    const real = kind === 'other' ? await files.realPath(path).catch(() => null) : null;
+    if (real !== null && (await files.stat(real))?.kind === 'directory') {
+      return `${path} is a link to ${real}`;
+    }
+  }
+  return null;
 }
 
 /** The family's estimate for a compaction; null for any other migration, or if there is none. */

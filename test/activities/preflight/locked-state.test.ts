@@ -1,16 +1,17 @@
 /** `plan` for a Raft directory whose program is running, and so has its bbolt file locked. */
-import { writeFile } from 'node:fs/promises';
+import { rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
+import { mayMount } from '../../setup/may-mount.ts';
 import {
   formatOf,
   unpack,
   writeVaultDb,
 } from '../../storage/families/hashicorp/raft-directories.ts';
-import { families, planMachine } from './plan-machine.ts';
+import { families, mountNew, planMachine } from './plan-machine.ts';
 
 const hook = { exec: ['/bin/true'] };
 const hooks = { stop: hook, start: hook, repoint: hook };
@@ -65,4 +66,17 @@ test('so is a move to wal of a log that ends below vault.db [FAM-12] [ROLL-2]', 
   expect(await refusals(option, option)).toEqual([]);
   await writeVaultDb(directory, 259);
   expect(await refusals(option, option)).toEqual(['log.behind-snapshot']);
+});
+
+test.runIf(mayMount())('so is a disk that is mounted for the new wal/ [CUT-15]', async () => {
+  const { directory, refusals } = await running('boltdb-never-voted');
+  await mountNew(join(directory, 'wal'), ['-t', 'tmpfs']);
+  expect(await refusals()).toEqual(['migration.not-in-place']);
+});
+
+test('so is a link to snapshots on another disk [CUT-15]', async () => {
+  const { directory, refusals } = await running('boltdb-nomad-1.11-killed');
+  await rename(join(directory, 'snapshots'), `${directory}-large`);
+  await symlink(`${directory}-large`, join(directory, 'snapshots'));
+  expect(await refusals()).toEqual(['migration.not-in-place']);
 });
