@@ -35,7 +35,11 @@ export async function leaveGuards(
   const [from, to] = [directoryOf(families, source), directoryOf(families, target)];
   const own = ownNamesOf(families, target);
   if (from === null || to === null || own === null) return;
-  const names = [...namesThatNodeCreates(families, source), ...(await guardsIn(files, from))];
+  const names = [
+    ...namesThatNodeCreates(families, source),
+    ...(await guardsIn(files, from)),
+    ...(await deadLinksIn(files, from)),
+  ];
   const wanted = names.filter((name) => !own.includes(name));
   if (wanted.length === 0) return;
   const temporary = join(to, 'quorumshift-guard.tmp');
@@ -58,6 +62,18 @@ export async function guardsIn(files: FileLayer, directory: string): Promise<str
     if ((await readWhole(files, path, stat.bytes))?.equals(guardText) === true) guards.push(name);
   }
   return guards;
+}
+
+/** The guard of a `wal` instance is a symbolic link that leads nowhere. */
+async function deadLinksIn(files: FileLayer, directory: string): Promise<string[]> {
+  if ((await files.stat(directory))?.kind !== 'directory') return [];
+  const links: string[] = [];
+  for (const name of await files.list(directory)) {
+    const path = join(directory, name);
+    if ((await files.stat(path))?.kind !== 'other') continue;
+    if ((await files.realPath(path).catch(() => null)) === null) links.push(name);
+  }
+  return links;
 }
 
 /** Empty for a family that only Quorumshift opens, which never creates lost storage (CUT-14). */

@@ -105,7 +105,7 @@ describe.each<Pair>([
 it.each([
   ['local', ['log', 'raft_meta', 'snapshot']],
   ['boltdb', ['raft.db']],
-  ['wal', ['wal']],
+  ['wal', ['wal', 'raft.db']],
 ])(
   'a node that is still set to %s finds guards, and not a vacant path [CUT-15]',
   async (from, names) => {
