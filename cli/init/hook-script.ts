@@ -29,7 +29,11 @@ case \${1-} in
     systemctl stop "$unit"
     ;;
   repoint) write_setting "$QUORUMSHIFT_FAMILY" ;;
-  start) systemctl start "$unit" ;;
+  start)
+    # After several failed starts, systemd would also refuse the start of a rollback.
+    systemctl reset-failed "$unit" 2>/dev/null || true
+    systemctl start "$unit"
+    ;;
   probe)
     end=$(($(date +%s) + ${probeSeconds}))
     until said=$(serves 2>&1); do

@@ -97,6 +97,11 @@ test('Vault’s hook changes one line, and stops no server whose file it cannot 
   }
 });
 
+test('a rollback can start a server that has used up systemd’s limit of starts', async () => {
+  await init('vault', vault());
+  expect((await hook('vault', 'start', {})).stdout).toBe('reset-failed vault\nstart vault\n');
+});
+
 const old = consul('1.7.3');
 const onOneMachine = {
   Servers: [1, 2].map((n) => {
