@@ -14,6 +14,7 @@ import { Worker } from 'node:worker_threads';
 
 import { assert, fail, QuorumshiftError } from '../../core/errors.ts';
 import { postgresPlace, postgresSchema } from '../../schemas/control-config.ts';
+import { markedPostgres } from '../postgres/postgres-marker.ts';
 import {
   tableNames,
   type StoreFailure,
@@ -46,6 +47,8 @@ export type ControlStore = {
 export async function openControlStore(options: StoreOptions): Promise<ControlStore> {
   const { controlDir, postgres = null, create = true, isMoving = false } = options;
   const file = join(controlDir, 'control.db');
+  const place = postgres === null && !existsSync(file) ? markedPostgres(controlDir) : null;
+  if (place !== null) throw fail('store.moved', { file, place });
   if ((isMoving || (postgres === null && !create)) && !existsSync(file)) {
     throw fail('store.unusable', { file, reason: 'it does not exist' });
   }

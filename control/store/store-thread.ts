@@ -2,11 +2,13 @@
 import { parentPort, workerData } from 'node:worker_threads';
 
 import { assert, fail, QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { postgresPlace } from '../../schemas/control-config.ts';
 import { AuditTable } from '../audit/audit-table.ts';
 import { StoreCopies } from '../backup/store-copies.ts';
 import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
+import { markPostgres } from '../postgres/postgres-marker.ts';
 import { SnapshotTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
 import { ControlTables } from './control-tables.ts';
@@ -88,6 +90,7 @@ function openDatabase(data: StoreThreadData): StoreDatabase {
   if (!isMoving && ControlTables.isIn(controlDir)) throw fail('store.not-moved', { controlDir });
   try {
     makeDirectory(controlDir);
+    if (!isMoving) markPostgres(controlDir, postgresPlace(postgres));
   } catch (cause) {
     throw fail('store.unusable', { file: controlDir, reason: messageOf(cause) }, { cause });
   }

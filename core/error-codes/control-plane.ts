@@ -13,7 +13,8 @@ export const controlPlaneErrors = {
   'metrics.not-served': {
     ...refused,
     message: 'Cannot serve metrics at {address}: {reason}',
-    remedy: 'Choose another --metrics-port, or stop the process that listens on this one.',
+    remedy:
+      'Choose another port for --listen or --metrics-port, or stop the process that listens on this one.',
   },
   'temporal.unavailable': {
     ...away,
@@ -261,7 +262,7 @@ export const controlPlaneErrors = {
     ...refused,
     message: 'Cannot use the control store {file}: it has moved to {place}',
     remedy:
-      'Restart the process with a configuration that has "postgres". Give commands that file with --control-config, instead of --control-dir.',
+      'Restart the process with a configuration that has "postgres". Give commands that file with --control-config, instead of --control-dir. To use SQLite again, move that directory away.',
   },
   'store.not-moved': {
     ...refused,

@@ -88,6 +88,15 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       await expect(openControlStore(locationOf(controlDir))).rejects.toThrow('it has version 999');
     }));
 
+  test('a command without the configuration creates no SQLite store in its directory', () =>
+    withStore(async (store, controlDir) => {
+      const moved = { code: 'store.moved', message: expect.stringContaining(store.place) };
+      for (const create of [true, false]) {
+        await expect(openControlStore({ controlDir, create })).rejects.toMatchObject(moved);
+      }
+      await (await openControlStore(locationOf(controlDir))).close();
+    }));
+
   test.skipIf(missing('openssl'))('TLS is verified, and no password is ever shown', () =>
     withStore(async (_, controlDir) => {
       const postgres = await server();
