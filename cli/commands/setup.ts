@@ -6,6 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { exitCodes } from '../../core/error-registry.ts';
 import { roleChecks } from '../setup/role-checks.ts';
 import { keyDir, roleFiles, type Role, type RoleOptions } from '../setup/role-files.ts';
+import { unusedOptions } from '../setup/role-warnings.ts';
 import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
@@ -31,7 +32,11 @@ export async function setup(role: Role, options: SetupOptions): Promise<void> {
     await chmod(`${path}.tmp`, mode);
     await rename(`${path}.tmp`, path);
   }
-  const checks = await roleChecks(role, root);
+  const kept = files.flatMap(({ path, content }) => (content === null ? path : []));
+  const checks = [
+    ...(await unusedOptions(role, { ...options, root }, kept)),
+    ...(await roleChecks(role, root)),
+  ];
   const ok = checks.every((check) => check.ok);
   const listed = files.map(({ path, content }) => ({ path, written: content !== null }));
   const next = ok

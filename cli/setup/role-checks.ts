@@ -1,20 +1,33 @@
-/** Checks the files of a role as they are on disk, whoever wrote them. */
+/**
+ * Checks the files of a role as they are on disk, whoever wrote them. The only thing that it
+ * creates is the store's directory, whose path and owner those files determine.
+ */
 import { execFile } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
-import { readControlConfig } from '../../control/control-config-file.ts';
 import { PostgresConnection } from '../../control/postgres/postgres-connection.ts';
+import { markPostgres } from '../../control/postgres/postgres-marker.ts';
+import {
+  keyId,
+  orderKeys,
+  readSigningKey,
+  readTrustedKeys,
+  signingKeyFile,
+  trustedKeysFile,
+} from '../../control/signing/key-directory.ts';
+import { publicKeyOf } from '../../control/signing/signatures.ts';
+import type { StoreLocation } from '../../control/store/store-messages.ts';
 import { messageOf } from '../../core/errors.ts';
-import type { PostgresConfig } from '../../schemas/control-config.ts';
-import { hostConfigSchema } from '../../schemas/host-config.ts';
-import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
+import { postgresPlace, type PostgresConfig } from '../../schemas/control-config.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
-import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { withTemporal } from '../options/temporal-options.ts';
 import { configPath, environmentPath, unitPath, type Role } from './role-files.ts';
+import { roleNeeds, type RoleNeeds } from './role-needs.ts';
+import { sandboxWarnings } from './role-warnings.ts';
 
 const run = promisify(execFile);
 const roles: readonly Role[] = ['agent', 'host', 'control', 'api'];
@@ -34,14 +47,12 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
     return found.ok;
   };
   const config = join(root, configPath(role));
-  let writes: readonly string[] = [];
-  const store: { postgres?: PostgresConfig | undefined } = {};
+  let needs: RoleNeeds = { reads: [], writes: [] };
   await check('configuration', `Correct ${config}.`, async () => {
-    if (role === 'agent') writes = (await readAgentConfig(config)).roots;
-    else if (role === 'host') writes = (await readConfiguration(config, hostConfigSchema)).roots;
-    else store.postgres = (await readControlConfig(config)).postgres;
+    needs = await roleNeeds(role, config);
     return 'valid';
   });
+  const { writes, keyDir, store } = needs;
   await check('unit', `Correct ${unitPath(role)}.`, () => verifyUnit(join(root, unitPath(role))));
   const user = (await userOf(root, role)) ?? 'root';
   await check('one user', 'Give all units on this machine the same User=.', async () => {
@@ -61,16 +72,28 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
       process.execPath,
       process.argv[1] ?? '',
       config,
-      ...(store.postgres?.passwordFile === undefined ? [] : [store.postgres.passwordFile]),
+      ...needs.reads,
       ...secrets.map(([, path]) => path),
     ];
     await check('access', `Create it, and let ${user} use it.`, () =>
       requireAccess(user, { reads, writes }),
     );
+    if (keyDir !== undefined) {
+      const made = role === 'agent' ? 'key enroll' : 'key create';
+      const remedy = `Use the keys of "quorumshift ${made}", and run: chown -R ${user} ${keyDir}`;
+      await check('keys', remedy, () => requireKeys(role, user, join(root, keyDir)));
+    }
+    if (store !== undefined) {
+      const controlDir = join(root, store.controlDir);
+      const remedy = `Give ${controlDir} to ${user}, and let that user enter its parents.`;
+      await check('store', remedy, () => prepareStore(user, { ...store, controlDir }));
+    }
+    const unit = await readFile(join(root, unitPath(role)), 'utf8').catch(() => '');
+    checks.push(...sandboxWarnings(unit, { ...store, reads: reads.concat(keyDir ?? []) }));
   }
   if (role === 'host') return checks;
-  const { postgres } = store;
-  if (postgres !== undefined) {
+  const postgres = store?.postgres;
+  if (postgres != null) {
     await check('PostgreSQL', `Start PostgreSQL, or correct ${config}.`, async () =>
       reachPostgres(postgres),
     );
@@ -120,6 +143,40 @@ async function requireAccess(
     }
   }
   return `${user} can use the program and its files`;
+}
+
+async function requireKeys(role: Role, user: string, keyDir: string): Promise<string> {
+  const trusted = orderKeys(await readTrustedKeys(keyDir));
+  const [list, file] = [trustedKeysFile(keyDir), signingKeyFile(keyDir)];
+  // A control worker only verifies.
+  const own = role === 'control' ? null : publicKeyOf(await readSigningKey(keyDir));
+  await requireAccess(user, { reads: own === null ? [list] : [list, file], writes: [] });
+  if (own === null) return `it verifies answers with ${list}`;
+  const signsOrders = trusted.includes(own);
+  if (role === 'agent' && signsOrders) {
+    throw new Error(`${file} signs orders, so an agent must not have it`);
+  }
+  if (role === 'api' && !signsOrders) throw new Error(`${file} is not trusted to sign orders`);
+  return `it signs with key ${keyId(own)}`;
+}
+
+/**
+ * Root may run `restore` or `token create` before the service first starts. They would create
+ * directories that only root can enter.
+ */
+async function prepareStore(user: string, store: StoreLocation): Promise<string> {
+  const { controlDir, postgres } = store;
+  if (process.geteuid?.() !== 0) return `not checked, because only root can act as ${user}`;
+  if (!existsSync(controlDir)) {
+    await mkdir(dirname(controlDir), { recursive: true });
+    await mkdir(controlDir, { mode: 0o700 });
+    await run('chown', ['-h', '--', `${user}:`, controlDir]);
+  }
+  if (postgres != null && !existsSync(join(controlDir, 'control.db'))) {
+    markPostgres(controlDir, postgresPlace(postgres));
+  }
+  await requireAccess(user, { reads: [], writes: [controlDir] });
+  return `${user} can write ${controlDir}`;
 }
 
 async function variablesOf(path: string): Promise<Record<string, string>> {

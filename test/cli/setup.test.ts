@@ -1,10 +1,11 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
+import { openControlStore } from '../../control/store/control-store.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { hostConfigSchema } from '../../schemas/host-config.ts';
 import { freePort } from '../setup/free-ports.ts';
@@ -62,11 +63,41 @@ describe.skipIf(missing('temporal'))('setup', () => {
     );
 
     await writeFile(join(root, 'etc/quorumshift/agent.json'), '{ "host": "m1" }');
-    expect(await setup('agent')).toMatchObject({
+    const again = await setup('agent', '--host', 'm1', '--listen', '127.0.0.1:9000');
+    expect(again).toMatchObject({
       code: 8,
       said: expect.stringContaining('problem configuration'),
     });
+    expect(again.said.match(/warning --\w+/g)).toEqual(['warning --listen']);
     expect(await read('quorumshift/agent.json')).toBe('{ "host": "m1" }');
+  });
+
+  test.runIf(process.geteuid?.() === 0)(
+    'as root, prepares the store for its user, and names a key that only root can read',
+    async () => {
+      const { root, setup } = await machine();
+      await chmod(root, 0o755);
+      await runCli(['key', 'create', 'api', '--key-dir', join(root, 'etc/quorumshift/keys')]);
+      const { address } = await sharedTemporal();
+      const postgres = ['--postgres', `postgres://q@127.0.0.1:${await freePort()}/q`];
+      const { said } = await setup('api', '--user', 'nobody', '--address', address, ...postgres);
+      expect.soft(said).toMatch(/problem keys: nobody cannot read .*signing.key/);
+      expect.soft(said).toMatch(/ok +store/);
+      const controlDir = join(root, 'var/lib/quorumshift/control');
+      expect((await stat(controlDir)).mode & 0o777).toBe(0o700);
+      await expect(openControlStore({ controlDir })).rejects.toMatchObject({ code: 'store.moved' });
+    },
+  );
+
+  test('warns about paths that the unit hides or makes read-only', async () => {
+    const { root, setup } = await machine();
+    await mkdir(join(root, 'etc/quorumshift'), { recursive: true });
+    const notify = { webhook: 'http://127.0.0.1/', secretFile: '/home/ann/secret' };
+    const config = JSON.stringify({ controlDir: '/srv/control', notify });
+    await writeFile(join(root, 'etc/quorumshift/control.yaml'), config);
+    const { said } = await setup('control', '--address', (await sharedTemporal()).address);
+    expect(said).toMatch(/warning ProtectHome: .*\/home\/ann\/secret/);
+    expect(said).toContain('ReadWritePaths=/srv/control');
   });
 });
 
@@ -94,8 +125,9 @@ test('setup switches signing on where the keys are in place', async () => {
   const env = { QUORUMSHIFT_KEY_DIR: join(root, 'etc/quorumshift/keys') };
   expect((await runCli(['key', 'create', 'api'], { env })).code).toBe(0);
   const address = ['--address', `127.0.0.1:${await freePort()}`];
-  await setup('agent', '--host', 'm1', '--storage', root, ...address);
-  await setup('control');
+  const agent = await setup('agent', '--host', 'm1', '--storage', root, ...address);
+  expect(agent.said).toMatch(/problem keys: .* signs orders/);
+  expect((await setup('control')).said).toMatch(/ok +keys/);
   expect(JSON.parse(await read('quorumshift/agent.json'))).toMatchObject({
     signing: { enforce: true },
   });

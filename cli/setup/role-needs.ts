@@ -1,0 +1,33 @@
+/** What a role's process uses on its machine, according to its configuration. */
+import { readControlConfig } from '../../control/control-config-file.ts';
+import type { StoreLocation } from '../../control/store/store-messages.ts';
+import { hostConfigSchema } from '../../schemas/host-config.ts';
+import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import type { Role } from './role-files.ts';
+
+export interface RoleNeeds {
+  readonly reads: readonly string[];
+  readonly writes: readonly string[];
+  readonly keyDir?: string | undefined;
+  readonly store?: StoreLocation;
+}
+
+/** @throws `config.invalid` */
+export async function roleNeeds(role: Role, config: string): Promise<RoleNeeds> {
+  if (role === 'host') {
+    return { reads: [], writes: (await readConfiguration(config, hostConfigSchema)).roots };
+  }
+  if (role === 'agent') {
+    const { roots, signing } = await readAgentConfig(config);
+    return { reads: [], writes: roots, keyDir: signing?.keyDir };
+  }
+  const { controlDir, postgres, notify, keyDir } = await readControlConfig(config);
+  const parameters = postgres && new URL(postgres.url).searchParams;
+  const reads = [
+    postgres?.passwordFile,
+    ...['sslrootcert', 'sslcert', 'sslkey'].map((name) => parameters?.get(name)),
+    role === 'control' && notify !== null && 'webhook' in notify ? notify.secretFile : null,
+  ].filter((path) => path != null);
+  return { reads, writes: [], keyDir, store: { controlDir, postgres } };
+}

@@ -1,0 +1,68 @@
+/** Warnings about files that are valid, but probably not what the operator wants. */
+import { readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+
+import type { HealthCheck } from '../../client/temporal/health-checks.ts';
+import {
+  configPath,
+  environmentPath,
+  unitPath,
+  type Role,
+  type RoleOptions,
+} from './role-files.ts';
+
+/** An option has no effect on a file that `setup` has kept. */
+export async function unusedOptions(
+  role: Role,
+  options: RoleOptions & { readonly root: string },
+  kept: readonly string[],
+): Promise<HealthCheck[]> {
+  const { root, host, listen, postgres, postgresPasswordFile: password, storage = [] } = options;
+  const config = configPath(role);
+  const given = [
+    ['--host', config, host],
+    ...storage.map((path) => ['--storage', config, resolve(path)] as const),
+    role === 'host'
+      ? (['--listen', config, listen?.split(':').at(-1)] as const)
+      : (['--listen', unitPath(role), listen] as const),
+    ['--postgres', config, postgres],
+    ['--postgres-password-file', config, password && resolve(password)],
+    ['--address', environmentPath, options.address],
+    ['--namespace', environmentPath, options.namespace],
+  ] as const;
+  const warnings: HealthCheck[] = [];
+  for (const [option, path, value] of given) {
+    const file = join(root, path);
+    if (value === undefined || !kept.includes(file)) continue;
+    if ((await readFile(file, 'utf8').catch(() => '')).includes(value)) continue;
+    const remedy = 'Edit that file, or delete it and run this command again.';
+    warnings.push(warning(option, `not applied, because ${file} exists`, remedy));
+  }
+  return warnings;
+}
+
+/** Paths that the user may use, but the unit's sandbox does not allow. Drop-ins are not read. */
+export function sandboxWarnings(
+  unit: string,
+  { reads, controlDir }: { readonly reads: readonly string[]; readonly controlDir?: string },
+): HealthCheck[] {
+  const warnings: HealthCheck[] = [];
+  const hidden = reads.filter((path) => /^\/(home|root|run\/user)\//.test(path));
+  if (/^ProtectHome=true$/m.test(unit) && hidden.length > 0) {
+    const remedy = 'Move them out of the home directory, or set ProtectHome=read-only in the unit.';
+    warnings.push(warning('ProtectHome', `the unit hides ${hidden.join(', ')}`, remedy));
+  }
+  const writable = [...unit.matchAll(/^(?:StateDirectory|ReadWritePaths)=(.*)$/gm)]
+    .flatMap(([, paths = '']) => paths.match(/\S+/g) ?? [])
+    .map((path) => resolve('/var/lib', path.replace(/^[-+]+/, '')));
+  const isWritable = writable.some((path) => `${controlDir}/`.startsWith(`${path}/`));
+  if (/^ProtectSystem=strict$/m.test(unit) && controlDir !== undefined && !isWritable) {
+    const remedy = `Add ReadWritePaths=${controlDir} to the unit.`;
+    warnings.push(warning('ProtectSystem', `the unit makes ${controlDir} read-only`, remedy));
+  }
+  return warnings;
+}
+
+function warning(check: string, measured: string, remedy: string): HealthCheck {
+  return { check, ok: true, measured, remedy };
+}
