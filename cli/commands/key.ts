@@ -53,6 +53,7 @@ export async function enroll(
     [
       `enrolled machine ${name} with key ${keyId(made.key)}`,
       `move ${out} to that machine, and name it as "signing.keyDir" in the agent’s configuration`,
+      workersText(keyDir),
     ].join('\n'),
   );
 }
@@ -81,6 +82,7 @@ export async function revoke(nameOrId: string, options: KeyOptions): Promise<voi
     [
       ...revoked.map(({ name, key }) => `revoked key ${keyId(key)} of ${name}`),
       ...(revoked.some(({ role }) => role === 'orders') ? [copyText(keyDir)] : []),
+      ...(revoked.some(({ role }) => role === 'machine') ? [workersText(keyDir)] : []),
     ].join('\n'),
   );
 }
@@ -99,6 +101,10 @@ async function newKey(of: Pick<TrustedKey, 'role' | 'name'>, out: string): Promi
 
 function copyText(keyDir: string): string {
   return `this takes effect on a machine when you copy ${trustedKeysFile(keyDir)} to it`;
+}
+
+function workersText(keyDir: string): string {
+  return `if control workers run on other machines, copy ${trustedKeysFile(keyDir)} to them`;
 }
 
 function shown({ name, role, key, isRevoked }: TrustedKey) {
