@@ -1,10 +1,11 @@
 # Alert rules for Quorumshift. Add this file to Prometheus' "rule_files".
 # docs/operate/monitoring.md describes the scrape targets.
+# Every API server reports all runs, so the counts take the maximum over the servers.
 groups:
   - name: quorumshift
     rules:
       - alert: QuorumshiftFailed
-        expr: sum by (kind, waits) (quorumshift_waiting{waits=~"failed|stopped|budget|held|host-unreachable"}) > 0
+        expr: sum by (kind, waits) (max without (instance) (quorumshift_waiting{waits=~"failed|stopped|budget|held|host-unreachable"})) > 0
         for: 1m
         labels:
           severity: critical
@@ -21,21 +22,21 @@ groups:
           summary: 'A migration has kept {{ $labels.replica }} stopped for longer than planned'
           description: '"quorumshift status {{ $labels.replica }}" shows why.'
       - alert: QuorumshiftWaitsForApproval
-        expr: sum by (kind) (quorumshift_waiting{waits=~"approval|wave-approval"}) > 0
+        expr: sum by (kind) (max without (instance) (quorumshift_waiting{waits=~"approval|wave-approval"})) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: '{{ $value }} {{ $labels.kind }} migration(s) waiting for approval'
       - alert: QuorumshiftNotFinalized
-        expr: sum by (kind) (quorumshift_waiting{waits="finalize"}) > 0
+        expr: sum by (kind) (max without (instance) (quorumshift_waiting{waits="finalize"})) > 0
         for: 2d
         labels:
           severity: info
         annotations:
           summary: '{{ $value }} {{ $labels.kind }} migration(s) soaked but not finalized'
       - alert: QuorumshiftScheduleMissed
-        expr: delta(quorumshift_schedule_missed_runs[6h]) > 0
+        expr: max without (instance) (delta(quorumshift_schedule_missed_runs[6h])) > 0
         labels:
           severity: warning
         annotations:
@@ -48,7 +49,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The API {{ $labels.instance }} cannot be scraped, so its alerts cannot fire'
-          description: It is down, or the scrape token has expired or was revoked.
+          description: It or its PostgreSQL is down, or the scrape token has expired or was revoked.
       - alert: QuorumshiftControlWorkerDown
         expr: up{job="quorumshift-control"} == 0
         for: 2m

@@ -75,6 +75,16 @@ describe.skipIf(missing('temporal'))('the files of deploy/', () => {
     expect(named.filter((name) => !forPersons.some((wait) => wait === name))).toEqual([]);
   });
 
+  test('count a run once, although every API server reports it', () => {
+    const counts = queries.filter((query) => /quorumshift_(runs|waiting)/.test(query));
+    expect(counts.filter((query) => !query.includes('max without (instance)'))).toEqual([]);
+  });
+
+  test('name the same failures', () => {
+    const failures = queries.flatMap((query) => /"failed[^"]*"/.exec(query) ?? []);
+    expect(new Set(failures).size).toBe(1);
+  });
+
   test('lay no panel over another', () => {
     const cells = dashboard.panels.flatMap(({ gridPos: { x, y, w, h } }) =>
       Array.from({ length: w * h }, (_, i) => `${x + (i % w)},${y + Math.floor(i / w)}`),
