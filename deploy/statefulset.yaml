@@ -1,6 +1,9 @@
 # A Raft service whose replicas are migrated live. Each pod is one machine, with a storage host and
 # an agent beside the node, so the inventory names the pods as machines and members: kv-0, kv-1, kv-2.
 # It needs Kubernetes 1.29 or later, and the Secret "temporal" with the TEMPORAL_* variables.
+# Each volume must already have its node's storage in /data/raft. For a new cluster, add
+# "create": true to the replica in host.json, and remove it once the cluster has formed.
+# The agents do not require signed orders until you give each pod its keys (docs/operate/security.md).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -91,7 +94,7 @@ spec:
         - { name: templates, configMap: { name: kv-quorumshift } }
         - { name: run, emptyDir: {} }
   volumeClaimTemplates:
-    # The records lie on the same volume as the storage, and stay with it.
+    # The records are stored on the same volume as the storage, and stay with it.
     - metadata: { name: data }
       spec:
         accessModes: [ReadWriteOnce]
