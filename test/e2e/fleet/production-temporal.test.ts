@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
 import { ProductionTemporal } from '../../setup/production-temporal.ts';
@@ -22,11 +22,15 @@ describe.skipIf(isSkipped)(
       return records.filter((record) => record?.primary.uris.log.endsWith('-new')).length;
     };
 
-    beforeAll(async () => {
+    async function start(): Promise<void> {
       server = await ProductionTemporal.start();
       environment = await FleetEnvironment.create({ machines: 3, clusters, server });
       await environment.run();
-    }, 1_800_000);
+    }
+
+    // The server's first build can take longer than a file may take before its first test.
+    let started: Promise<void> | undefined;
+    beforeEach(() => (started ??= start()), 1_800_000);
 
     afterAll(() => environment.close());
 
