@@ -50,6 +50,9 @@ describe.skipIf(missing('temporal'))('a late run of a buffer-one schedule', () =
 
   test('is started if it has waited for the previous run', async () => {
     await create('b');
+    // Temporal's new scheduler drops a run that has waited for longer than this.
+    const { policies } = await fleet.temporal.schedule.getHandle(scheduleId('b')).describe();
+    expect(policies.catchupWindow).toBe(365 * 86_400_000);
     await schedules.trigger('b');
     await fleet.until('b', 'the first run', ({ counts }) => counts.begun === 1);
     await runLate('b');

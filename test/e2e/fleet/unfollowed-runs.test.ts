@@ -1,4 +1,4 @@
-/** A run notifies by itself once its parent no longer does. */
+/** A run notifies by itself if it has no parent, or once its parent no longer does. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
@@ -8,7 +8,7 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
   let fleet: FleetEnvironment;
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd'] });
+    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd', 'e'] });
     await fleet.run();
   });
 
@@ -26,6 +26,13 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
       await fleet.breakProbe(cluster);
     }
   }
+
+  test('once, by a cluster that has no fleet, and not by its member', async () => {
+    await fleet.breakProbe('e');
+    await fleet.startCluster('e');
+    await fleet.untilNotified(/^cluster\/e failed: .*probe/);
+    expect(await fleet.notices()).toHaveLength(1);
+  });
 
   test('by a cluster that its fleet has skipped, and by one whose fleet has another rollout', async () => {
     await start('f', 'r1', ['a', 'b']);
