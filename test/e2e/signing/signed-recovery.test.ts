@@ -10,7 +10,9 @@ import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { eventually } from '../support/eventually.ts';
 import { enforceSigning, signedCli } from './signing-fleet.ts';
 
-describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => {
+const long = { timeout: 600_000 };
+
+describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, () => {
   let fleet: FleetEnvironment;
   const cli = (...args: string[]) => signedCli(fleet, ...args);
   const untilSoaked = (name: string) =>

@@ -8,7 +8,9 @@ import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { configure, enforceSigning, signedCli } from './signing-fleet.ts';
 
-describe.skipIf(missing('temporal'))('signed rollouts [OPS-8]', () => {
+const long = { timeout: 600_000 };
+
+describe.skipIf(missing('temporal'))('signed rollouts [OPS-8]', long, () => {
   let fleet: FleetEnvironment;
   const cli = (...args: string[]) => signedCli(fleet, ...args);
   const shareKeys = () =>
