@@ -13,7 +13,7 @@ const tags = ['overview'];
 
 /**
  * Temporal allows a namespace 10 visibility calls a second by default, and a reading takes three.
- * All viewers, requests and scrapes of this server share one reading for this long.
+ * All viewers and requests of this server share one reading for this long.
  */
 const freshMs = 2_000;
 
@@ -22,7 +22,8 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
   const listed = sharedReading(() => overview.read(), freshMs);
   const progress = new OverviewProgress(context.clients(reader));
   const read = async () => progress.addTo(await listed());
-  context.metrics.showRuns(listed);
+  // A scrape says whether Temporal is up now, so an earlier reading does not do.
+  context.metrics.showRuns(() => listed(0));
   app.get(
     '/v1/overview',
     {

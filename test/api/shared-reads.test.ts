@@ -60,4 +60,5 @@ test('a reading is shared while it runs and while it is fresh, and not afterward
   expect(await stale()).toBe(2);
   const fresh = sharedReading(read, Infinity);
   expect([await fresh(), await fresh()]).toEqual([3, 3]);
+  expect([await fresh(0), await fresh()]).toEqual([4, 4]);
 });
