@@ -82,7 +82,8 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     await page.getByLabel('Fleet name').fill('prod');
     await page.getByLabel('kv', { exact: true }).uncheck();
     for (const name of ['Run the checks', 'Start the rollout']) await button(page, name).click();
-    await page.getByText('Next wave needs approval').waitFor();
+    // The whole first wave migrates before that.
+    await page.getByText('Next wave needs approval').waitFor({ timeout: 180_000 });
     expect(await button(page, 'Abandon').getAttribute('class')).toBe('danger');
     await button(page, 'Abandon').click();
     const dialog = page.getByRole('dialog');
