@@ -3,6 +3,7 @@ import { phases } from '../../core/phases.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import type { MemberView } from '../../core/view/cluster-view.ts';
 import { clusterProgress } from '../../core/view/run-progress.ts';
+import { isOpen } from '../../core/view/run-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
 import type { Schemas } from '../api.ts';
@@ -72,7 +73,7 @@ function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
 function Status({ cluster, status }: Answered) {
   const { summary } = cluster;
   const { members, waiting } = summary;
-  const isRunning = cluster.run === 'running';
+  const isRunning = isOpen(cluster);
   const next = members.find(({ headline }) => isRunning && headline.state === 'pending')?.member;
   const progress = clusterProgress(summary);
   return (

@@ -2,6 +2,7 @@
 import { countText } from '../../core/text/amount-text.ts';
 import type { FleetClusterView, FleetView, WaveView } from '../../core/view/fleet-view.ts';
 import { fleetProgress, tallyTones } from '../../core/view/run-progress.ts';
+import { isOpen } from '../../core/view/run-view.ts';
 import { tallyTexts, type Tally } from '../../core/view/wave-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
@@ -29,9 +30,7 @@ export function Fleet({ name }: { readonly name: string }) {
       <RunHead name={`Fleet ${name}`} id={rolloutId} summary={summary} report={state}>
         <FleetActions name={name} summary={summary} />
       </RunHead>
-      {status !== null && (
-        <Status summary={summary} status={status} hasEnded={state.run !== 'running'} />
-      )}
+      {status !== null && <Status summary={summary} status={status} hasEnded={!isOpen(state)} />}
     </>
   );
 }
