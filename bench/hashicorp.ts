@@ -82,7 +82,7 @@ function pageOf(rows: readonly string[], pairs: number): string {
       '| --- | --- | ---: | ---: | ---: | ---: | ---: |',
       ...rows,
     ].join('\n'),
-    "A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into converting each entry in JavaScript, four times in all, and into the kernel's copying of pages. raft-boltdb leaves its pages half empty, so its file is twice as large as its log.",
+    "A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into converting each entry in JavaScript, four times in all, and into the kernel's copying of pages. raft-boltdb leaves its pages half empty, so its file is twice as large as its log. Memory grows slowly with a `boltdb` target, because the writer remembers each leaf of 32 KiB.",
   ];
   return `${paragraphs.join('\n\n')}\n`;
 }
