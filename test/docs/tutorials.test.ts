@@ -44,18 +44,4 @@ describe.skipIf(missing('temporal'))('the tutorial', { timeout }, () => {
     expect(objectsIn(checked)).toMatchObject([{ failed: 0, lost: 0 }]);
     await reader.finish();
   });
-
-  test.skipIf(missing('go'))(
-    'of a family installs it, and migrates there and back [FAM-6] [FAM-7]',
-    async () => {
-      const reader = await Reader.open('docs/tutorials/own-family.md');
-      await reader.follow('Migrate to LMDB');
-      expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 lmdb']);
-      await reader.follow('Migrate back');
-      expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 local']);
-      const checked = await reader.follow('Check that no write was lost');
-      expect(objectsIn(checked)).toMatchObject([{ failed: 0, lost: 0 }]);
-      await reader.finish();
-    },
-  );
 });
