@@ -8,8 +8,9 @@ import { shellBlocks } from './page-blocks.ts';
 const block = (language: string, script: string) => `\`\`\`${language}\n${script}\n\`\`\`\n`;
 
 test('every tutorial is followed by a test', () => {
-  const tests = ['tutorials', 'hashicorp-tutorials']
-    .map((name) => readFileSync(`test/docs/${name}.test.ts`, 'utf8'))
+  const tests = readdirSync('test/docs')
+    .filter((name) => name.endsWith('.test.ts'))
+    .map((name) => readFileSync(`test/docs/${name}`, 'utf8'))
     .join('');
   const pages = readdirSync('docs/tutorials').map((name) => `docs/tutorials/${name}`);
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
