@@ -24,12 +24,10 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
   () => {
     const processes = new ReadyProcesses();
     const fired = new Set<string>();
-    let [server, at, prometheus, host] = [] as unknown as [
-      TemporalServer,
-      MigrationEnvironment,
-      ChildProcess,
-      HostProcess,
-    ];
+    let server: TemporalServer;
+    let at: MigrationEnvironment;
+    let prometheus: ChildProcess;
+    let host: HostProcess;
     let [port, temporalPort, directory] = [0, 0, ''];
 
     const startServer = async () => {
