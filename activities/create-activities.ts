@@ -1,12 +1,13 @@
 /** All activities of an agent, by the names under which workflows call them. */
 import { contractVersion } from '../core/ids.ts';
-import type { StepPhase } from '../core/phases.ts';
+import { isStepPhase, phaseNames, type StepPhase } from '../core/phases.ts';
 import type { AgentContext } from './agent-context.ts';
 import { logged } from './agent-log.ts';
 import type {
   ControlActivities,
   DecisionRequest,
   HostActivities,
+  StepActivities,
   StepAnswer,
   StepRequest,
 } from './contract.ts';
@@ -70,7 +71,9 @@ function decisionActivity<Request extends DecisionRequest>(
 
 /** Activities on the queue `host-<id>`. */
 export function createHostActivities(context: AgentContext): HostActivities {
-  const step = (phase: StepPhase) => stepActivity(context, phase);
+  const steps = phaseNames
+    .filter(isStepPhase)
+    .map((phase) => [phase, stepActivity(context, phase)]);
   return {
     preflight: asActivity((request, attempt) =>
       logged(
@@ -102,38 +105,7 @@ export function createHostActivities(context: AgentContext): HostActivities {
     decideRollback: decisionActivity(context, 'rollback', decideToRollBack),
     decideForward: decisionActivity(context, 'rollback --cancel', decideToGoForward),
     decideAccept: decisionActivity(context, 'accept', decideToAccept),
-    stop: step('stop'),
-    fence: step('fence'),
-    'stop-again': step('stop-again'),
-    look: step('look'),
-    mirror: step('mirror'),
-    copy: step('copy'),
-    publish: step('publish'),
-    validate: step('validate'),
-    'digest-again': step('digest-again'),
-    swap: step('swap'),
-    repoint: step('repoint'),
-    admit: step('admit'),
-    replace: step('replace'),
-    start: step('start'),
-    probe: step('probe'),
-    'soak-validate': step('soak-validate'),
-    finalize: step('finalize'),
-    'rollback-stop': step('rollback-stop'),
-    'rollback-fence': step('rollback-fence'),
-    'rollback-stop-again': step('rollback-stop-again'),
-    'rollback-look': step('rollback-look'),
-    'rollback-validate': step('rollback-validate'),
-    'rollback-digest': step('rollback-digest'),
-    'rollback-swap': step('rollback-swap'),
-    discard: step('discard'),
-    'repoint-back': step('repoint-back'),
-    unfence: step('unfence'),
-    'replace-back': step('replace-back'),
-    'start-back': step('start-back'),
-    'probe-back': step('probe-back'),
-    'forward-digest': step('forward-digest'),
-    'forward-restore': step('forward-restore'),
+    ...(Object.fromEntries(steps) as StepActivities),
   };
 }
 

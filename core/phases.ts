@@ -42,6 +42,9 @@
  *     stop → replace → start → probe → soak → finalize → ended
  *     rollback:  rollback-stop → replace-back → start-back → probe-back → ended
  */
+import { phases, type PhaseDefinition } from './phase-table.ts';
+
+export { phases };
 
 /**
  * Forward: towards the target. Back: a reversal that moves the target's state to a fresh source.
@@ -63,59 +66,6 @@ export interface Position {
 }
 
 export const firstPhase = { live: 'mirror', stopped: 'stop', binary: 'stop' } as const;
-
-interface PhaseDefinition {
-  /** The description that an operator reads. */
-  readonly says: string;
-  /** Whether the step runs a hook, moves bulk data, or changes names and records only. */
-  readonly kind: 'hook' | 'bulk' | 'change' | 'wait';
-  /** Where a rollback requested now begins; absent where it is refused or already in progress. */
-  readonly rollback?: 'discard' | 'rollback-stop';
-}
-
-const beforeSwap = { rollback: 'discard' } as const;
-const afterSwap = { rollback: 'rollback-stop' } as const;
-
-export const phases = {
-  stop: { says: 'stop the replica', kind: 'hook', ...beforeSwap },
-  fence: { says: 'fence the source and reserve the target', kind: 'change', ...beforeSwap },
-  'stop-again': { says: 'stop the replica again', kind: 'hook', ...beforeSwap },
-  look: { says: 'look for processes that hold the source', kind: 'change', ...beforeSwap },
-  mirror: { says: 'bootstrap the mirror and begin dual write', kind: 'bulk', ...beforeSwap },
-  copy: {
-    says: 'copy the source into a staging directory at the target',
-    kind: 'bulk',
-    ...beforeSwap,
-  },
-  publish: { says: 'publish the target under its parked name', kind: 'change', ...beforeSwap },
-  validate: { says: 'validate: read back and compare both', kind: 'bulk', ...beforeSwap },
-  'digest-again': { says: 'digest the source again', kind: 'bulk', ...beforeSwap },
-  swap: { says: 'cut over: make the target the primary', kind: 'change', ...beforeSwap },
-  repoint: { says: 'repoint the replica to the target', kind: 'hook', ...afterSwap },
-  admit: { says: 'move the target to its path', kind: 'change', ...afterSwap },
-  replace: { says: "replace the replica's program", kind: 'hook', ...afterSwap },
-  start: { says: 'start the replica on the target', kind: 'hook', ...afterSwap },
-  probe: { says: 'probe the replica on the target', kind: 'hook', ...afterSwap },
-  soak: { says: 'soak: the replica runs on the target', kind: 'wait', ...afterSwap },
-  'soak-validate': { says: 'soak: read back and compare both again', kind: 'bulk', ...afterSwap },
-  finalize: { says: 'finalize: make the change permanent', kind: 'change' },
-  'rollback-stop': { says: 'roll back: stop the replica', kind: 'hook' },
-  'rollback-fence': { says: 'roll back: fence the target', kind: 'change' },
-  'rollback-stop-again': { says: 'roll back: stop the replica again', kind: 'hook' },
-  'rollback-look': { says: 'roll back: look for processes that hold the target', kind: 'change' },
-  'rollback-validate': { says: 'roll back: read back and compare both', kind: 'bulk' },
-  'rollback-digest': { says: 'roll back: read the target and the source', kind: 'bulk' },
-  'rollback-swap': { says: 'roll back: make the source the primary again', kind: 'change' },
-  discard: { says: 'roll back: discard the target', kind: 'change' },
-  'repoint-back': { says: 'roll back: repoint the replica to the source', kind: 'hook' },
-  unfence: { says: 'roll back: unfence the source', kind: 'change' },
-  'replace-back': { says: 'roll back: restore the previous program', kind: 'hook' },
-  'start-back': { says: 'roll back: start the replica on the source', kind: 'hook' },
-  'probe-back': { says: 'roll back: probe the replica on the source', kind: 'hook' },
-  'forward-digest': { says: 'cancel rollback: digest the target', kind: 'bulk' },
-  'forward-restore': { says: 'cancel rollback: discard what was copied back', kind: 'change' },
-  ended: { says: 'ended', kind: 'wait' },
-} as const satisfies Record<string, PhaseDefinition>;
 
 export type Phase = keyof typeof phases;
 
@@ -258,16 +208,6 @@ export function isBeforeCutover(position: Position): boolean {
   return isBefore && rollbackStart(position) !== null;
 }
 
-/** The steps of a rollback after the cutover that leave the target the primary, and unchanged. */
-const untilVerdict: readonly Phase[] = [
-  'rollback-stop',
-  'rollback-fence',
-  'rollback-stop-again',
-  'rollback-look',
-  'rollback-digest',
-  'rollback-swap',
-];
-
 /**
  * Where a cancelled rollback continues; null when that is refused. It is possible while the target
  * is the primary of a stopped replica: until `rollback-swap`, or the swap of a reversal.
@@ -278,8 +218,8 @@ export function forwardStart(
   isOnTarget = false,
 ): Phase | null {
   if (mode !== 'stopped') return null;
-  if (direction === 'forward') return isOnTarget && untilVerdict.includes(phase) ? 'repoint' : null;
-  const { rollback }: PhaseDefinition = phases[phase];
+  const { rollback, isCancellable }: PhaseDefinition = phases[phase];
+  if (direction === 'forward') return isOnTarget && isCancellable ? 'repoint' : null;
   return rollback === 'discard' ? 'forward-digest' : null;
 }
 
@@ -309,7 +249,7 @@ export function hasReached(phase: Phase, position: Position): boolean {
 
 /** Whether a replica at this position is in transition: it has changed, and is not yet verified. */
 export function isInTransition(phase: Phase | null): boolean {
-  return phase !== null && !['soak', 'soak-validate', 'finalize', 'ended'].includes(phase);
+  return phase !== null && phases[phase].node !== 'settled';
 }
 
 /** Whether the node is down, or is being stopped or started. */
@@ -317,8 +257,18 @@ export function isNodeStopped(mode: MigrationMode, phase: Phase | null): boolean
   return mode !== 'live' && isInTransition(phase);
 }
 
+/** Whether the migration has stopped the node, and has not started it again. */
+export function isNodeDown(mode: MigrationMode, phase: Phase | null): boolean {
+  return mode !== 'live' && phase !== null && phases[phase].node === 'down';
+}
+
+export function phaseDescription(phase: Phase, direction: Direction = 'forward'): string {
+  const { says, saysBack = says }: PhaseDefinition = phases[phase];
+  return direction === 'back' ? saysBack : says;
+}
+
 export function isStepPhase(phase: Phase): phase is StepPhase {
-  return phase !== 'soak' && phase !== 'ended';
+  return phases[phase].kind !== 'wait';
 }
 
 export const phaseNames = Object.keys(phases) as readonly Phase[];

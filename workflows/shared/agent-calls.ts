@@ -40,9 +40,6 @@ const hookOnHost: ActivityOptions = {
   retry: { ...transient, maximumAttempts: 3 },
 };
 
-/** Steps that may read a whole copy before they delete the other one (CUT-11). */
-const readsFirst: readonly StepPhase[] = ['discard', 'finalize'];
-
 export function agentCalls(host: string) {
   const onControl = (options: ActivityOptions) =>
     proxyActivities<ControlActivities>({ ...options, taskQueue: hostControlTaskQueue(host) });
@@ -76,7 +73,7 @@ export function agentCalls(host: string) {
     /** Tried once: the next probe follows. */
     probe: onHost({ ...hookOnHost, retry: { maximumAttempts: 1 } }),
     step: (phase: StepPhase) =>
-      byKind[readsFirst.includes(phase) ? 'bulk' : phases[phase].kind][phase],
+      byKind['readsFirst' in phases[phase] ? 'bulk' : phases[phase].kind][phase],
   };
 }
 

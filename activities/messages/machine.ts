@@ -1,0 +1,131 @@
+/** The queries of a machine and of its replicas’ records, which change nothing. */
+import type { ReplicaName } from '../../core/ids.ts';
+import type { Phase } from '../../core/phases.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { JournalSummary } from '../../storage/binding/record/journal-summary.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import type { BindingView, Finding, PingAnswer } from './migration.ts';
+
+/** The agent's response to `doctor`. */
+export interface MachineAnswer extends PingAnswer {
+  /** The agent's release. */
+  readonly version: string;
+  /** Its clock, milliseconds since 1970. */
+  readonly nowMs: number;
+  /** The URI schemes of its families. Absent from agents that have only the built-in ones. */
+  readonly schemes?: readonly string[];
+  /** Checks of the agent's setup on the machine: permissions, roots, hooks. */
+  readonly findings: readonly Finding[];
+  /** Absent if the machine has no keys. */
+  readonly signing?: MachineSigning;
+}
+
+/** The public keys of a machine. */
+export interface MachineSigning {
+  readonly isEnforced: boolean;
+  readonly key: string;
+  /** The keys whose orders it accepts. */
+  readonly orderKeys: readonly string[];
+}
+
+export interface ListReplicasRequest {
+  readonly contractVersion: number;
+  /**
+   * Lists the replicas whose names sort after this `<cluster>/<member>`. Null starts at the first.
+   */
+  readonly after: string | null;
+  readonly limit: number;
+  /** Adds the input of each open migration. Older agents ignore it. */
+  readonly withInputs?: boolean;
+}
+
+/** A replica that the machine's state directory knows. */
+export interface HostedReplica {
+  readonly replica: ReplicaName;
+  /** Null for a directory without a record. */
+  readonly primary: BindingView['primary'] | null;
+  /** The primary's three URIs. Absent if there is no primary, and from older agents. */
+  readonly uris?: InstanceUris;
+  readonly phase: Phase | null;
+  readonly migrationId: string | null;
+  /** Of the open migration, if it was requested. */
+  readonly input?: MigrationInput;
+  /** Why its record cannot be read. */
+  readonly problem: string | null;
+}
+
+export interface ReplicaPage {
+  readonly replicas: readonly HostedReplica[];
+  /** Where the next page begins; null at the end. */
+  readonly next: string | null;
+  /** The number of replicas on the machine. */
+  readonly total: number;
+}
+
+export interface ListProofsRequest {
+  readonly contractVersion: number;
+  readonly replica: ReplicaName;
+  /** Lists the files older than the file of this name. Null starts at the newest. */
+  readonly after: string | null;
+  readonly limit: number;
+}
+
+/** A file in the replica's `proofs/`: a proof, or the report of a comparison that failed. */
+export interface ProofFile {
+  readonly file: string;
+  readonly kind: 'proof' | 'report';
+  readonly bytes: number;
+  /** The digest that identifies a proof; null for a report or a damaged file. */
+  readonly digest: string | null;
+  /** ISO 8601, UTC; null if `digest` is null. */
+  readonly createdAt: string | null;
+}
+
+export interface ProofPage {
+  /** Newest first, by the migration number in the file names. */
+  readonly files: readonly ProofFile[];
+  /** Where the next page begins; null at the end. */
+  readonly next: string | null;
+}
+
+export interface ReadProofRequest {
+  readonly contractVersion: number;
+  readonly replica: ReplicaName;
+  readonly file: string;
+  /** In bytes. */
+  readonly from: number;
+}
+
+export interface ProofPart {
+  readonly base64: string;
+  /** Where the next part begins; null at the end. */
+  readonly next: number | null;
+}
+
+export interface ListJournalRequest {
+  readonly contractVersion: number;
+  readonly replica: ReplicaName;
+  /** Lists the lines before this line number. Null starts at the newest. */
+  readonly before: number | null;
+}
+
+export interface JournalPage {
+  /** The newest first. */
+  readonly lines: readonly JournalSummary[];
+  /** Where the next page begins; null at the end. */
+  readonly next: number | null;
+}
+
+export interface LatencyRequest {
+  readonly contractVersion: number;
+  readonly replica: ReplicaName;
+}
+
+/** What a storage host measured of a replica in the last minute; times in milliseconds. */
+export interface ReplicaLatency {
+  readonly appendP50Ms: number;
+  readonly appendP99Ms: number;
+  /** How much longer the mirror took; 0 without one. */
+  readonly mirrorLagP99Ms: number;
+  readonly entriesPerSecond: number;
+}

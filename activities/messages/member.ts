@@ -1,0 +1,32 @@
+/** The messages about a member of a Raft group, as its own agent finds it. */
+import type { ReplicaName } from '../../core/ids.ts';
+import type { RaftView } from '../../core/raft/raft-view.ts';
+import type { Signed } from '../../core/signed-orders.ts';
+import type { Addressee, BindingView } from './migration.ts';
+
+/** The state of the member on the agent's own machine. */
+export interface MemberAnswer {
+  /** Null if the adapter got no response; `problem` gives the reason. */
+  readonly raft: RaftView | null;
+  readonly problem: string | null;
+  /** The member's binding record, or null if it has none. */
+  readonly binding: BindingView | null;
+  /** Other replicas that stop when its process does. */
+  readonly sharesProcessWith: readonly ReplicaName[];
+  /** If the request has a challenge, and the machine a key (members/signed-answers.ts). */
+  readonly signature?: string;
+}
+
+/** Includes the agent's uuid if that is pinned. */
+export interface MemberRequest extends Omit<Addressee, 'agentId'> {
+  readonly agentId: string | null;
+  /** Asks for a signed answer. */
+  readonly challenge?: string;
+}
+
+export interface TransferRequest extends MemberRequest, Signed {
+  /** The rollout whose order allows it; absent from earlier releases. */
+  readonly rolloutId?: string;
+  /** Raft id of the member that is to lead. */
+  readonly to: string;
+}

@@ -1,0 +1,162 @@
+/** The messages with which a workflow takes a replica and runs its steps. */
+import type { ReplicaName } from '../../core/ids.ts';
+import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
+import type { Loss } from '../../core/migration/losses.ts';
+import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
+import type { Signed } from '../../core/signed-orders.ts';
+import type { StepResult } from '../../schemas/binding-record.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { OperatorRecovery } from '../../storage/binding/migration/operator-recovery.ts';
+
+/**
+ * Every activity that touches a machine names its agent. A mismatch is refused before any effect.
+ */
+export interface Addressee {
+  readonly contractVersion: number;
+  /** The agent's persisted uuid. */
+  readonly agentId: string;
+  /** Only the agent on this computer may act. If absent, any agent with the id may. */
+  readonly computer?: string;
+  readonly replica: ReplicaName;
+}
+
+export interface PingAnswer extends AnsweringAgent {
+  readonly contractVersions: { readonly min: number; readonly max: number };
+}
+
+/** One preflight check: what was measured against which limit. */
+export interface Finding {
+  readonly check: string;
+  readonly ok: boolean;
+  readonly measured: string;
+  readonly limit: string;
+  /** Empty when ok. */
+  readonly remedy: string;
+  /** The error code, if the check failed with one. Absent in older histories. */
+  readonly code?: string;
+}
+
+export interface PreflightAnswer {
+  readonly findings: readonly Finding[];
+  readonly entries: string;
+  readonly bytes: number;
+  /** How the replica would be migrated. */
+  readonly mode: MigrationMode;
+  /** As in the agent's configuration. Absent from earlier releases. */
+  readonly plannedStopSeconds?: number;
+}
+
+export interface OwnActivityRequest extends Signed {
+  readonly agentId: string;
+  /** As in {@link Addressee}. */
+  readonly computer?: string;
+  readonly input: MigrationInput;
+  readonly inputDigest: string;
+  readonly claim: string;
+  readonly expectedLease: number;
+}
+
+/** What an operator approves: a proof's digest, and the generation that it was made for. */
+export interface ProofName {
+  readonly digest: string;
+  readonly generation: number;
+}
+
+/** What a workflow knows of a replica's record. */
+export interface BindingView {
+  readonly lease: number;
+  readonly generation: number;
+  readonly migrationId: string | null;
+  readonly phase: Phase | null;
+  readonly direction: Direction;
+  /** Absent in older histories. */
+  readonly mode?: MigrationMode;
+  /** Highest step number that has begun. */
+  readonly step: number;
+  readonly proof: ProofName | null;
+  /** Log URI of the primary, and the tag that it is parked under. */
+  readonly primary: { readonly log: string; readonly parkedTag: string | null };
+  readonly rollingBack: boolean;
+  /** Present while a migration in place owns the replica. Its URIs may not tell the sides apart. */
+  readonly inPlace?: { readonly isOnTarget: boolean };
+  /** The migration that ended last; absent in older histories. */
+  readonly lastEnded?: string | null;
+  /**
+   * Set if an operator has taken over the replica on its machine (`quorumshift recover`) and no
+   * workflow has since. Only `readBinding` returns it, and not in earlier releases.
+   */
+  readonly recovery?: OperatorRecovery;
+}
+
+/** The last pause or throttle that was requested for a migration, by any workflow. */
+export interface RequestedControl {
+  readonly paused: boolean;
+  readonly bytesPerSecond: number | null;
+}
+
+export type OwnAnswer =
+  | {
+      readonly kind: 'owned';
+      readonly view: BindingView;
+      /** Null if nothing was requested for this migration yet. */
+      readonly control: RequestedControl | null;
+    }
+  | { readonly kind: 'ended'; readonly result: 'finalized' | 'rolled-back' | 'abandoned' };
+
+export interface StepRequest extends Addressee, Signed {
+  readonly migrationId: string;
+  readonly lease: number;
+  readonly step: number;
+  /** For `swap` under a policy of manual approval: what was approved. */
+  readonly approved?: ProofName;
+  /**
+   * For `swap`, Unix time: the end of the window in which it was allowed. If absent, it never ends.
+   */
+  readonly notAfterMs?: number;
+  /** Who approved the cutover, or ended the soak. If absent, the policy did. */
+  readonly decidedBy?: string;
+}
+
+/** Identifies a replica that is in its soak under this lease. */
+export interface SoakRequest extends Addressee {
+  readonly migrationId: string;
+  readonly lease: number;
+}
+
+export interface SoakAnswer {
+  /** Null if the replica serves correctly. */
+  readonly failure: string | null;
+}
+
+/** A step's result and the record after it. */
+export interface StepAnswer {
+  readonly result: StepResult;
+  readonly view: BindingView;
+}
+
+export interface DecisionRequest extends StepRequest {
+  readonly by: string;
+  readonly reason: string;
+}
+
+export interface AcceptRequest extends DecisionRequest {
+  readonly loss: Loss;
+}
+
+export interface ControlRequest extends Addressee {
+  /** The order of requests: the later one counts, even if it arrives first. */
+  readonly order: { readonly lease: number; readonly version: number };
+  readonly paused: boolean;
+  readonly bytesPerSecond: number | null;
+}
+
+/** Heartbeat details of bulk steps; what `status` shows as progress. */
+export interface StepProgress {
+  readonly phase: Phase;
+  readonly entriesDone: number;
+  readonly entriesTotal: number;
+  readonly bytesDone: number;
+  readonly bytesTotal: number;
+  readonly bytesPerSecond: number;
+  readonly paused: boolean;
+}

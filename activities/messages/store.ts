@@ -1,0 +1,89 @@
+/** The activities of the control store, and their messages. */
+import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.ts';
+import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
+
+export type { ClusterResult, FleetCluster, FleetPage };
+
+/** A line of the audit log, written before the change that it describes (I18). */
+export interface AuditEntry {
+  /** An id is written only once. */
+  readonly id: string;
+  readonly by: string;
+  readonly action: string;
+  /** `fleet/<name>`, `cluster/<name>`, `replica/<cluster>/<member>`. */
+  readonly subject: string;
+  readonly reason: string;
+  readonly digests: readonly string[];
+}
+
+export interface Notice {
+  readonly kind: 'waiting' | 'failed' | 'overdue' | 'ended';
+  readonly subject: string;
+  readonly text: string;
+}
+
+export type WindowAnswer =
+  | { readonly open: true; readonly closesInMs: number | null }
+  | { readonly open: false; readonly opensInMs: number | null };
+
+/** A workflow's status, read from the server itself rather than from visibility. */
+export interface RunAnswer {
+  readonly workflowId: string;
+  readonly state: 'running' | 'closed' | 'absent';
+  /** The id of a cluster or fleet rollout, from its memo. */
+  readonly rolloutId: string | null;
+}
+
+export interface ScheduleAnswer {
+  readonly exists: boolean;
+  /** The total number of runs that did not start within the catch-up window. */
+  readonly missed: number;
+  readonly nextAtMs: number | null;
+}
+
+/** Activities on `quorumshift-store`, which run on the machine that has the control store. */
+export interface StoreActivities {
+  /** Reads a page of the pinned configuration with this digest. */
+  readFleetPage(request: {
+    readonly snapshot: string;
+    readonly from: number;
+    readonly limit: number;
+  }): Promise<FleetPage>;
+  readClusterRollout(request: {
+    readonly snapshot: string;
+    readonly cluster: string;
+  }): Promise<ClusterRollout>;
+  /** The proof that the cluster is part of the pinned configuration, for a signed fleet. */
+  readMembership(request: { readonly snapshot: string; readonly cluster: string }): Promise<string>;
+  audit(entry: AuditEntry): Promise<void>;
+  notify(notice: Notice): Promise<void>;
+  windowAt(request: {
+    readonly windows: readonly MaintenanceWindow[];
+    readonly atMs: number;
+  }): Promise<WindowAnswer>;
+  /**
+   * Durably records, once, that a fleet rollout has begun, and returns `fresh` the first time. A
+   * run that follows a terminated run thus knows that clusters may be in progress.
+   * @throws `rollout.conflict` when the id was used with another pinned configuration
+   */
+  openRollout(request: {
+    readonly fleet: string;
+    readonly rolloutId: string;
+    readonly snapshot: string;
+  }): Promise<{ readonly fresh: boolean; readonly startedMs: number }>;
+  /** Durable when it returns; a later result of the same cluster and rollout replaces it. */
+  recordResult(
+    request: ClusterResult & { readonly fleet: string; readonly rolloutId: string },
+  ): Promise<void>;
+  /** Those of `clusters` whose results this rollout has recorded. */
+  endedClusters(request: {
+    readonly fleet: string;
+    readonly rolloutId: string;
+    readonly clusters: readonly string[];
+  }): Promise<ClusterResult[]>;
+  /** Takes the schedule's id on the server. */
+  describeSchedule(request: { readonly schedule: string }): Promise<ScheduleAnswer>;
+  describeRuns(request: { readonly workflowIds: readonly string[] }): Promise<RunAnswer[]>;
+}
