@@ -1,5 +1,5 @@
 /** Carries out what a rollout does next. */
-import { patched, workflowInfo } from '@temporalio/workflow';
+import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { isSameRaftId } from '../../core/raft/raft-id.ts';
@@ -31,6 +31,7 @@ import { alarmMs } from './next-action.ts';
 import { preflight } from './preflight.ts';
 import { obeyEarly, type ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
+import { rules } from './rules.ts';
 import {
   memberNamed,
   membersAt,
@@ -91,7 +92,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   amend({ state }, { members }) {
     amend(state, members);
-    if (state.fleet.coordinator !== null && patched('amended-in-fleet')) state.isAmended = true;
+    if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) state.isAmended = true;
   },
 
   'go-on': ({ state }) => allFound(state),
@@ -115,9 +116,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       if (earlier !== null) {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
-        if (!contact.isRecalled && !state.hasSecondRules) member.isRecorded = 'yes';
+        if (!contact.isRecalled && rules.tracksRecords(state)) member.isRecorded = 'yes';
         // A report that arrived before the record was read was not kept, so request one at once.
-        if (contact.sinceMs > 0 && patched('found-member-is-asked')) contact.sinceMs = 0;
+        if (contact.sinceMs > 0 && rules.asksFoundMember()) contact.sinceMs = 0;
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
         await migrations.ask(member, first);
@@ -172,7 +173,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       problem = failureOf(error).reason;
       isImpossible =
         hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']) &&
-        patched('impossible-transfer');
+        rules.notesImpossibleTransfer();
     }
     state.transfer = { atMs: Date.now(), problem, from, isImpossible };
   },
@@ -189,7 +190,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
     const by = state.approvedBy ?? rolloutOf(state).requestedBy;
-    if (!state.hasSecondRules) member.isRecorded ??= 'maybe';
+    if (rules.tracksRecords(state)) member.isRecorded ??= 'maybe';
     member.granted = { digest: proof?.digest ?? '', atMs: nowMs };
     if (proof === null) {
       const notAfterMs = Math.min(closesMs ?? Infinity, nowMs + permitMs);
@@ -210,9 +211,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     member.back = { ...(member.back ?? back), sentMs: Date.now() };
     if (!isOpen(member)) await migrations.attach(member);
     // If it were resumed before it has begun to roll back, it would take another step forward.
-    if (state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
+    if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
-    if (!state.hasOldRules) sendOrder(state, member, { order: 'resume', by });
+    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {
@@ -263,7 +264,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     state.needsSlot = true;
     // The rollback came too late for members that were being finalized, but not for this step.
     const rollback = state.rollsBackAll === true ? state.rollback : null;
-    if (rollback !== null && !state.hasThirdRules) rollBack(state, null, rollback);
+    if (rollback !== null && rules.rollsBackSecondStep(state)) rollBack(state, null, rollback);
   },
 };
 

@@ -6,6 +6,7 @@ import { refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
+import { rules } from './rules.ts';
 import { progressOf, rolloutOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
 
 /** A check of the group expires after this time. */
@@ -33,7 +34,7 @@ export function atRisk(
   const group = freshCheck(state, nowMs);
   const { member: name } = member.spec;
   const { atMs, problem, from, isImpossible = false } = state.transfer;
-  const isAsked = from === name || state.hasOldRules;
+  const isAsked = from === name || !rules.tracksWhoTransfers(state);
   // If another member has transferred the leadership since the check, this one may lead by now.
   if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
   const candidate = candidateOf(member);
@@ -87,7 +88,7 @@ export function untilHealthy(
 export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
   const { group } = state;
   if (group === null || nowMs >= group.atMs + freshMs) return null;
-  return state.hasOldRules || group.progress === progressOf(state) ? group : null;
+  return !rules.expiresCheckOnReport(state) || group.progress === progressOf(state) ? group : null;
 }
 
 /** The delay before the next check, which grows the longer nothing has changed. */

@@ -16,6 +16,7 @@ import { Children } from '../shared/children.ts';
 import { signedFor, signedOf } from '../shared/signed-orders.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import { isBeginning, isOpen, type Member } from './members.ts';
+import { rules } from './rules.ts';
 import { memberNamed, rolloutOf, sendOrder, type ClusterState, type Order } from './state.ts';
 
 export class MemberMigrations extends Children<Order, ClusterState> {
@@ -98,7 +99,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     }
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
-    if (awaitsTurn && !state.hasOldRules) return;
+    if (awaitsTurn && rules.rollsBackInTurn(state)) return;
     if (member.back !== null) {
       sendOrder(state, member, {
         order: 'rollback',

@@ -15,6 +15,7 @@ import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts
 import { atRisk, freshCheck } from './group-risk.ts';
 import { isBeginning, isGoingBack, isOpen, isWaitingPaused, type Member } from './members.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
+import { rules } from './rules.ts';
 import {
   deadlineMsOf,
   haveAllEnded,
@@ -99,7 +100,7 @@ function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
   const silent = members
     .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
     // A last report may come before the server has confirmed the question.
-    .filter((one) => one.report === null || isOpen(one) || state.hasOldRules);
+    .filter((one) => one.report === null || isOpen(one) || !rules.acceptsEarlyLastReport(state));
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the earlier migrations have not reported yet';
   // A migration that does not belong to the rollout may end without a report.
@@ -259,7 +260,7 @@ function toSoak(state: ClusterState): ClusterAction {
 /** A paused migration neither ends its soak nor is finalized. */
 function untilResumed(state: ClusterState, members: readonly Member[]): ClusterAction | null {
   const names = members.filter(isWaitingPaused).map(({ spec }) => spec.member);
-  if (names.length === 0 || state.hasSecondRules) return null;
+  if (names.length === 0 || !rules.reportsPausedMembers(state)) return null;
   const reason = `an operator paused the migration of ${names.join(', ')}`;
   return waitFor({ kind: 'paused', reason, remedy: 'resume' });
 }

@@ -1,8 +1,6 @@
 /**
  * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
  */
-import { patched } from '@temporalio/workflow';
-
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
@@ -10,6 +8,7 @@ import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf } from './member-input.ts';
 import type { Member } from './members.ts';
 import { planMember } from './plan-cluster.ts';
+import { rules } from './rules.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } from './state.ts';
 
 /** Checks the members that are to begin, and stores any obstacle in the state. */
@@ -59,7 +58,7 @@ async function planOf(state: ClusterState, member: Member) {
   const plan = await planMember(rolloutOf(state), spec.member, member);
   const { findings, size, problem, isAway } = plan;
   member.size = size;
-  if (isMovedAlready(findings) && patched('moved-already')) {
+  if (isMovedAlready(findings) && rules.skipsMigratedMember()) {
     Object.assign(member, { stage: 'finalized', movedAs: 0 });
     return { problems: [], isAway: false };
   }

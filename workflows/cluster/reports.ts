@@ -1,10 +1,9 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
-import { patched } from '@temporalio/workflow';
-
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { isWaitingPaused } from './members.ts';
+import { rules } from './rules.ts';
 import {
   membersAt,
   movedCount,
@@ -43,7 +42,7 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
 
 /** The cluster stays in its fleet, whose slots and waves an operator now has to stand in for. */
 export function noteUnfollowed({ fleet }: ClusterState): void {
-  if (patched('unfollowed-clusters')) fleet.isUnfollowed = true;
+  if (rules.notesUnfollowed()) fleet.isUnfollowed = true;
 }
 
 /**
@@ -52,7 +51,7 @@ export function noteUnfollowed({ fleet }: ClusterState): void {
  */
 function isAboutToRetry(state: ClusterState): boolean {
   const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');
-  if (!isResumed || state.hasOldRules) return false;
+  if (!isResumed || !rules.movesWhileRetrying(state)) return false;
   return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
 }
 

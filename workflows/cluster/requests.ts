@@ -1,5 +1,5 @@
 /** The requests that operators and the rollout's fleet may send to it. */
-import { patched, setHandler } from '@temporalio/workflow';
+import { setHandler } from '@temporalio/workflow';
 
 import {
   clusterOrderSignal,
@@ -32,7 +32,7 @@ import {
 } from './members.ts';
 import { noteUnfollowed } from './reports.ts';
 import { receiveCancel, receiveReport } from './results.ts';
-import { chooseRules, chooseThirdRules } from './rules.ts';
+import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
   goingBack,
@@ -67,7 +67,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (takesSlot) state.needsSlot = false;
       state.paused = false;
       state.problem = null;
-      if (state.waiting?.kind === 'failed' && !state.hasOldRules) state.waiting = null;
+      if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
       const stands = (one: Member) =>
         isUnderWay(one) || one.stage === 'failed' || one.isPaused || isWaitingPaused(one);
       sendToAll(state, stands, { order: 'resume', by });
@@ -167,11 +167,11 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(memberReportSignal, ({ cancelledMs, ...report }) => {
     // No member is known before the pinned configuration is read. Each is asked for a report later.
     if (state.rollout === null) return;
-    chooseThirdRules(state);
-    if (cancelledMs !== undefined && !state.hasThirdRules)
+    chooseReportRules(state);
+    if (cancelledMs !== undefined && rules.receivesCancel(state))
       receiveCancel(state, report, cancelledMs);
     // An older run may have treated such a member as continuing, and keeps to that.
-    receiveReport(state, report, Date.now(), () => patched('recalled-member-ends'));
+    receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
   });
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
     state.fleet.coordinator = coordinator;
@@ -217,7 +217,7 @@ export function cancelCluster(state: ClusterState, log: ClusterLog): void {
 function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.rollout !== null) {
     if (order.order !== 'abandon' || order.ifUnread !== true) obey(state, log, order);
-  } else if (order.order === 'abandon' && patched('abandon-unread')) obey(state, log, order);
+  } else if (order.order === 'abandon' && rules.abandonsUnread()) obey(state, log, order);
   else state.early = [...state.early, order];
 }
 

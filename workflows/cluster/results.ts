@@ -2,6 +2,7 @@
 import type { MemberReport } from '../messages.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
+import { rules } from './rules.ts';
 import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
 
 /**
@@ -44,13 +45,12 @@ export function receiveReport(
   // It was started again and has not read its record yet, so a permission that it got meanwhile is
   // lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
-  if (isStartedAgain && !state.hasOldRules) member.granted = null;
+  if (isStartedAgain && rules.permitsRestartedMemberAgain(state)) member.granted = null;
   const moved = Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0));
-  if (state.hasSecondRules) takeReport(member, report, moved);
-  else {
+  if (rules.tracksRecords(state)) {
     notePhase(state, member, report);
     takeReport(member, withoutResumedFailure(member, report), moved);
-  }
+  } else takeReport(member, report, moved);
   // It is asked at once to report to this rollout from now on.
   if (isAdopted) member.contact.sinceMs = 0;
   state.news += 1;

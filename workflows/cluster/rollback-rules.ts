@@ -4,6 +4,7 @@ import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { atRisk } from './group-risk.ts';
 import { isGoingBack, isOpen, needsOperator, type Member, type Rollback } from './members.ts';
+import { rules } from './rules.ts';
 import { goingBack, membersAt, type ClusterState } from './state.ts';
 
 /**
@@ -12,7 +13,8 @@ import { goingBack, membersAt, type ClusterState } from './state.ts';
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const [member] = goingBack(state);
   if (member?.back == null) return null;
-  const isHeld = state.paused && state.pauses > (member.back.pauses ?? 0) && !state.hasSecondRules;
+  const isHeld =
+    state.paused && state.pauses > (member.back.pauses ?? 0) && rules.pausesRollback(state);
   if (isHeld && member.back.sentMs === null) return paused;
   const other = membersAt(state, 'moving').find((one) => one !== member);
   if (member.stage === 'soaking' && other !== undefined) {
@@ -38,7 +40,7 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
       isInTransition(phase) && (outcome !== null || needsOperator.includes(waiting?.kind ?? ''))
     );
   });
-  if (failed === undefined || state.hasSecondRules) return null;
+  if (failed === undefined || !rules.namesFailedObstacle(state)) return null;
   const reason = `${spec.member} rolls back after ${failed.spec.member}, which has failed: ${failed.reason ?? ''}`;
   return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
 }
@@ -47,10 +49,10 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
  * It was ordered to roll back, and needs an operator. A failure from before that order does not
  * count.
  */
-function isStuck({ hasOldRules }: ClusterState, member: Member, nowMs: number): boolean {
+function isStuck(state: ClusterState, member: Member, nowMs: number): boolean {
   const { stage, back, report } = member;
   if (stage !== 'failed' || back?.sentMs == null) return false;
-  if (hasOldRules) return !isGoingBack(member);
+  if (!rules.ignoresEarlierFailure(state)) return !isGoingBack(member);
   if (!isOpen(member)) return true;
   const isOverdue = nowMs >= back.sentMs + sendAgainMs;
   const { kind = '', sinceMs = 0 } = report?.waiting ?? {};

@@ -1,21 +1,71 @@
+/**
+ * The behaviour that a cluster rollout has gained since a release.
+ * Each rule holds, except while an earlier history is replayed (see shared/rules.ts).
+ */
 import { patched } from '@temporalio/workflow';
 
 import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
-import type { ClusterState } from './state.ts';
 
-/**
- * Call this before anything reads {@link ClusterState.hasOldRules}: a replay may have ended since.
- */
-export function chooseRules(state: ClusterState): void {
-  state.hasOldRules = !patched('cluster-rules-2');
-  chooseThirdRules(state);
+/** Part of the stored state. Each is true in a history from before the next set of rules. */
+export class ReplayedRules {
+  hasOldRules = false;
+  hasSecondRules = false;
+  hasThirdRules = false;
 }
 
-/** The same for {@link ClusterState.hasSecondRules} and the rules after those alone. */
-export function chooseThirdRules(state: ClusterState): void {
+const second = (state: ReplayedRules): boolean => !state.hasOldRules;
+const third = (state: ReplayedRules): boolean => !state.hasSecondRules;
+const fourth = (state: ReplayedRules): boolean => !state.hasThirdRules;
+
+export const rules = {
+  resumesAfterRollbackOrder: second,
+  tracksWhoTransfers: second,
+  expiresCheckOnReport: second,
+  rollsBackInTurn: second,
+  acceptsEarlyLastReport: second,
+  permitsRestartedMemberAgain: second,
+  ignoresEarlierFailure: second,
+  endsAsRollingBack: second,
+  movesWhileRetrying: second,
+
+  tracksRecords: third,
+  reportsPausedMembers: third,
+  pausesRollback: third,
+  namesFailedObstacle: third,
+  keepsSlotWhileMoving: third,
+  movesWhileFinding: third,
+  ignoresResumedFailure: third,
+
+  rollsBackSecondStep: fourth,
+  dropsRetryAtRollback: fourth,
+  receivesCancel: fourth,
+
+  marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
+  asksFoundMember: (): boolean => patched('found-member-is-asked'),
+  notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
+  skipsMigratedMember: (): boolean => patched('moved-already'),
+  awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),
+  abandonsUnread: (): boolean => patched('abandon-unread'),
+  notesUnfollowed: (): boolean => patched('unfollowed-clusters'),
+  notifies: (): boolean => patched('cluster-notices'),
+  notifiesInFleet: (): boolean => patched('waits-in-fleets'),
+  listsPause: (): boolean => patched('pause-is-listed'),
+};
+
+/** Call this before a decision, because a replay may have ended since the last one. */
+export function chooseRules(state: ReplayedRules): void {
+  state.hasOldRules = !patched('cluster-rules-2');
+  chooseReportRules(state);
+}
+
+/** The same for the rules that apply to a member's report. */
+export function chooseReportRules(state: ReplayedRules): void {
   state.hasSecondRules = !patched('cluster-rules-3');
   state.hasThirdRules = !patched('cluster-rules-4');
 }
+
+/** The name in earlier releases. @public */
+export const chooseThirdRules: typeof chooseReportRules = (state) => chooseReportRules(state);
 
 /**
  * Marks a check of the group that an earlier release has decided on, while its history is replayed.

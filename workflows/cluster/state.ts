@@ -30,6 +30,7 @@ import {
   noteResume,
   type Rollback,
 } from './members.ts';
+import { ReplayedRules, rules } from './rules.ts';
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
@@ -60,18 +61,9 @@ export interface ClusterRequests {
 /** The reason for a wait, without its time. */
 export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 
-export class ClusterState {
+export class ClusterState extends ReplayedRules {
   /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
-  /**
-   * It replays a history that an earlier release wrote, and has to decide as that release did. From
-   * the end of that history on, the current rules apply.
-   */
-  hasOldRules = false;
-  /** The same for the rules that came after those: it is also true whenever `hasOldRules` is. */
-  hasSecondRules = false;
-  /** The same for the next set of rules. */
-  hasThirdRules = false;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   rollout: ClusterRollout | null = null;
@@ -141,6 +133,7 @@ export class ClusterState {
   readonly fleet: FleetLink;
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
+    super();
     const { rollout, coordinator, paused = false, bytesPerSecond = null } = request;
     this.request = request;
     this.startedMs = nowMs;
@@ -252,20 +245,20 @@ export function haveAllEnded(state: ClusterState): boolean {
 
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.outcome !== null) return 'ended';
-  const isBack = state.rollback !== null && haveAllEnded(state) && !state.hasOldRules;
+  const isBack = state.rollback !== null && haveAllEnded(state) && rules.endsAsRollingBack(state);
   if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
   const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
   // A fleet treats this stage as the end of the soak, and gives the cluster's slot away.
   const areAll =
     final.length + membersAt(state, 'finalized', 'skipped').length === state.members.length;
-  if (final.length > 0 && (areAll || state.hasSecondRules)) return 'finalizing';
+  if (final.length > 0 && (areAll || !rules.keepsSlotWhileMoving(state))) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');
   // Members that an earlier run rolled back are retried as soon as all members are found.
-  const isFinding = state.found !== 'yes' && !state.hasSecondRules;
-  const goesOn = isFinding || (undecided.every(isRetrying) && !state.hasOldRules);
+  const isFinding = state.found !== 'yes' && rules.movesWhileFinding(state);
+  const goesOn = isFinding || (undecided.every(isRetrying) && rules.movesWhileRetrying(state));
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
   return isMoving || membersAt(state, 'pending').length > 0 ? 'moving' : 'soaking';
 }
@@ -275,7 +268,7 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   if (order.order === 'pause') member.isPaused = true;
   if (order.order === 'resume') member.isPaused = false;
   if (order.order === 'rollback') member.isOrderedBack = true;
-  if (order.order === 'resume' && !state.hasSecondRules) noteResume(member);
+  if (order.order === 'resume' && rules.ignoresResumedFailure(state)) noteResume(member);
   state.orders = [...state.orders, { to: member.spec.member, order }];
 }
 
@@ -289,7 +282,7 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
-    if (isMeant && !state.hasThirdRules) member.wantsRetry = false;
+    if (isMeant && rules.dropsRetryAtRollback(state)) member.wantsRetry = false;
     if (isMeant) rollBackMember(member, back);
     else if (name !== null) continue;
     else if (member.stage === 'pending') {

@@ -3,13 +3,7 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and continues.
  */
-import {
-  CancellationScope,
-  condition,
-  continueAsNew,
-  patched,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
 import {
   type MigrateClusterRequest,
@@ -32,7 +26,7 @@ import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { chooseRules, withRules } from './rules.ts';
+import { chooseRules, rules, withRules } from './rules.ts';
 import { ClusterState, stageOf, unreadRollout } from './state.ts';
 import { waitingOf } from './status.ts';
 
@@ -107,11 +101,11 @@ const ownWaits = ['approval', 'health', 'host-unreachable'];
 
 /** @returns whether the present event has been notified */
 function notifyAbout(state: ClusterState): () => boolean {
-  if (!patched('cluster-notices')) return () => true;
+  if (!rules.notifies()) return () => true;
   const event = (): NoticeEvent | null => {
     const { outcome, reason, fleet, waiting } = state;
     if (fleet.coordinator !== null && fleet.isUnfollowed !== true) {
-      const isOwn = ownWaits.includes(waiting?.kind ?? '') && patched('waits-in-fleets');
+      const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
       return isOwn ? waitEvent(waiting) : null;
     }
     if (outcome === null) return waitEvent(waiting);
@@ -128,7 +122,7 @@ function showCluster(state: ClusterState): () => boolean {
   const values = () => {
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    const isPaused = state.paused && waiting?.kind === 'member' && patched('pause-is-listed');
+    const isPaused = state.paused && waiting?.kind === 'member' && rules.listsPause();
     const kind = isPaused ? 'paused' : waiting?.kind;
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
   };

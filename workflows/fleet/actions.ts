@@ -1,6 +1,4 @@
 /** Carries out what a fleet's rollout does next. */
-import { patched } from '@temporalio/workflow';
-
 import type { ClusterResult } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -14,6 +12,7 @@ import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
 import { countEnded, endCluster } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
+import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -165,7 +164,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         if (absent) await rollouts.start(member);
         nameSlot(member);
         // A run that is newly started knows of no rollback, and an operator may have cancelled it.
-        const isKnown = isAgain && !absent && state.hasOldRules;
+        const isKnown = isAgain && !absent && !rules.repeatsRollback(state);
         if (!isKnown) sendOrder(state, member, { order: 'rollback', reason });
         // It was paused until its turn.
         if (isAgain || standing === 'under-way') sendOrder(state, member, { order: 'resume' });
@@ -176,7 +175,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
 /** It keeps the slot that it is given now, whatever it has reported before it learns of that. */
 function nameSlot(member: FleetCluster): void {
-  if (patched('slot-is-named')) member.namedSlotMs = Date.now();
+  if (rules.namesSlot()) member.namedSlotMs = Date.now();
 }
 
 function named(state: FleetState, names: readonly string[]): FleetCluster[] {

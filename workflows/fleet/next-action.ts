@@ -11,6 +11,7 @@ import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-p
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
+import { rules } from './rules.ts';
 import {
   clustersAt,
   countsOf,
@@ -111,7 +112,8 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
   // A failed cluster may have a member out of service, which rolls back when it is resumed.
-  if (nowMs >= deadlineMsOf(state)) return state.hasOldRules ? null : toRetry(state);
+  if (nowMs >= deadlineMsOf(state))
+    return rules.retriesAfterDeadline(state) ? toRetry(state) : null;
   const { window, request } = state;
   if (request.policy.windows.length > 0) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
@@ -126,7 +128,7 @@ function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
   // The member of a cluster whose workflow is gone still moves, so that cluster keeps its slots.
   const lostFirst = failed.toSorted((a, b) => b.lost - a.lost);
-  const again = whoBegins(state.hasSecondRules ? failed : lostFirst, slotsOf(state));
+  const again = whoBegins(rules.retriesLostFirst(state) ? lostFirst : failed, slotsOf(state));
   if (again.length === 0) return null;
   return toReadMachines(state, again) ?? { do: 'retry', clusters: namesOf(again) };
 }
@@ -137,7 +139,7 @@ function toRetry(state: FleetState): FleetAction | null {
  */
 function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): FleetAction | null {
   const unknown = chosen.find(({ hosts }) => hosts.length === 0);
-  if (unknown === undefined || state.hasSecondRules) return null;
+  if (unknown === undefined || !rules.readsMachinesWhenChosen(state)) return null;
   return { do: 'read-machines', position: unknown.position };
 }
 
@@ -153,7 +155,7 @@ function toRollBack(state: FleetState): FleetAction | null {
   // Without a bound, every run would read the machines of all clusters while the slots are taken.
   const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
   const slots = new Slots(limits, { underWay: going, soaking: 0 });
-  const chosen = whoBegins(state.hasSecondRules ? next : near, slots);
+  const chosen = whoBegins(rules.readsMachinesWhenChosen(state) ? near : next, slots);
   const clusters = namesOf([...foreign, ...chosen]);
   if (clusters.length === 0) return null;
   return toReadMachines(state, chosen) ?? { do: 'roll-back', clusters };
@@ -167,7 +169,7 @@ function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   const isCutShort =
     nowMs >= deadlineMsOf(state) &&
     clustersAt(state, 'under-way', 'between-steps', 'soaking').length === 0 &&
-    !state.hasOldRules;
+    rules.endsWaveAtDeadline(state);
   const waves = wavesOf(state);
   const passed = (isCutShort ? waves[number] : undefined) ?? waves[number - 1];
   if (passed === undefined) return null;

@@ -1,5 +1,5 @@
 /** The requests that operators may send to a fleet rollout. */
-import { patched, setHandler } from '@temporalio/workflow';
+import { setHandler } from '@temporalio/workflow';
 
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
@@ -12,6 +12,7 @@ import {
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import { endCluster, isUnfollowed, receiveReport } from './results.ts';
+import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -122,7 +123,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
 export function serveFleet(state: FleetState, log: FleetLog): void {
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
   setHandler(clusterReportSignal, (report) => {
-    if (isUnfollowed(state, report) && patched('unfollowed-clusters')) {
+    if (isUnfollowed(state, report) && rules.answersUnfollowed()) {
       const { cluster: to, rolloutId } = report;
       state.orders = [...state.orders, { to, order: { order: 'unfollowed', rolloutId } }];
     }
@@ -148,7 +149,7 @@ function noted(state: FleetState, request: PendingRequest<FleetRequests>): typeo
     return { name, given: { ...given, isRepeated: true } };
   }
   if (name !== 'resume') return request;
-  const isThorough = patched('resume-paused-members');
+  const isThorough = rules.resumesPausedMembers();
   return { name, given: { ...given, pauses: state.pauses, isThorough } };
 }
 

@@ -2,6 +2,7 @@
 import type { ClusterResult } from '../../activities/contract.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
+import { rules } from './rules.ts';
 import { clusterNamed, countInWave, deadlineMsOf, notify, type FleetState } from './state.ts';
 
 /** It is over for this rollout, once its result is recorded. */
@@ -81,7 +82,8 @@ function receiveEnd(
   nowMs: number,
 ): void {
   if (outcome === null) return;
-  const isBack = member.rollingBack && (outcome !== 'abandoned' || state.hasSecondRules);
+  const isBack =
+    member.rollingBack && (outcome !== 'abandoned' || !rules.failsAbandonedRollback(state));
   const isDone = isBack || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);

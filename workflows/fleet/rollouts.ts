@@ -1,5 +1,5 @@
 /** The rollouts of a fleet's clusters, as its children (see shared/children.ts). */
-import { patched, startChild, uuid4, workflowInfo } from '@temporalio/workflow';
+import { startChild, uuid4, workflowInfo } from '@temporalio/workflow';
 
 import type { RunAnswer } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -19,6 +19,7 @@ import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
 import { loseCluster, startAgain } from './results.ts';
+import { rules } from './rules.ts';
 import {
   clusterNamed,
   deadlineMsOf,
@@ -179,7 +180,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
    *   loss
    */
   #notReached(member: FleetCluster, starts: number | undefined): void {
-    if (starts !== this.#starts.get(member) && patched('loss-counts-once')) return;
+    if (starts !== this.#starts.get(member) && rules.countsLossOnce()) return;
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
@@ -192,7 +193,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const paused = isHeld(state);
     if (request.policy.approval === 'per-wave') sendOrder(state, member, { order: 'approve' });
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
-    const isRemoved = state.isLimitRemoved === true && patched('limit-is-removed');
+    const isRemoved = state.isLimitRemoved === true && rules.removesThrottle();
     if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });
     }

@@ -6,10 +6,11 @@
  * progress, the longer an emergency stop would wait. An activity's signals need no lock of the
  * fleet. Nor does its start, on a server that hands it to the worker that asked for it ("eager").
  */
-import { condition, patched, proxyActivities, uuid4 } from '@temporalio/workflow';
+import { condition, proxyActivities, uuid4 } from '@temporalio/workflow';
 
 import type { SignalActivities, SignalToSend } from '../../activities/control/send-signals.ts';
 import { signalTo, type Deliver } from '../shared/outbox.ts';
+import { rules } from './rules.ts';
 
 /** How many are sent at once. The first signals of a stop go to the clusters in progress. */
 const batchSignals = 25;
@@ -38,7 +39,7 @@ export function signalInBatches(): Deliver {
   void run();
   // Not async: a further turn of promises could change the order in which older runs replay.
   return (workflowId, signal, ...args) => {
-    if (!patched('signals-in-batches')) return signalTo(workflowId, signal, ...args);
+    if (!rules.batchesSignals()) return signalTo(workflowId, signal, ...args);
     return new Promise((answer) => {
       waiting.push({ signal: { workflowId, name: signal.name, args, requestId: uuid4() }, answer });
     });

@@ -23,6 +23,7 @@ import {
   type PackedCluster,
   type Standing,
 } from './clusters.ts';
+import { ReplayedRules, rules } from './rules.ts';
 
 /** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {
@@ -57,13 +58,9 @@ export interface Candidate extends Listed {
 
 type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
 
-export class FleetState {
+export class FleetState extends ReplayedRules {
   /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
-  /** It replays a history that an earlier release wrote, and has to decide as that release did. */
-  hasOldRules = false;
-  /** The same for the rules that came after those. */
-  hasSecondRules = false;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   /**
@@ -126,6 +123,7 @@ export class FleetState {
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
+    super();
     const { approval, waves } = request.policy;
     this.request = request;
     this.startedMs = nowMs;
@@ -218,9 +216,10 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
 /**
  * A cluster that waits for its second step has recovered, and a spent budget would give it no slot.
  */
-export function failuresOf({ clusters, hasOldRules }: FleetState): number {
-  const failed = clusters.filter(({ counts }) => counts);
-  return failed.filter(({ standing }) => hasOldRules || standing !== 'between-steps').length;
+export function failuresOf(state: FleetState): number {
+  const failed = state.clusters.filter(({ counts }) => counts);
+  if (!rules.forgivesRecovered(state)) return failed.length;
+  return failed.filter(({ standing }) => standing !== 'between-steps').length;
 }
 
 export function hasSpentBudget(state: FleetState): boolean {

@@ -6,6 +6,7 @@ import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { isPaused, isUnread, reportOf, type Standing } from './clusters.ts';
+import { rules } from './rules.ts';
 import {
   clustersAt,
   countsOf,
@@ -142,11 +143,13 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
 }
 
 /** Null while any cluster is rolling back, or is about to. */
-function ofRollback({ clusters, hasSecondRules }: FleetState): Reason | null {
+function ofRollback(state: FleetState): Reason | null {
+  if (!rules.reportsStuckRollback(state)) return null;
+  const { clusters } = state;
   const stuck = clusters.filter(
     (one) => one.standing === 'failed' && one.rollingBack && !one.retry,
   );
-  if (stuck.length === 0 || stuck.length < clusters.length || hasSecondRules) return null;
+  if (stuck.length === 0 || stuck.length < clusters.length) return null;
   const reason = `failed to roll back: ${firstOf(stuck.map(({ cluster }) => cluster))}`;
   return { kind: 'failed', reason, remedy: 'fix the cause, then resume; or skip the cluster' };
 }

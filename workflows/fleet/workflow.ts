@@ -9,7 +9,6 @@ import {
   CancellationScope,
   condition,
   continueAsNew,
-  patched,
   setHandler,
   workflowInfo,
 } from '@temporalio/workflow';
@@ -33,6 +32,7 @@ import { fleetLine } from './audit-lines.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
+import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import { signalInBatches } from './signal-batches.ts';
 import {
   FleetState,
@@ -63,12 +63,12 @@ export async function migrateFleet(
   const nowMs = Date.now();
   const state =
     'state' in request
-      ? unpackFleet(request.state, nowMs, patched('reports-handed-over'))
+      ? unpackFleet(request.state, nowMs, rules.handsReportsOver())
       : new FleetState(request, nowMs);
   if ('fleet' in request) takeSigned(state, request);
   const log: FleetLog = new AuditLog(state, (asked) => applyRequest(state, fleetRequests, asked));
   // Reports may have come with the start.
-  state.hasSecondRules = !patched('fleet-rules-3');
+  chooseReportRules(state);
   serveFleet(state, log);
   CancellationScope.current().cancelRequested.catch(() => cancelFleet(state));
   return CancellationScope.nonCancellable(() => migrate(state, log));
@@ -104,8 +104,7 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
 async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
   for (;;) {
-    state.hasOldRules = !patched('fleet-rules-2');
-    state.hasSecondRules = !patched('fleet-rules-3');
+    chooseRules(state);
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') return action.outcome;
@@ -148,7 +147,7 @@ function showFleet(state: FleetState): () => boolean {
   const values = () => {
     const { waiting } = state;
     const [shown, present] = [shownWave(state), waveNumber(state)];
-    const wave = shown !== present && patched('wave-is-kept') ? shown : present;
+    const wave = shown !== present && rules.keepsShownWave() ? shown : present;
     return {
       QuorumshiftState: waiting === null ? stageOf(state) : `waiting-${waiting.kind}`,
       QuorumshiftWave: wavesOf(state)[wave]?.name ?? 'done',

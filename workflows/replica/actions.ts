@@ -1,11 +1,5 @@
 /** Carries out what a migration does next: calls to its machine's agent, and to group locks. */
-import {
-  CancellationScope,
-  condition,
-  isCancellation,
-  patched,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
@@ -25,6 +19,7 @@ import {
   afterRollbackCancelled,
   takeView,
 } from './results.ts';
+import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
@@ -74,7 +69,7 @@ export async function attempt(
 }
 
 function isRefusedOrder(error: unknown): boolean {
-  return hasFailedWith(error, ['order.refused']) && patched('signed-orders');
+  return hasFailedWith(error, ['order.refused']) && rules.dropsRefusedOrder();
 }
 
 /** The machine has refused the request. An operator can now send it again, or resume without it. */
@@ -88,7 +83,7 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
 /** The other direction was requested while the step ran: its failure needs no operator. */
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
-  return isRequested && patched('turn-after-failure');
+  return isRequested && rules.turnsAfterFailure();
 }
 
 const actions: ActionTable<ReplicaRun, ReplicaActions> = {
@@ -166,7 +161,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const answer = await calls.change.decideForward(request);
     afterRollbackCancelled(state);
     const isMember = state.rollout.coordinator !== null;
-    if (isMember && patched('cancel-is-reported')) state.rollout.cancelledMs = Date.now();
+    if (isMember && rules.reportsCancel()) state.rollout.cancelledMs = Date.now();
     afterStep(state, answer, Date.now());
   },
 

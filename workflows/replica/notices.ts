@@ -1,10 +1,11 @@
 /** What a migration notifies. A member of a running rollout leaves all but its downtime to that. */
-import { condition, patched } from '@temporalio/workflow';
+import { condition } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeStopped } from '../../core/phases.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { rules } from './rules.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
 
 /** A store that is away does not keep the replica from its next migration for longer. */
@@ -22,7 +23,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
 
 function runEvent(state: ReplicaState): NoticeEvent | null {
   const { stage, outcome, reason, input, rollout } = state;
-  if (rollout.coordinator !== null && !(rollout.isGone && patched('orphan-notices'))) return null;
+  if (rollout.coordinator !== null && !(rollout.isGone && rules.notifiesAsOrphan())) return null;
   if (stage !== 'ended') return waitEvent(state.waiting);
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
   const text = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;

@@ -1,5 +1,5 @@
 /** The requests that operators and the migration's rollout may send to it. */
-import { patched, setHandler } from '@temporalio/workflow';
+import { setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -25,6 +25,7 @@ import {
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import type { MigrationLog } from './audit-lines.ts';
+import { rules } from './rules.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
   canGoForward,
@@ -213,7 +214,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   else if (order.order === 'approveCutover') {
     const { proof, by, notAfterMs: untilMs = never, checkedUntilMs: given } = order;
     // A control worker of an earlier release may have taken the order, and ignored this part.
-    const checkedUntilMs = given !== undefined && patched('permission-lapses') ? given : never;
+    const checkedUntilMs = given !== undefined && rules.expiresPermission() ? given : never;
     if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
   else if (order.order === 'abandon') replicaRequests.abandon.apply(state, order);

@@ -3,13 +3,7 @@
  * workflow asks for it step by step, and waits where operators, the policy or the Raft group
  * require it. Nothing depends on this run, because a new run reads the record and continues.
  */
-import {
-  CancellationScope,
-  condition,
-  continueAsNew,
-  patched,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
@@ -27,6 +21,7 @@ import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
+import { rules } from './rules.ts';
 import { ReplicaState, phaseOf } from './state.ts';
 
 export async function migrateReplica(
@@ -35,7 +30,7 @@ export async function migrateReplica(
   const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
   if ('input' in request) takeSigned(state, request);
   const isSingle = 'input' in request && request.coordinator === undefined;
-  const isAudited = isSingle && request.notifies === true && patched('replica-audit');
+  const isAudited = isSingle && request.notifies === true && rules.writesAuditLog();
   if (isAudited) state.log = { lines: [], problem: null };
   const log = new MigrationLog(state);
   if (isAudited) log.started();
@@ -103,7 +98,7 @@ function showReplica(state: ReplicaState): () => boolean {
 /** A copy that is paused is still a running step, so the workflow has no wait. */
 function listedState({ waiting, paused, stage }: ReplicaState): string {
   if (waiting !== null) return `waiting-${waiting.kind}`;
-  return paused && stage === 'running' && patched('pause-is-listed') ? 'waiting-paused' : stage;
+  return paused && stage === 'running' && rules.listsPause() ? 'waiting-paused' : stage;
 }
 
 /** Why it ended as it did: a request, or where the instances differed. */

@@ -5,7 +5,6 @@
 import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import {
   continueAsNew,
-  patched,
   sleep,
   startChild,
   workflowInfo,
@@ -23,6 +22,7 @@ import { attributePairs } from '../shared/attributes.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { rules } from './rules.ts';
 
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
 const lookMs = 30_000;
@@ -44,7 +44,7 @@ export async function scheduledFleet(
   const { busyUntilMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
   const hasWaited = busyUntilMs >= at.getTime() || lastFailure !== undefined;
   const isLate = request.rolloutId === undefined && startTime.getTime() - at.getTime() > lateMs;
-  if (overlap !== 'skip' && isLate && !hasWaited && patched('late-runs-are-missed')) {
+  if (overlap !== 'skip' && isLate && !hasWaited && rules.missesLateRuns()) {
     const reason = `${rolloutId} was missed, because Temporal was down when it was due`;
     await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
     await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });

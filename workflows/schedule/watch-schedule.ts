@@ -7,18 +7,12 @@
  * run reports itself. This workflow counts those runs in its memo, which clients read without a
  * worker.
  */
-import {
-  continueAsNew,
-  patched,
-  setHandler,
-  sleep,
-  upsertMemo,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@temporalio/workflow';
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import { lateRunSignal, type WatchScheduleRequest } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { rules } from './rules.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */
 const afterRunMs = 90_000;
@@ -32,7 +26,7 @@ export async function watchSchedule(request: WatchScheduleRequest): Promise<void
   let { told: known = 0, late = 0 } = request;
   if (late > 0) upsertMemo({ late });
   setHandler(lateRunSignal, () => {
-    if (!patched('late-runs-are-counted')) return;
+    if (!rules.countsLateRuns()) return;
     late += 1;
     upsertMemo({ late });
   });

@@ -2,11 +2,12 @@
  * Lines that a rollout writes to the audit log, in their order, through the control plane's store.
  * A request, or a step that puts something at risk, takes effect only when its line is durable.
  */
-import { CancellationScope, condition, patched, sleep } from '@temporalio/workflow';
+import { CancellationScope, condition, sleep } from '@temporalio/workflow';
 
 import type { AuditEntry } from '../../activities/contract.ts';
 import type { Decision, RolloutWaiting } from '../messages.ts';
 import { failureOf, hasFailedWith } from './failures.ts';
+import { rules } from './rules.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './wait-for-event.ts';
 
@@ -137,7 +138,7 @@ export async function untilStored<Answer>(
       return given;
     } catch (error) {
       const { reason, remedy } = failureOf(error);
-      if (hasFailedWith(error, ['snapshot.unknown']) && patched('missing-configuration')) {
+      if (hasFailedWith(error, ['snapshot.unknown']) && rules.reportsMissingConfiguration()) {
         wasMissing = true;
         Object.assign(state.log, { problem: null, missing: { reason, remedy, sinceMs } });
         await sleep(Math.min(missingMs, Math.max(refusedMs, (Date.now() - sinceMs) / 10)));

@@ -1,7 +1,6 @@
 /** How a workflow keeps the signed orders that it receives, and passes them on. It reads none. */
-import { patched } from '@temporalio/workflow';
-
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
+import { rules } from './rules.ts';
 
 /** The part of a workflow's state that holds them; absent while it has received none. */
 export interface Carrying {
@@ -10,7 +9,7 @@ export interface Carrying {
 
 export function takeSigned(state: Carrying, { signed }: Signed): void {
   // A worker of an earlier release may have received them, and ignored them.
-  if (signed === undefined || !patched('signed-orders')) return;
+  if (signed === undefined || !rules.carriesSignedOrders()) return;
   state.signed = { ...state.signed, ...signed };
 }
 
