@@ -2,12 +2,8 @@
 import { ApplicationFailure } from '@temporalio/common';
 
 import { messageOf } from '../../../core/errors.ts';
-import type {
-  ClusterStatus,
-  FleetStatus,
-  MigrationStatus,
-  RolloutWaiting,
-} from '../../../workflows/messages.ts';
+import { waitOf } from '../../../core/view/run-view.ts';
+import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
@@ -27,7 +23,7 @@ const updates: Readonly<Record<string, string>> = {
 };
 
 /** The action that the remedy of each wait names first. */
-const remedies: Partial<Record<RolloutWaiting['kind'], string>> = {
+const remedies: Readonly<Record<string, string>> = {
   approval: 'approve',
   'wave-approval': 'approve',
   finalize: 'complete',
@@ -116,7 +112,7 @@ export class Operator {
   async followRemedy(workflowId: string): Promise<void> {
     const status = this.status(workflowId);
     if (status === undefined) return;
-    const remedy = status.waiting ? remedies[status.waiting.kind] : undefined;
+    const remedy = remedyOf(status);
     // A cluster answers each order with a report, which then crosses the next order.
     if (remedy === 'resume' && 'waves' in status && this.#world.oneIn(2)) {
       await this.request(workflowId, 'throttle');
@@ -124,9 +120,10 @@ export class Operator {
     if (remedy !== undefined) await this.request(workflowId, remedy);
     if ('waves' in status) await this.#followClusters(workflowId, status, remedy === 'resume');
     else if ('members' in status && status.waiting?.kind === 'member') {
-      for (const { member, report } of status.members) {
-        if (report?.waiting?.kind !== 'paused') continue;
-        await this.request(`replica/${status.rollout.cluster}/${member}`, 'resume');
+      for (const { member } of status.members) {
+        const id = `replica/${status.rollout.cluster}/${member}`;
+        const own = this.status(id);
+        if (own !== undefined && waitOf(own)?.kind === 'paused') await this.request(id, 'resume');
       }
     }
   }
@@ -136,14 +133,19 @@ export class Operator {
     { clusters }: FleetStatus,
     isResumed: boolean,
   ): Promise<void> {
-    for (const { cluster, waiting, stage } of clusters) {
-      const remedy = waiting ? remedies[waiting.kind] : undefined;
+    for (const { cluster, waiting, stage, paused = false } of clusters) {
+      const remedy = remedyOf({ waiting, paused });
       const isFleets = remedy === 'resume' || stage === 'failed' || stage === 'ended';
       // Clusters are resumed and finalized through their fleet, so that its limits hold.
       if (isFleets && !isResumed) await this.request(workflowId, 'resume');
       else if (!isFleets && remedy !== 'complete') await this.followRemedy(`cluster/${cluster}`);
     }
   }
+}
+
+/** For the wait that is printed. A run that is paused in the middle of a step reports another. */
+function remedyOf(status: Parameters<typeof waitOf>[0]): string | undefined {
+  return remedies[waitOf(status)?.kind ?? ''];
 }
 
 function kindOf(workflowId: string): string {
