@@ -84,6 +84,15 @@ export class SideChecks {
   }
 
   /**
+   * Call this before an unfinished copy is deleted, which may hold the only copy of what the
+   * primary has lost. The primary has no stamp before dual write.
+   * @throws `replica.storage-lost`
+   */
+  async requireReopenable(): Promise<void> {
+    await this.mirrorLoss('reopen');
+  }
+
+  /**
    * @returns what the mirror has lost; null if nothing
    * @throws `replica.storage-lost` if the primary has lost something
    */

@@ -190,7 +190,8 @@ export class LiveMirror {
       });
     const { digestElsewhere } = this.#options;
     const places = { families, files: store.files, uris };
-    await new MirrorBootstrap({ ...places, pair: pair(), joined, digestElsewhere }).run(
+    const checks = { digestElsewhere, beforeDiscard: () => this.#checks.requireReopenable() };
+    await new MirrorBootstrap({ ...places, ...checks, pair: pair(), joined }).run(
       this.#stoppable(options),
     );
   }
@@ -413,8 +414,7 @@ export class LiveMirror {
     if (second === null) return;
     // A file that changes would look damaged. If this fails, the check below decides.
     if (depth === 'read' && !isUnfinished(record)) await this.#freezeSnapshot().catch(() => {});
-    // The primary has no stamp before dual write, and an unfinished copy could not replace it.
-    if (isUnfinished(record)) await this.#checks.mirrorLoss('names');
+    if (isUnfinished(record)) await this.#checks.requireReopenable();
     else await this.#checks.requirePrimary(depth);
     if (!lost) await requireRecognised(store, families, second);
     await this.#requireLeftUnused();

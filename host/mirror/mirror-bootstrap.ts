@@ -37,6 +37,8 @@ export interface MirrorBootstrapOptions {
   readonly pair: Pair;
   /** Durably records that dual write begins. Writers wait meanwhile. */
   readonly joined: () => Promise<void>;
+  /** Runs before an earlier copy is deleted, and throws to keep that copy (CUT-11). */
+  readonly beforeDiscard?: () => Promise<void>;
   /**
    * If absent, the restart check is skipped. This is for instances that no other process can see.
    */
@@ -89,8 +91,9 @@ export class MirrorBootstrap {
   }
 
   async #discard(): Promise<void> {
-    const { families, files, uris } = this.#options;
+    const { families, files, uris, beforeDiscard } = this.#options;
     const family = families.familyOf(uris);
+    await beforeDiscard?.();
     // Afterwards nothing would show which replica it belongs to.
     if (await family.hasWrittenShared?.(uris, { files })) await family.withdraw?.(uris, { files });
     await discardInstance(this.#options, uris);
