@@ -121,7 +121,8 @@ export const storageErrors = {
     ...refused,
     message:
       'Cannot write to "{instance}": an earlier write failed with an unknown outcome ({cause})',
-    remedy: 'Close the instance and open it again, which rereads the disk.',
+    remedy:
+      'Close the instance and open it again, which rereads the disk. A storage host does that at the next write of its node. If the node is idle, restart the storage host, then resume the migration.',
   },
   'instance.read-only': {
     ...refused,

@@ -174,7 +174,10 @@ export class HostedReplicas {
       const { options } = this.#find(name);
       const found = this.#all.get(name);
       if (found instanceof ServedReplica) {
-        const actual = 'the storage host still serves it, so use "cutover" to change sides';
+        const actual =
+          found.mirror.sides.mirror === null
+            ? 'the storage host serves it without a mirror. If a side was promoted already and a migration still waits, resume that'
+            : 'the storage host still serves it, so use "cutover" to change sides';
         const { side } = promotion;
         if (!found.isPoisoned && !(await isLost(found)))
           throw fail('promotion.refused', { replica: name, side, actual });

@@ -34,6 +34,8 @@ export class LiveOperator extends Operator {
   /** A promotion that fails may have had its effect. */
   #hasTried = false;
   #isUnanswered = false;
+  /** Likewise, until the operator has resumed the migration to find out. */
+  #mayHavePromoted = false;
 
   constructor(server: Server, { input, machine, model }: Parts) {
     super(server, { input, model });
@@ -61,19 +63,25 @@ export class LiveOperator extends Operator {
     const advice = [...shown.next, remedy].filter((text) => text.includes('replica promote'));
     const isTroubled = shown.refusal !== '' || advice.length > 0 || !nodeRuns;
     this.#troubledLooks = isTroubled && isCalm ? this.#troubledLooks + 1 : 0;
+    if (!isTroubled && isCalm && remedy.includes('idle, restart the storage host')) {
+      this.#restartHost();
+      await this.request('resume');
+    }
     if (!isTroubled) return false;
     // An impatient operator does not wait for a disk to come back.
     if (!isCalm && this.#world.oneIn(6)) await this.#promote(advice);
-    if (this.#troubledLooks === looksFirst) {
-      this.#world.note('operator', 'restarts the host');
-      this.#model.interrupted();
-      this.#machine.killHost();
-    }
+    if (this.#troubledLooks === looksFirst) this.#restartHost();
     if (this.#troubledLooks <= looksFirst + 1) return shown.refusal !== '';
     if (await this.#promote(advice)) this.#troubledLooks = 0;
     else if (!this.#isUnanswered)
       await this.#giveUp(shown.refusal || reason || 'the node does not start');
     return true;
+  }
+
+  #restartHost(): void {
+    this.#world.note('operator', 'restarts the host');
+    this.#model.interrupted();
+    this.#machine.killHost();
   }
 
   /** Each side that is advised, until the host accepts one. */
@@ -89,7 +97,12 @@ export class LiveOperator extends Operator {
         this.#world.note('operator', `cannot promote the ${side}: ${messageOf(error)}`);
         this.#hasTried = true;
         this.#isUnanswered = hasCode(error, 'host.unreachable');
+        this.#mayHavePromoted ||= !hasCode(error, 'promotion.refused');
         if (this.#isUnanswered) return false;
+        if (!this.#mayHavePromoted || !messageOf(error).includes('promoted already')) continue;
+        this.#mayHavePromoted = false;
+        await this.request('resume');
+        return true;
       }
     }
     return false;
