@@ -1,5 +1,5 @@
 /** What `--image` names: a file, standard input or output, or a pipe such as `<(gzip -dc …)`. */
-import { constants, statSync, type Stats } from 'node:fs';
+import { constants, fstatSync, statSync, type Stats } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 
 import { fail } from '../../core/errors.ts';
@@ -14,8 +14,14 @@ const standardOutput = /^(-|\/dev\/stdout|\/(dev|proc\/self)\/fd\/1)$/;
 
 const descriptor = /^\/(dev|proc\/self)\/fd\/\d+$/;
 
+/** Also true for a link to it, a copy of its descriptor, and the file that it is redirected to. */
 export function isStandardOutput(image: string): boolean {
-  return standardOutput.test(image);
+  if (standardOutput.test(image)) return true;
+  const found = statSync(image, { bigint: true, throwIfNoEntry: false });
+  const output = fstatSync(1, { bigint: true });
+  // A file that has content must be refused, not appended to.
+  if (output.isFile() && output.size > 0n) return false;
+  return found?.dev === output.dev && found.ino === output.ino;
 }
 
 export function imageBytes(image: string): ImageBytes {

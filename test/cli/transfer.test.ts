@@ -47,6 +47,8 @@ describe('export, import and verify as commands', () => {
 
   test.each([
     'q export local://a --image /dev/stdout | q verify local://a --image /dev/stdin',
+    'ln -s /dev/stdout link; q export local://a --image link | q verify local://a --image -',
+    'q export local://a --image /dev/fd/3 > copy.qsi 3>&1; q verify local://a --image copy.qsi',
     'mkfifo fifo; q export local://a --image fifo & q verify local://a --image fifo; wait $!',
     'q export local://a --image /dev/fd/3 3> fd.qsi; q import --image <(cat fd.qsi) sqlite://from-fd',
   ])('an image passes through a pipe that has a path: %s [IMG-8]', (script) => {
