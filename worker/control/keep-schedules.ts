@@ -22,6 +22,7 @@ import { messageOf } from '../../core/errors.ts';
 import { controlTaskQueue, scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { withOwnSignal } from '../temporal/own-signal.ts';
 import { schedulesOf } from './move-schedules.ts';
 
 const { CreateScheduleRequest } = proto.temporal.api.workflowservice.v1;
@@ -52,9 +53,9 @@ export async function keepSchedules(
   while (!signal.aborted) {
     const problems = new Set<string>();
     const attempt = <Result>(work: () => Promise<Result>) =>
-      client
-        .withAbortSignal(signal, () => client.withDeadline(Date.now() + callsMs, work))
-        .catch((error: unknown) => void problems.add(messageOf(error)));
+      withOwnSignal(signal, (own) =>
+        client.withAbortSignal(own, () => client.withDeadline(Date.now() + callsMs, work)),
+      ).catch((error: unknown) => void problems.add(messageOf(error)));
     const kept = await attempt(() => store.schedules.list(client.options.namespace));
     const listed = kept && (await attempt(() => schedulesOf(client)));
     const copies = new Map(kept?.map((one) => [one.name, one]));
