@@ -1,6 +1,4 @@
 /** The API's own metrics, in Prometheus' text format. */
-import { setTimeout as delay } from 'node:timers/promises';
-
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import {
   collectDefaultMetrics,
@@ -11,6 +9,7 @@ import {
 } from 'prom-client';
 
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
+import { withTimeLimit } from '../core/time/time-limit.ts';
 
 const msPerSecond = 1000;
 /** Prometheus gives up a scrape after 10 s by default. */
@@ -132,7 +131,7 @@ function inTime<Answer>(read: () => Promise<Answer>): () => Promise<Answer | nul
     reading ??= read()
       .catch(() => null)
       .finally(() => (reading = null));
-    return Promise.race([reading, delay(readMs, null, { ref: false })]);
+    return withTimeLimit(reading, readMs, () => null);
   };
 }
 

@@ -5,13 +5,13 @@
 import { chmod, rm } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import { setDefaultHighWaterMark } from 'node:stream';
-import { setTimeout as delay } from 'node:timers/promises';
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 
 import { fail } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
+import { withTimeLimit } from '../core/time/time-limit.ts';
 import { adminSocketOf, type HostConfig } from '../schemas/host-config.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
 import { isErrno } from '../storage/files/durable-files.ts';
@@ -155,8 +155,7 @@ export class StorageHost {
     }
     for (const server of this.#servers) server.forceShutdown();
     this.#clients.end();
-    const waited = delay(lastConnectionsMs, undefined, { ref: false });
-    await Promise.race([Promise.all(stopped), waited]);
+    await withTimeLimit(Promise.all(stopped), lastConnectionsMs, () => null);
     await this.#metrics?.stop();
     this.#activity.stop();
     const { socket } = this.#config;

@@ -11,6 +11,7 @@ import { text } from 'node:stream/consumers';
 import type { NativeConnection } from '@temporalio/worker';
 
 import { fail, messageOf } from '../core/errors.ts';
+import { withTimeLimit } from '../core/time/time-limit.ts';
 import { newestConnection } from './temporal/worker-connection.ts';
 
 export interface Listen {
@@ -96,8 +97,7 @@ export class HealthServer {
       connection.workflowService.describeNamespace({ namespace }),
     );
     // The SDK retries a call beyond its deadline.
-    const late = once(AbortSignal.timeout(patienceMs), 'abort').then(() => false);
-    return Promise.race([asked.then(Boolean, () => false), late]);
+    return withTimeLimit(asked, patienceMs, () => false).then(Boolean, () => false);
   }
 }
 

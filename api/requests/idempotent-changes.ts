@@ -16,6 +16,7 @@ import { leaseMs } from '../../control/store/operation-table.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';
 import { identityOf, principalOf } from '../auth/authentication.ts';
@@ -122,16 +123,8 @@ export class Changes {
     this.#underWay.set(id, running);
     this.#renewLater();
     void running.finally(() => this.#underWay.delete(id)).catch(() => {});
-    const answered = new AbortController();
-    try {
-      const ended = await Promise.race([
-        running,
-        delay(answerWithinMs, null, { signal: answered.signal }),
-      ]);
-      return send(reply, ended ?? { ...unended, id, action, subject, by, createdAt });
-    } finally {
-      answered.abort();
-    }
+    const ended = await withTimeLimit(running, answerWithinMs, () => null);
+    return send(reply, ended ?? { ...unended, id, action, subject, by, createdAt });
   }
 
   /** Shows other servers that this one is still running its operations. */
@@ -165,7 +158,7 @@ export class Changes {
    */
   async settle(timeoutMs: number): Promise<void> {
     const all = Promise.allSettled(this.#underWay.values());
-    await Promise.race([all, delay(timeoutMs, null, { ref: false })]);
+    await withTimeLimit(all, timeoutMs, () => null);
   }
 
   /** Never rejects with an error of the change itself, because that error is its outcome. */

@@ -1,8 +1,7 @@
 /** Liveness, readiness and metrics, for the operators of the API. */
-import { setTimeout as delay } from 'node:timers/promises';
-
 import { z } from 'zod';
 
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { ApiApp, ApiContext } from '../context.ts';
 
 /** A dependency that does not respond within this time counts as down. */
@@ -94,15 +93,8 @@ async function check(asked: Promise<unknown>): Promise<z.infer<typeof checkSchem
   );
 }
 
-async function within<T>(asked: Promise<T>): Promise<T> {
-  const answered = new AbortController();
-  const late = delay(readyMs, null, { signal: answered.signal }).then(() => {
+function within<T>(asked: Promise<T>): Promise<T> {
+  return withTimeLimit(asked, readyMs, () => {
     throw new Error('too slow');
   });
-  try {
-    return await Promise.race([asked, late]);
-  } finally {
-    answered.abort();
-    late.catch(() => {});
-  }
 }

@@ -4,6 +4,7 @@ import { createWriteStream } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { fail } from '../../core/errors.ts';
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 /** A start takes 1 to 2 s, and much longer while ten processes start on a loaded machine. */
 const answerWithinMs = 120_000;
@@ -81,17 +82,10 @@ export class DemoProcess {
     await this.closed;
   }
 
-  async #inTime<Answer>(answer: Promise<Answer>): Promise<Answer> {
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_resolve, reject) => {
-      const what = `did not answer within ${answerWithinMs / 1000} s`;
-      timer = setTimeout(() => reject(this.#failure(what)), answerWithinMs);
+  #inTime<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    return withTimeLimit(Promise.race([answer, this.failed()]), answerWithinMs, () => {
+      throw this.#failure(`did not answer within ${answerWithinMs / 1000} s`);
     });
-    try {
-      return await Promise.race([answer, this.failed(), late]);
-    } finally {
-      clearTimeout(timer);
-    }
   }
 
   #failure(what: string): Error {

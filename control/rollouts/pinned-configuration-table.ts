@@ -27,7 +27,7 @@ export interface SnapshotInfo {
   readonly at: string;
 }
 
-export class SnapshotTable {
+export class PinnedConfigurationTable {
   readonly #tables: StoreDatabase;
 
   constructor(tables: StoreDatabase) {
@@ -155,3 +155,6 @@ export function pinnedOf(rollouts: readonly ClusterRollout[]) {
 function hostsOf(row: Row): string[] {
   return JSON.parse(text(row, 'hosts')) as string[];
 }
+
+/** @public Its name in earlier releases. */
+export { PinnedConfigurationTable as SnapshotTable };

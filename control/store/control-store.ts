@@ -12,14 +12,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
-import { assert, fail, QuorumshiftError } from '../../core/errors.ts';
+import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { postgresPlace, postgresSchema } from '../../schemas/control-config.ts';
+import { ThreadCalls } from '../../storage/os/thread-calls.ts';
 import { markedPostgres } from '../postgres/postgres-marker.ts';
 import {
   tableNames,
   type StoreFailure,
   type StoreOptions,
-  type StoreReply,
   type StoreRequest,
   type StoreThreadData,
   type Tables,
@@ -56,100 +56,46 @@ export async function openControlStore(options: StoreOptions): Promise<ControlSt
     const reason = 'its URL is invalid, or contains a password';
     throw fail('store.unusable', { file: 'in PostgreSQL', reason });
   }
-  const calls = new StoreCalls({ controlDir, postgres, create, isMoving, runner: randomUUID() });
+  const calls = startThread({ controlDir, postgres, create, isMoving, runner: randomUUID() });
   try {
-    await calls.call('store', 'open', []);
+    await calls.call({ table: 'store', call: 'open', args: [] });
   } catch (error) {
-    await calls.end();
+    await calls.terminate();
     throw error;
   }
-  const tables = Object.fromEntries(tableNames.map((name) => [name, calls.table(name)]));
+  const tables = Object.fromEntries(tableNames.map((name) => [name, tableOf(calls, name)]));
   const about = { controlDir, place: placeOf(options), isShared: postgres !== null };
-  return { ...(tables as ControlStore), ...about, close: () => calls.close() };
+  return { ...(tables as ControlStore), ...about, close: () => close(calls) };
 }
 
 function placeOf({ controlDir, postgres }: StoreOptions): string {
   return postgres == null ? controlDir : postgresPlace(postgres);
 }
 
-interface Waiting {
-  readonly resolve: (result: unknown) => void;
-  readonly reject: (error: Error) => void;
+type StoreCalls = ThreadCalls<Omit<StoreRequest, 'id'>, StoreFailure>;
+
+function startThread(workerData: StoreThreadData): StoreCalls {
+  const file = new URL('./store-thread.js', import.meta.url);
+  const path = placeOf(workerData);
+  const failed = (cause: Error) =>
+    fail('io.failed', { action: 'use control store', path, reason: cause.message }, { cause });
+  return new ThreadCalls(new Worker(file, { name: 'control-store', workerData }), {
+    reported: ({ message, known }) =>
+      known === null ? failed(new Error(message)) : new QuorumshiftError(known.code, known.details),
+    unanswered: failed,
+  });
 }
 
-/** Calls into the thread, answered in order. */
-class StoreCalls {
-  readonly #thread: Worker;
-  readonly #place: string;
-  readonly #waiting = new Map<number, Waiting>();
-  #lastId = 0;
-  #ended: Error | null = null;
+function tableOf(calls: StoreCalls, table: keyof Tables): unknown {
+  const get = (_target: object, call: string) =>
+    // An object with a `then` would be mistaken for a promise.
+    call === 'then' ? undefined : (...args: unknown[]) => calls.call({ table, call, args });
+  return new Proxy({}, { get });
+}
 
-  constructor(workerData: StoreThreadData) {
-    this.#place = placeOf(workerData);
-    const file = new URL('./store-thread.js', import.meta.url);
-    this.#thread = new Worker(file, { name: 'control-store', workerData });
-    this.#thread.on('message', (reply: StoreReply) => this.#settle(reply));
-    this.#thread.on('error', (error) => this.#end(error));
-    this.#thread.on('exit', () => this.#end(new Error('its thread has ended')));
-  }
-
-  table(table: keyof Tables): unknown {
-    return new Proxy(
-      {},
-      {
-        get: (_target, call) =>
-          // An object with a `then` would be mistaken for a promise.
-          call === 'then'
-            ? undefined
-            : (...args: unknown[]) => this.call(table, String(call), args),
-      },
-    );
-  }
-
-  call(table: StoreRequest['table'], call: string, args: readonly unknown[]): Promise<unknown> {
-    if (this.#ended !== null) return Promise.reject(this.#failure(this.#ended));
-    this.#lastId += 1;
-    const id = this.#lastId;
-    const request: StoreRequest = { id, table, call, args };
-    this.#thread.postMessage(request, []);
-    return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
-  }
-
-  /** Waits for earlier calls to finish. */
-  async close(): Promise<void> {
-    if (this.#ended !== null) return;
-    await this.call('store', 'close', []);
-    await this.end();
-  }
-
-  /** libsql closes the database's files only once its thread is gone. */
-  async end(): Promise<void> {
-    this.#end(new Error('it is closed'));
-    await this.#thread.terminate();
-  }
-
-  #settle(reply: StoreReply): void {
-    const waiting = this.#waiting.get(reply.id);
-    assert(waiting !== undefined, 'the store answers each call once');
-    this.#waiting.delete(reply.id);
-    if ('result' in reply) waiting.resolve(reply.result);
-    else waiting.reject(this.#asError(reply.failure));
-  }
-
-  #end(error: Error): void {
-    this.#ended ??= error;
-    for (const waiting of this.#waiting.values()) waiting.reject(this.#failure(error));
-    this.#waiting.clear();
-  }
-
-  #asError({ message, known }: StoreFailure): Error {
-    if (known !== null) return new QuorumshiftError(known.code, known.details);
-    return this.#failure(new Error(message));
-  }
-
-  #failure(cause: Error): Error {
-    const details = { action: 'use control store', path: this.#place, reason: cause.message };
-    return fail('io.failed', details, { cause });
-  }
+/** Waits for earlier calls. libsql closes the database's files only once its thread is gone. */
+async function close(calls: StoreCalls): Promise<void> {
+  if (calls.hasEnded) return;
+  await calls.call({ table: 'store', call: 'close', args: [] });
+  await calls.terminate();
 }

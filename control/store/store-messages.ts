@@ -5,7 +5,7 @@ import type { AuditTable } from '../audit/audit-table.ts';
 import type { StoreCopies } from '../backup/store-copies.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
-import type { SnapshotTable } from '../rollouts/pinned-configuration-table.ts';
+import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { ScheduleTable } from './schedule-table.ts';
@@ -13,7 +13,7 @@ import type { TokenTable } from './token-table.ts';
 
 /** The store's table groups. Each call of their methods is one message. */
 export interface Tables {
-  readonly snapshots: SnapshotTable;
+  readonly snapshots: PinnedConfigurationTable;
   readonly inventories: InventoryTable;
   readonly audit: AuditTable;
   readonly tokens: TokenTable;

@@ -9,7 +9,7 @@ import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
 import { markPostgres } from '../postgres/postgres-marker.ts';
-import { SnapshotTable } from '../rollouts/pinned-configuration-table.ts';
+import { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
 import { ControlTables } from './control-tables.ts';
 import { OperationTable } from './operation-table.ts';
@@ -70,7 +70,7 @@ class StoreThread {
     this.#open = {
       database,
       tables: {
-        snapshots: new SnapshotTable(database),
+        snapshots: new PinnedConfigurationTable(database),
         inventories: new InventoryTable(database),
         audit,
         tokens: new TokenTable(database),

@@ -5,6 +5,7 @@
 import type { Readable } from 'node:stream';
 
 import { fail } from '../../core/errors.ts';
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 /**
  * The limit of messages, and of their bytes, that are read ahead. One message is always allowed.
@@ -67,13 +68,7 @@ export async function inTime(awaited: Promise<unknown>, idleMs: number | null): 
     await awaited;
     return;
   }
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(fail('session.stream-idle', { idleMs })), idleMs);
+  await withTimeLimit(awaited, idleMs, () => {
+    throw fail('session.stream-idle', { idleMs });
   });
-  try {
-    await Promise.race([awaited, late]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -8,7 +8,7 @@ import {
   namingAlone,
   type WhereRecordsAre,
 } from '../../storage/binding/record/named-instances.ts';
-import { eachInTime, type Patience } from './parallel-with-timeout.ts';
+import { parallelWithTimeout, type Patience } from './parallel-with-timeout.ts';
 
 interface Naming {
   /** Does not reject. */
@@ -53,7 +53,7 @@ export class NamingBatches {
   async #runWaiting(): Promise<void> {
     const named = await NamedPlaces.read(this.#where);
     const batch = this.#waiting.splice(0);
-    const late = await eachInTime(batch, this.#patience, ({ run }) => run(named));
+    const late = await parallelWithTimeout(batch, this.#patience, ({ run }) => run(named));
     // Until they have ended no other process may name anything.
     await Promise.all(late.values());
   }

@@ -2,7 +2,7 @@
  * Opens or closes many replicas, a few at a time, with a time limit for each. A disk that does not
  * respond therefore delays only its own replica.
  */
-import { setTimeout as delay } from 'node:timers/promises';
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 export interface Patience {
   readonly atOnce: number;
@@ -14,7 +14,7 @@ export interface Patience {
  * Runs `work`, which must not reject, for each item.
  * @returns the items whose work has not ended in time, with that work, which continues
  */
-export async function eachInTime<Item>(
+export async function parallelWithTimeout<Item>(
   items: readonly Item[],
   { atOnce, patienceMs }: Patience,
   work: (item: Item) => Promise<void>,
@@ -34,13 +34,10 @@ export async function eachInTime<Item>(
 }
 
 /** Whether the work has ended in time. @throws what the work throws in that time */
-export async function within(work: Promise<unknown>, patienceMs: number): Promise<boolean> {
-  const over = new AbortController();
-  const waited = delay(patienceMs, false, { signal: over.signal });
-  try {
-    return await Promise.race([work.then(() => true), waited]);
-  } finally {
-    over.abort();
-    waited.catch(() => {});
-  }
+export function within(work: Promise<unknown>, patienceMs: number): Promise<boolean> {
+  const ended = work.then(() => true);
+  return withTimeLimit(ended, patienceMs, () => false);
 }
+
+/** @public Its name in earlier releases. */
+export { parallelWithTimeout as eachInTime };

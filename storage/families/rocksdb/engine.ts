@@ -27,6 +27,7 @@ import type RocksDb from '@salto-io/rocksdb';
 import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
 import { fail, messageOf } from '../../../core/errors.ts';
+import { withTimeLimit } from '../../../core/time/time-limit.ts';
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { prefetch } from '../../bulk/prefetch.ts';
 import type {
@@ -329,18 +330,12 @@ class RocksDbStore implements ChunkStore {
         error ? reject(storeError(error, 'close', this.#path)) : resolve(),
       );
     });
-    const limit = new AbortController();
-    const late = setTimeout(maxCloseMs, undefined, { signal: limit.signal }).then(() => {
-      throw storeError(
-        new Error('RocksDB does not shut down, so stop this process'),
-        'close',
-        this.#path,
-      );
-    });
     try {
-      await Promise.race([closed, late]);
+      await withTimeLimit(closed, maxCloseMs, () => {
+        const cause = new Error('RocksDB does not shut down, so stop this process');
+        throw storeError(cause, 'close', this.#path);
+      });
     } finally {
-      limit.abort();
       await this.#release();
     }
   }

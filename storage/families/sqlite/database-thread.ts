@@ -5,7 +5,8 @@
  */
 import { Worker } from 'node:worker_threads';
 
-import { assert, fail } from '../../../core/errors.ts';
+import { fail } from '../../../core/errors.ts';
+import { ThreadCalls } from '../../os/thread-calls.ts';
 import type { CallName, Calls, Reply } from './engine-messages.ts';
 
 /** An idle thread keeps its memory. The two sides of a comparison are closed together. */
@@ -36,22 +37,18 @@ function keepWorker(worker: Worker): void {
   idle.set(worker, setTimeout(end, idleMs).unref());
 }
 
-interface Waiting {
-  readonly resolve: (result: never) => void;
-  readonly reject: (error: Error) => void;
-}
+type Failure = Extract<Reply, { failure: unknown }>['failure'];
 
 /** A thread, from the opening of one database until {@link leave}. */
 export class DatabaseThread {
   readonly #worker = takeWorker();
-  readonly #file: string;
-  readonly #waiting = new Map<number, Waiting>();
-  #lastId = 0;
-  #ended: Error | null = null;
+  readonly #calls: ThreadCalls<{ name: CallName; argument: unknown }, Failure>;
 
   constructor(file: string) {
-    this.#file = file;
-    this.#worker.on('message', this.#settle).on('error', this.#end).on('exit', this.#exited);
+    this.#calls = new ThreadCalls(this.#worker, {
+      reported: (failure) => errorOf(file, failure),
+      unanswered: ({ message }) => errorOf(file, { message, corrupt: false }),
+    });
   }
 
   /**
@@ -60,11 +57,9 @@ export class DatabaseThread {
    */
   async leave(own: Calls['forget']['argument']): Promise<void> {
     const isClosed = await this.call('forget', own).catch(() => false);
-    const isFree = isClosed && this.#waiting.size === 0 && this.#ended === null;
-    this.#end(new Error('it is closed'));
-    this.#worker.off('message', this.#settle).off('error', this.#end).off('exit', this.#exited);
-    if (isFree && idle.size < mostIdle) keepWorker(this.#worker);
-    else await this.#worker.terminate();
+    if (!isClosed || !this.#calls.isIdle || idle.size >= mostIdle) return this.#calls.terminate();
+    this.#calls.detach();
+    keepWorker(this.#worker);
   }
 
   call<Name extends CallName>(
@@ -72,35 +67,14 @@ export class DatabaseThread {
     argument: Calls[Name]['argument'],
     transfer: ArrayBuffer[] = [],
   ): Promise<Calls[Name]['result']> {
-    if (this.#ended !== null) return Promise.reject(this.#failure(this.#ended.message));
-    this.#lastId += 1;
-    const id = this.#lastId;
-    this.#worker.postMessage({ id, name, argument }, transfer);
-    return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
+    return this.#calls.call({ name, argument }, transfer) as Promise<Calls[Name]['result']>;
   }
+}
 
-  readonly #settle = (reply: Reply): void => {
-    const waiting = this.#waiting.get(reply.id);
-    assert(waiting !== undefined, 'the database answers each call once');
-    this.#waiting.delete(reply.id);
-    if ('result' in reply) waiting.resolve(reply.result as never);
-    else waiting.reject(this.#failure(reply.failure.message, reply.failure));
-  };
-
-  readonly #end = (error: Error): void => {
-    this.#ended ??= error;
-    for (const waiting of this.#waiting.values()) waiting.reject(this.#failure(error.message));
-    this.#waiting.clear();
-  };
-
-  readonly #exited = (): void => this.#end(new Error('its thread has ended'));
-
-  #failure(reason: string, { corrupt }: { corrupt: boolean } = { corrupt: false }): Error {
-    const file = this.#file;
-    // SQLite reads an empty file, and another program's database, without complaint.
-    const foreign = reason.startsWith('no such table');
-    const cause = new Error(reason);
-    if (corrupt || foreign) return fail('data.corrupt', { file, offset: 0, reason }, { cause });
-    return fail('io.failed', { action: 'use database', path: file, reason }, { cause });
-  }
+function errorOf(file: string, { message: reason, corrupt }: Failure): Error {
+  // SQLite reads an empty file, and another program's database, without complaint.
+  const foreign = reason.startsWith('no such table');
+  const cause = new Error(reason);
+  if (corrupt || foreign) return fail('data.corrupt', { file, offset: 0, reason }, { cause });
+  return fail('io.failed', { action: 'use database', path: file, reason }, { cause });
 }
