@@ -79,3 +79,8 @@ export class FamilyRegistry {
     return family;
   }
 }
+
+/** Whether the family's files are those of a Raft library, which opens them without Quorumshift. */
+export function hasForeignFormat(family: Family): boolean {
+  return family.logRange !== undefined || family.programLock !== undefined;
+}

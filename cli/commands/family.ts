@@ -14,6 +14,7 @@ import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { isInMemory } from '../../storage/os/memory-file-systems.ts';
 import { familyCheck, type CheckGroup } from '../../storage/testing/family-check.ts';
+import { damageChecks, killChecks } from '../../storage/testing/fault-checks.ts';
 import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris } from '../options/instance-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
@@ -58,13 +59,23 @@ export async function check(uri: string, options: Options): Promise<void> {
   const family = families.familyOf(uris);
   const directory = await scratchParent(family, uris);
   const groups: GroupResult[] = [];
+  const warnings = (await isInMemory(directory))
+    ? [`${directory} is in memory, so a reboot erases it`]
+    : [];
   const scratch = await mkdtemp(join(directory, 'quorumshift-family-check-'));
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const)
     process.once(signal, () => stop.abort(signal));
   try {
     const partners = defaultFamilies().families.filter((other) => isPartner(other, family));
-    const all = [diskGroup(scratch), ...familyCheck({ family, partners, files, scratch })];
+    const warn = (warning: string) => void warnings.push(warning);
+    const faults = { family, modules: families.modules, scratch, warn };
+    const suite = familyCheck({ family, partners, files, scratch });
+    // The family alone comes first, because its pairs take longer.
+    const all = [
+      diskGroup(scratch),
+      ...suite.toSpliced(1, 0, killChecks(faults), damageChecks(faults)),
+    ];
     for (const group of all) {
       const result = await runGroup(group, { scratch, signal: stop.signal });
       if (stop.signal.aborted) break;
@@ -77,9 +88,6 @@ export async function check(uri: string, options: Options): Promise<void> {
   }
   if (stop.signal.aborted) return void process.kill(process.pid, String(stop.signal.reason));
   const ok = groups.every(({ failed }) => failed.length === 0);
-  const warnings = (await isInMemory(directory))
-    ? [`${directory} is in memory, so a reboot erases it`]
-    : [];
   const answer = { t: 'family-check', family: family.name, directory, ok, groups, warnings };
   print(options.output, answer, () =>
     [

@@ -33,12 +33,16 @@ export interface StoreWrite {
   readonly durable: boolean;
 }
 
+/** Every method that finds damage throws `data.corrupt`. Reads may run during a write. */
 export interface ChunkStore {
-  /** Whether a chunk that comes packed is kept so. */
+  /** Whether it stores {@link NewChunk.packed}. Either way, it returns the plain bytes. */
   readonly keepsPacked: boolean;
-  /** All records. */
+  /** All records, by name. They are few, and are read when an instance is opened. */
   records(): Promise<ReadonlyMap<string, Buffer>>;
-  /** Atomic; in the order of calls. */
+  /**
+   * Applies all of the write or, after a crash, none of it. A chunk or record replaces one with the
+   * same key. An import calls it before the previous write has resolved; the order of calls counts.
+   */
   write(write: StoreWrite): Promise<void>;
   /** Key of the chunk with the greatest first index that is at most `index`; null when none is. */
   chunkAt(index: bigint): Promise<bigint | null>;
@@ -48,12 +52,20 @@ export interface ChunkStore {
    * Pieces that belong to no chunk may be among them.
    */
   chunks(range: { first: bigint; to: bigint; maxBytes: number }): AsyncIterable<StoredChunk[]>;
+  /** Releases the files. Called once, also after a failure. Durability must not depend on it. */
   close(): Promise<void>;
 }
 
 export interface StoreOpenOptions {
   /** Directory for the database's own files; made durable before opening it with `create`. */
   readonly path: string;
+  /**
+   * - `create`: the directory is empty, and the store creates its files.
+   * - `read-write`: no other writer is there. The store may repair what a crash has left.
+   * - `read-only`: the store changes no data, and must open while another process writes.
+   *
+   * Only `create` may begin empty. In the other modes, missing files are `data.corrupt`.
+   */
   readonly mode: 'read-only' | 'read-write' | 'create';
   /** Whether it is being filled by an import: large writes, durable only at checkpoints. */
   readonly bulk: boolean;

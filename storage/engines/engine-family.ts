@@ -113,6 +113,20 @@ function directoryOf(uris: InstanceUris): string {
   return absolutePath(parseUri(uris.log).parameter);
 }
 
+/** An import closes its store before it publishes, and again with everything else that it holds. */
+function closingOnce(store: ChunkStore): ChunkStore {
+  let closed: Promise<void> | undefined;
+  return {
+    keepsPacked: store.keepsPacked,
+    records: () => store.records(),
+    write: (write) => store.write(write),
+    chunkAt: (index) => store.chunkAt(index),
+    chunks: (range) => store.chunks(range),
+    // Only the first caller gets a failure.
+    close: () => closed?.catch(() => {}) ?? (closed = store.close()),
+  };
+}
+
 /** One opening of one directory. If anything fails, its parts are closed in reverse order. */
 class EnginePlace {
   readonly #definition: EngineDefinition;
@@ -259,7 +273,9 @@ class EnginePlace {
   }
 
   async #openStore(options: Pick<StoreOpenOptions, 'mode' | 'bulk'>): Promise<ChunkStore> {
-    const store = await this.#definition.openStore({ path: this.#database, ...options });
+    const store = closingOnce(
+      await this.#definition.openStore({ path: this.#database, ...options }),
+    );
     this.#held.add(() => store.close());
     return store;
   }

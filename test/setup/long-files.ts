@@ -27,6 +27,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/fixtures.test.ts',
   'storage/families/hashicorp/live.test.ts',
   'storage/families/local/crash.test.ts',
+  'storage/families/modules/fault-checks.test.ts',
   'storage/replication/crash.test.ts',
   // Data safety: the storage contract, and the steps that copy, hand over or delete.
   'activities/steps/repeated-attempts.test.ts',
