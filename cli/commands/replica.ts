@@ -3,6 +3,7 @@
 import type { Progress, ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { AdminClient, Asked } from '../../host/protocol/admin-client.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
+import { hasForeignFormat } from '../../storage/family-registry.ts';
 import { identity } from '../connection/identity.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { instanceUris } from '../options/instance-options.ts';
@@ -119,9 +120,13 @@ export async function drop(name: string, { socket, output, lost }: LeavingOption
 
 export async function release(name: string, { socket, output }: ReplicaOptions): Promise<void> {
   const uris = await asked(socket, (client) => client.release(byHand(name)));
+  const where =
+    uris === undefined || hasForeignFormat(controlPlaneFamilies.familyOf(uris))
+      ? 'Its process can open it at'
+      : 'Plain braft cannot open this family, so it is served again when its node registers. It is at';
   print(output, { replica: name, uris }, () =>
     [
-      `The storage host no longer serves ${name}. Its process can open it at`,
+      `The storage host no longer serves ${name}. ${where}`,
       `  log ${uris?.log}`,
       `  meta ${uris?.meta}`,
       `  snapshot ${uris?.snapshot || 'none'}`,

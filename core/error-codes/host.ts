@@ -96,7 +96,13 @@ export const hostErrors = {
     ...refused,
     message: 'Cannot open {replica} at {given}: it is registered at {known}, and {actual}',
     remedy:
-      'Start the node with the registered location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is still at the registered location, and then move the directory. For a new node, choose another name, or delete the old replica with "quorumshift replica delete <replica> --reason …".',
+      'Start the node with the registered location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is still at the registered location, and then move the directory. If the node cannot name that family, as braft cannot name rocksdb, migrate the replica to the new path instead. For a new node, choose another name, or delete the old replica with "quorumshift replica delete <replica> --reason …".',
+  },
+  'replica.uri-changed': {
+    ...refused,
+    message: 'Cannot open {replica}: {changed}, and {actual}',
+    remedy:
+      'Start the node with the recorded URI. To change it, end any migration, stop the node, and run "quorumshift replica release <replica>" while the data is still at the recorded path. Then move that directory to the new path, and start the node.',
   },
   'replica.in-use': {
     ...refused,

@@ -186,9 +186,16 @@ export function whyKept(
   record: BindingRecord,
   schemes: readonly string[],
 ): string | null {
-  const inUse = whyInUse(record);
-  if (inUse !== null) return inUse;
-  const family = families.familyOf(record.primary.uris);
+  return whyInUse(record) ?? whyUnopenable(families, record.primary.uris, schemes);
+}
+
+/** Why a process that knows these schemes cannot open the storage; null if it can. */
+export function whyUnopenable(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  schemes: readonly string[],
+): string | null {
+  const family = families.familyOf(uris);
   if (family.schemes.some((scheme) => schemes.includes(scheme))) return null;
   return `it is on ${family.name}, which its process cannot open`;
 }

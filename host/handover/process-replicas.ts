@@ -32,6 +32,7 @@ import {
   requireUnwritten,
   whyInUse,
   whyKept,
+  whyUnopenable,
   type Hands,
 } from './handover.ts';
 import { requireCarriedSnapshot } from './snapshot-check.ts';
@@ -93,9 +94,10 @@ export class ProcessReplicas {
       if (hasCode(present, 'replica.opening')) throw present;
       const store = this.#hosted.storeOf(replica);
       const named = this.#hosted.namedLocation(name);
-      const locating = { store, families: this.#families, by, places, stateDir, named };
+      const warn = (line: string) => this.#log(line, { replica: name }, 'warn');
+      const locating = { store, families: this.#families, by, places, stateDir, named, warn };
       if (!(await followLocation(locating, uris()))) return;
-      this.#log(`${name} was moved to ${instanceText(uris())}`, { replica: name }, 'warn');
+      warn(`${name} was moved to ${instanceText(uris())}`);
       // It is registered again, with its new location.
       if (named !== null) await this.#hosted.leave(name);
     });
@@ -119,7 +121,9 @@ export class ProcessReplicas {
         this.#hosted.refuse(name, withProcess(name));
         const uris = record?.primary.uris ?? holder.uris;
         if (!(await this.#isUncreated(name))) await requireStorage(hands, uris);
-        if (sameUris(uris, holder.uris)) return given(holder.uris);
+        // An operator may have released storage that only a storage host can open.
+        const canOpen = whyUnopenable(this.#families, uris, schemes) === null;
+        if (canOpen && sameUris(uris, holder.uris)) return given(holder.uris);
       }
       const why = record && whyKept(this.#families, record, schemes);
       if (record === null || (holder?.by === 'process' && why === null)) {

@@ -18,9 +18,9 @@ import { promoteSide, type Promotion } from '../mirror/promote-side.ts';
 import { deleteReplica, forgetReplica, requireUnused, type Deletion } from './delete-replica.ts';
 import type { ServedReplicas } from './find-replica.ts';
 import { NamingBatches } from './first-record-batches.ts';
-import { eachInTime, type Patience } from './parallel-with-timeout.ts';
+import { parallelWithTimeout, type Patience } from './parallel-with-timeout.ts';
 import { knownLocation } from './registered-location.ts';
-import { removeRegistration, writeRegistration, type Registration } from './registration.ts';
+import { releaseRegistration, writeRegistration, type Registration } from './registration.ts';
 import { adviceFor } from './replica-advice.ts';
 import { prepareTaking } from './replica-record.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
@@ -113,7 +113,9 @@ export class HostedReplicas {
   }
 
   #startAll(names: readonly string[], named?: NamedPlaces) {
-    return eachInTime(names, this.#patience, (name) => this.#start(name, named && { named }));
+    return parallelWithTimeout(names, this.#patience, (name) =>
+      this.#start(name, named && { named }),
+    );
   }
 
   #sayLate(late: ReadonlyMap<string, Promise<void>>): void {
@@ -128,7 +130,7 @@ export class HostedReplicas {
    * @returns the replicas that do not answer. Their unacknowledged operations may be lost
    */
   async close(): Promise<readonly string[]> {
-    const late = await eachInTime([...this.#all.keys()], this.#patience, (name) =>
+    const late = await parallelWithTimeout([...this.#all.keys()], this.#patience, (name) =>
       this.#close(name),
     );
     return [...late.keys()];
@@ -311,7 +313,7 @@ export class HostedReplicas {
 
   /** Removes the replica from this storage host, persistently. Its storage stays. */
   async leave(name: string): Promise<void> {
-    await removeRegistration(this.#options, this.#find(name).replica);
+    await releaseRegistration(this.#options, this.#find(name).replica);
     this.forget(name);
   }
 

@@ -36,7 +36,14 @@ const maxBytes = 64 * 1024;
 const registrationSchema = z.object({
   format: z.literal('quorumshift-registration/1'),
   uris: instanceUrisSchema,
+  /** What its process last started with. Earlier releases compared only the log, and lack it. */
+  accepted: instanceUrisSchema.optional(),
 });
+
+type StoredRegistration = Omit<z.infer<typeof registrationSchema>, 'format'>;
+
+/** A release keeps the file under this name, since the process may still name a former location. */
+const releasedName = 'registration.released.json';
 
 /** All replicas that were registered and not deleted since. */
 export async function readRegistrations({ files, stateDir }: Place): Promise<Registration[]> {
@@ -45,7 +52,7 @@ export async function readRegistrations({ files, stateDir }: Place): Promise<Reg
     const path = pathOf(stateDir, replica);
     const bytes = await readWhole(files, path, maxBytes);
     if (bytes === null) continue;
-    found.push({ replica, uris: () => parse(path, bytes), create: false });
+    found.push({ replica, uris: () => parse(path, bytes).uris, create: false });
   }
   return found;
 }
@@ -58,30 +65,60 @@ export async function isRegistered(
   return (await files.stat(pathOf(stateDir, replica))) !== null;
 }
 
+/** The present registration, or else the released one; null without one that can be read. */
+export async function lastRegistration(
+  { files, stateDir }: Place,
+  replica: ReplicaName,
+): Promise<StoredRegistration | null> {
+  for (const path of [pathOf(stateDir, replica), pathOf(stateDir, replica, releasedName)]) {
+    const bytes = await readWhole(files, path, maxBytes);
+    if (bytes === null) continue;
+    try {
+      return parse(path, bytes);
+    } catch {
+      // Damage is reported when the replica is opened.
+      return null;
+    }
+  }
+  return null;
+}
+
 /** Durable when resolved. */
 export function writeRegistration(
   { files, stateDir }: Place,
   { replica, uris }: Registration,
+  accepted = uris(),
 ): Promise<void> {
-  const text = JSON.stringify({ format: 'quorumshift-registration/1', uris: uris() }, null, 2);
+  const stored = { format: 'quorumshift-registration/1', uris: uris(), accepted };
+  const text = JSON.stringify(stored, null, 2);
   return writeDurably(files, pathOf(stateDir, replica), Buffer.from(`${text}\n`));
 }
 
 /** Durable when resolved. */
-export function removeRegistration(
+export async function releaseRegistration(place: Place, replica: ReplicaName): Promise<void> {
+  if (!(await isRegistered(place, replica))) return;
+  const { files, stateDir } = place;
+  await files.rename(pathOf(stateDir, replica), pathOf(stateDir, replica, releasedName));
+  await files.syncDirectory(replicaDirectory(stateDir, replica).root);
+}
+
+/** Durable when resolved. */
+export async function removeRegistration(
   { files, stateDir }: Place,
   replica: ReplicaName,
 ): Promise<void> {
-  return removeDurably(files, pathOf(stateDir, replica));
+  const released = pathOf(stateDir, replica, releasedName);
+  if ((await files.stat(released)) !== null) await removeDurably(files, released);
+  await removeDurably(files, pathOf(stateDir, replica));
 }
 
-function pathOf(stateDir: string, replica: ReplicaName): string {
-  return join(replicaDirectory(stateDir, replica).root, 'registration.json');
+function pathOf(stateDir: string, replica: ReplicaName, name = 'registration.json'): string {
+  return join(replicaDirectory(stateDir, replica).root, name);
 }
 
-function parse(path: string, bytes: Buffer): InstanceUris {
+function parse(path: string, bytes: Buffer): StoredRegistration {
   try {
-    return registrationSchema.parse(JSON.parse(bytes.toString('utf8'))).uris;
+    return registrationSchema.parse(JSON.parse(bytes.toString('utf8')));
   } catch (cause) {
     const reason = 'it is not a replica’s registration';
     throw fail('data.corrupt', { file: path, offset: 0, reason }, { cause });

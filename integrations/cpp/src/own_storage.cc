@@ -68,6 +68,24 @@ Status needs_host(const std::string& actual) {
                 "start there.");
 }
 
+// One of the three URIs of a registration.
+struct Part {
+  const char* name;
+  std::string Registration::*uri;
+  // Of the link whose target is the URI that the host has accepted last. Earlier releases wrote
+  // only the log's.
+  const char* link_suffix;
+
+  // Never empty, which the target of a link cannot be.
+  std::string of(const Registration& registration) const {
+    return (registration.*uri).empty() ? "none" : registration.*uri;
+  }
+};
+
+const Part kParts[] = {{"log", &Registration::log, ".registered"},
+                       {"meta", &Registration::meta, ".registered-meta"},
+                       {"snapshot", &Registration::snapshot, ".registered-snapshot"}};
+
 Options with_exclusive(Options options, bool is_exclusive) {
   options.exclusive = is_exclusive;
   return options;
@@ -109,7 +127,10 @@ class OwnStorage::Impl {
       if (is_with_host || is_unimplemented(asked.status)) return Status();
       if (asked.outcome == Outcome::kRefused) return asked.status;
       const Status locked = asked.status.is(kLocked) ? asked.status : lock(asked.ok());
-      if (locks_.are_held()) return Status();
+      if (locks_.are_held()) {
+        warn_of_unused_uris();
+        return Status();
+      }
       if (asked.ok() && !locked.ok() && !locked.is(kLocked)) {
         notices_.say(LogLevel::kWarning,
                      "leaves its storage to the storage host: " + locked.text());
@@ -209,7 +230,8 @@ class OwnStorage::Impl {
       return io_failed("read", file, access(file.c_str(), R_OK) != 0 ? errno : EIO);
     }
     if (before.by != By::kProcess) return Status();
-    Status status = is_confirmed ? Status() : require_as_before(before.places);
+    Status status = require_own_scheme(before.places.log);
+    if (status.ok() && !is_confirmed) status = require_as_before(before.places);
     if (status.ok()) status = session_.exclude_others(means_.link);
     if (status.ok()) status = locks_.take(means_.link + "/lock", path_of(before.places.log));
     if (!status.ok()) return status;
@@ -225,16 +247,35 @@ class OwnStorage::Impl {
   // Without the host, a process starts only where it had state, and with the registration that the
   // host has accepted (CUT-14).
   Status require_as_before(const Registration& places) const {
-    const std::string path = path_of(places.log), given = options_.registration->log;
-    const std::string accepted = read_link(registration_link());
-    if (!accepted.empty() && accepted != given) {
-      return needs_host("it is registered at " + given + " now, and was at " + accepted);
+    for (const Part& part : kParts) {
+      const std::string given = part.of(*options_.registration);
+      const std::string accepted = read_link(means_.link + part.link_suffix);
+      if (accepted.empty() || accepted == given) continue;
+      return needs_host(std::string("its ") + part.name + " is registered at " + given +
+                        " now, and was at " + accepted);
     }
+    const std::string path = path_of(places.log);
     return has_files(path) ? Status() : needs_host(path + " is missing or empty");
   }
 
-  // Its target is the URI of the registration that the host has accepted last.
-  std::string registration_link() const { return means_.link + ".registered"; }
+  // An operator may have released storage of a family that only the host can open.
+  Status require_own_scheme(const std::string& uri) const {
+    for (const std::string& scheme : means_.schemes) {
+      if (uri.rfind(scheme + "://", 0) == 0) return Status();
+    }
+    return failed(kNeedsHost, "Only the storage host can open " + uri, "Start the storage host.");
+  }
+
+  void warn_of_unused_uris() {
+    const Registration& given = *options_.registration;
+    // With another log, a migration has moved the storage.
+    if (given.log != places_.log) return;
+    for (const Part& part : kParts) {
+      if (part.of(given) == part.of(places_)) continue;
+      notices_.say(LogLevel::kWarning, std::string("uses its recorded ") + part.name + " URI " +
+                                           part.of(places_) + " instead of " + part.of(given));
+    }
+  }
 
   // Asks the host who has the replica, and notes where its files are.
   Answer ask(const WaitLimit& limit, bool* is_with_host) {
@@ -244,7 +285,10 @@ class OwnStorage::Impl {
       *is_with_host = event.has_served() || event.directory().empty();
       if (*is_with_host) return false;
       noted = point(means_.link, event.directory());
-      if (noted.ok()) noted = point(registration_link(), options_.registration->log);
+      for (const Part& part : kParts) {
+        if (!noted.ok()) break;
+        noted = point(means_.link + part.link_suffix, part.of(*options_.registration));
+      }
       return false;
     };
     const Answer answer = keep(limit, take);

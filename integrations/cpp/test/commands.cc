@@ -80,10 +80,14 @@ std::string open(const Words& words) {
   return answer(status);
 }
 
-// node, socket, cluster/member, uri, link
+// node, socket, cluster/member, uri, link, [meta uri, snapshot uri]
 std::string open_node(const Words& words) {
   auto registration = std::make_shared<quorumshift::Registration>();
   registration->log = words[4];
+  if (words.size() > 7) {
+    registration->meta = words[6];
+    registration->snapshot = words[7];
+  }
   registration->create = true;
   Options options;
   options.socket = words[2];

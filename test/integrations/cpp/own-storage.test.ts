@@ -17,7 +17,7 @@ const mirror = (place: HostPlace) =>
   new Operator(place).mirror(`rocksdb://${place.directory}/data/mirror`);
 
 /** A process that opens the node's storage itself if it has it. */
-async function node({ directory, socket }: HostPlace, data = 'n1') {
+async function node({ directory, socket }: HostPlace, data = 'n1', others: string[] = []) {
   const driver = await StoreDriver.start();
   const words = [
     'open-node',
@@ -26,6 +26,7 @@ async function node({ directory, socket }: HostPlace, data = 'n1') {
     'kv/n1',
     `local://${directory}/data/${data}`,
     `${directory}/n1`,
+    ...others.map((name) => `local://${directory}/data/${name}`),
   ];
   const open = () => driver.ok(...words);
   const tryOpen = () => driver.ask(...words);
@@ -123,6 +124,31 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
     await mirror(place);
     await second.append(2);
     expect(await second.state()).toBe('host 2');
+  });
+
+  test('waits for the host if its snapshot URI has changed, or its rocksdb was released [CUT-14]', async () => {
+    const place = await makePlace();
+    const operator = new Operator(place);
+    let host = await started(place);
+    const first = await node(place, 'n1/log', ['n1/raft_meta', 'n1/snapshot']);
+    await first.open();
+    await first.append(1);
+    await first.driver.end();
+    const startWithoutHost = async (reason: RegExp) => {
+      await host.end('SIGKILL');
+      const { driver, open } = await node(place, 'n1/log', ['n1/raft_meta', 'new']);
+      const opened = open();
+      await expect.poll(() => driver.lines.join()).toMatch(reason);
+      host = await started(place);
+      return opened.finally(() => driver.end());
+    };
+    expect(await startWithoutHost(/its snapshot is registered at \S+new now/)).toBe('process 1');
+    await mirror(place);
+    await operator.prove();
+    await operator.cutOver();
+    await operator.finalize();
+    await operator.release();
+    expect(await startWithoutHost(/Only the storage host can open rocksdb:/)).toBe('host 1');
   });
 
   test('does not start empty after its directory was moved, with or without a host [CUT-14]', async () => {

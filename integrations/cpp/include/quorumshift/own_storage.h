@@ -47,8 +47,8 @@ class OwnStorage {
  public:
   struct Means {
     /// Where this process keeps a symbolic link to the replica's directory in the host's state, so
-    /// that it can start without the host: an absolute path, outside of the storage. A second link,
-    /// `<link>.registered`, remembers the registration.
+    /// that it can start without the host: an absolute path, outside of the storage. The links
+    /// `<link>.registered*` remember the registration.
     std::string link;
     /// The schemes of the URIs that the process can open.
     std::vector<std::string> schemes;
