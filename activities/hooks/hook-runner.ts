@@ -12,6 +12,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { endOrInterrupt, exitText } from '../../storage/os/run-command.ts';
 import { commandEnvironment } from './command-environment.ts';
 import {
   hookState,
@@ -184,35 +185,15 @@ async function started(run: HookRun, child: ChildProcess): Promise<void> {
 
 /** Describes how the command ended. If its session is empty, the ledger records the end. */
 async function waitForEnd(run: HookRun, child: ChildProcess, ledger: HookLedger): Promise<string> {
-  const interrupted = await exitOrInterrupt(run, child);
+  const { timeoutMs, signal } = run;
+  const interrupted = await endOrInterrupt(child, { event: 'exit', timeoutMs, signal });
   if (interrupted !== null) await killSession(ledger, run.graceMs);
   if ((await livingProcesses(ledger)).length === 0) {
     await writeLedger(run.files, run.ledgerPath, { ...ledger, gone: true });
   }
   if (interrupted === 'aborted') run.signal?.throwIfAborted();
   if (interrupted !== null) return `it ran longer than ${run.timeoutMs} ms and was killed`;
-  return child.signalCode === null ? `exit code ${child.exitCode}` : `ended by ${child.signalCode}`;
-}
-
-async function exitOrInterrupt(
-  run: HookRun,
-  child: ChildProcess,
-): Promise<'timed out' | 'aborted' | null> {
-  if (child.exitCode !== null || child.signalCode !== null) return null;
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => end('timed out'), run.timeoutMs);
-    const abort = () => end('aborted');
-    const exit = () => end(null);
-    const end = (how: 'timed out' | 'aborted' | null) => {
-      clearTimeout(timer);
-      run.signal?.removeEventListener('abort', abort);
-      child.off('exit', exit);
-      resolve(how);
-    };
-    child.once('exit', exit);
-    run.signal?.addEventListener('abort', abort);
-    if (run.signal?.aborted === true) abort();
-  });
+  return exitText(child);
 }
 
 function failed({ hook, replica }: HookRun, actual: string): QuorumshiftError {

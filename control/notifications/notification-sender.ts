@@ -2,11 +2,10 @@
  * Sends notifications through the configured hook or webhook, one at a time. A caller waits only
  * until its notification is stored, so no receiver can delay a rollout.
  */
-import { spawn } from 'node:child_process';
-
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import type { NotifyConfig } from '../../schemas/control-config.ts';
+import { CommandFailed, CommandTimedOut, runCommand } from '../../storage/os/run-command.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { StoredNotice } from './notification-table.ts';
 import { postWebhook } from './webhook.ts';
@@ -15,9 +14,6 @@ import { postWebhook } from './webhook.ts';
  * The polling interval for notifications that another process has stored, or that have become due.
  */
 const lookMs = 1_000;
-
-/** How much of a hook's output is logged. */
-const maxOutputBytes = 1000;
 
 export class NoticeSender {
   readonly #store: ControlStore;
@@ -81,49 +77,12 @@ export class NoticeSender {
 async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
   const timeoutMs = notify.timeoutSeconds * 1000;
   const body = JSON.stringify(notice);
-  if ('exec' in notify) return runHook(notify.exec, body, timeoutMs);
-  return postWebhook(notify, { id: notice.id, body });
-}
-
-/** Kills the hook and its child processes when it times out. */
-function runHook(
-  [program = '', ...args]: readonly string[],
-  input: string,
-  timeoutMs: number,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: ['pipe', 'ignore', 'pipe'], detached: true });
-    let said = '';
-    let late = false;
-    const timer = setTimeout(() => {
-      late = true;
-      endGroup(child.pid);
-    }, timeoutMs);
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      said = (said + text).slice(-maxOutputBytes);
-    });
-    // A hook need not read its input.
-    child.stdin.on('error', () => {});
-    child.stdin.end(`${input}\n`);
-    child.once('error', (error) => {
-      clearTimeout(timer);
-      reject(error);
-    });
-    child.once('exit', (code, signal) => {
-      clearTimeout(timer);
-      endGroup(child.pid);
-      if (code === 0) resolve();
-      else if (late) reject(new Error(`the hook did not exit within ${timeoutMs} ms`));
-      else reject(new Error(`the hook exited with ${code ?? signal ?? ''}: ${said.trim()}`));
-    });
+  if (!('exec' in notify)) return postWebhook(notify, { id: notice.id, body });
+  await runCommand({ exec: notify.exec, input: `${body}\n`, timeoutMs }).catch((cause: unknown) => {
+    if (cause instanceof CommandTimedOut) {
+      throw new Error(`the hook did not exit within ${timeoutMs} ms`, { cause });
+    }
+    if (!(cause instanceof CommandFailed) || cause.code === null) throw cause;
+    throw new Error(`the hook exited with ${cause.code}: ${cause.said}`, { cause });
   });
-}
-
-function endGroup(pid: number | undefined): void {
-  if (pid === undefined) return;
-  try {
-    process.kill(-pid, 'SIGKILL');
-  } catch {
-    // All of its processes have already exited.
-  }
 }

@@ -1,0 +1,116 @@
+/** Runs an operator's command within a time limit. Hooks, which outlive the agent, share the wait. */
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+
+import { messageOf } from '../../core/errors.ts';
+
+export interface Command {
+  readonly exec: readonly string[];
+  readonly timeoutMs: number;
+  /** By default, that of this process. */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly input?: string;
+  /**
+   * Reads the standard output to its end, and kills a command that prints more. Without it, that
+   * output is discarded, and the command's children are killed when it exits.
+   */
+  readonly maxOutputBytes?: number;
+}
+
+const shownCharacters = 400;
+
+/** The command has ended by itself, but not with exit code 0. */
+export class CommandFailed extends Error {
+  readonly code: number | null;
+  /** The end of its error output, or else of its standard output. */
+  readonly said: string;
+
+  constructor(child: ChildProcess, said: string) {
+    super([child.spawnfile, exitText(child), said].filter((part) => part !== '').join(': '));
+    this.code = child.exitCode;
+    this.said = said;
+  }
+}
+
+export class CommandTimedOut extends Error {}
+
+/** @returns the standard output @throws CommandFailed, CommandTimedOut, Error */
+export async function runCommand(command: Command): Promise<string> {
+  const { exec, timeoutMs, env, input, maxOutputBytes = 0 } = command;
+  const [program = '', ...args] = exec;
+  const isRead = maxOutputBytes > 0;
+  const child = spawn(program, args, {
+    // A process group of its own, so that its children are killed with it.
+    detached: true,
+    env,
+    stdio: [input === undefined ? 'ignore' : 'pipe', isRead ? 'pipe' : 'ignore', 'pipe'],
+  });
+  await once(child, 'spawn').catch((cause: unknown) => {
+    throw new Error(`${program} cannot be started: ${messageOf(cause)}`, { cause });
+  });
+  const overflow = new AbortController();
+  const printed: Buffer[] = [];
+  let [bytes, stderr] = [0, ''];
+  child.stdout?.on('data', (piece: Buffer) => {
+    bytes += piece.length;
+    if (bytes > maxOutputBytes) overflow.abort();
+    else printed.push(piece);
+  });
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-shownCharacters);
+  });
+  // A command need not read its input.
+  child.stdin?.on('error', () => {}).end(input);
+  const event = isRead ? 'close' : 'exit';
+  const interrupted = await endOrInterrupt(child, { event, timeoutMs, signal: overflow.signal });
+  if (interrupted !== null || !isRead) killGroup(child);
+  if (interrupted !== null) {
+    for (const stream of child.stdio) stream?.destroy();
+    throw interrupted === 'aborted'
+      ? new Error(`${program} printed more than ${maxOutputBytes} bytes`)
+      : new CommandTimedOut(`${program} ran longer than ${timeoutMs / 1000} s and was killed`);
+  }
+  const stdout = Buffer.concat(printed).toString('utf8');
+  if (child.exitCode === 0) return stdout;
+  throw new CommandFailed(child, stderr.trim() || stdout.trim().slice(-shownCharacters));
+}
+
+/** Null if the process has ended. Otherwise it still runs, and the caller must kill it. */
+export async function endOrInterrupt(
+  child: ChildProcess,
+  until: {
+    /** `close` also waits for the end of its output. */
+    readonly event: 'exit' | 'close';
+    readonly timeoutMs: number;
+    readonly signal: AbortSignal | undefined;
+  },
+): Promise<'timed out' | 'aborted' | null> {
+  const { event, timeoutMs, signal } = until;
+  if (child.exitCode !== null || child.signalCode !== null) return null;
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => end('timed out'), timeoutMs);
+    const abort = () => end('aborted');
+    const exit = () => end(null);
+    const end = (how: 'timed out' | 'aborted' | null) => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', abort);
+      child.off(event, exit);
+      resolve(how);
+    };
+    child.once(event, exit);
+    signal?.addEventListener('abort', abort);
+    if (signal?.aborted === true) abort();
+  });
+}
+
+export function exitText({ exitCode, signalCode }: ChildProcess): string {
+  return signalCode === null ? `exit code ${exitCode}` : `ended by ${signalCode}`;
+}
+
+function killGroup({ pid }: ChildProcess): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL');
+  } catch {
+    // Its processes have exited, or belong to another user.
+  }
+}
