@@ -447,6 +447,8 @@ export interface Family {
    * if programs take no such lock.
    */
   programLock?(uris: InstanceUris): string;
+  /** The file outside the instance in which a program may keep its snapshot. */
+  externalSnapshot?(uris: InstanceUris): string;
   /**
    * Estimates the bytes that the instance would take if it were written anew. Takes no lock, and
    * may fail if the files change meanwhile. Absent if its files hold little unused space.

@@ -17,6 +17,7 @@ import { requireSeparate } from '../fences/fence-obstacles.ts';
 import { instanceWriter } from '../fences/instance-writer.ts';
 import { ownPaths } from '../fences/parking.ts';
 import { checkCarried } from '../locations/access-checks.ts';
+import { snapshotLeftBehind } from '../locations/external-snapshot.ts';
 import { instanceAccess } from '../locations/instance-access.ts';
 import { importOffline, type OfflineTarget } from './offline-import.ts';
 
@@ -62,6 +63,8 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     }
     const lost = await checkCarried(target, { source, target: target.uris, access });
     const warnings = [...instance.warnings, ...lost];
+    const left = await snapshotLeftBehind(target, { source, target: target.uris });
+    if (left !== null) warnings.push(`${left.reason}: ${left.remedy}`);
     let copied: Copied | undefined;
     await importOffline(
       target,

@@ -14,6 +14,7 @@ import { RaftOpening, requireStore } from './opening.ts';
 import { RaftDirectory } from './raft-directory.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { parseRaftUri } from './raft-uri.ts';
+import { vaultDbPath } from './vault-index.ts';
 import { walFormat } from './wal/store.ts';
 
 export const boltdbFamily: Family = raftFamily(boltdbFormat);
@@ -61,6 +62,7 @@ export function raftFamily(format: StoreFormat): Family {
     stage: async (uris, context) => new RaftOpening(placeOf(uris, context), uris).stage(),
     occupied: async (uris, { files }) => occupiedDirectory(files, parseRaftUri(uris).directory),
     programLock: (uris) => join(parseRaftUri(uris).directory, format.lockedFile),
+    externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>
       peeking(uris, context, ({ state, warnings, hazards, externalIndex }) => ({

@@ -117,6 +117,12 @@ export async function requireStore({ files, format, uri }: RaftPlace): Promise<v
   const reason = (await format.lostIndex?.(files, uri.directory)) ?? null;
   if (reason !== null) throw fail('data.corrupt', { file, offset: 0, reason });
   const found = stat === null ? 'missing' : stat.kind === 'file' ? 'empty' : 'not a regular file';
-  const actual = `${format.lockedFile} is ${found}`;
+  const rival = await files.stat(join(uri.directory, format.rivalName));
+  // A guard at that name is of another kind (CUT-16).
+  const hasRival = rival?.kind === (format.ownName === format.lockedFile ? 'directory' : 'file');
+  const hint = hasRival
+    ? `, but "${format.rivalName}" is there, so the URI's scheme may be wrong`
+    : '';
+  const actual = `${format.lockedFile} is ${found}${hint}`;
   throw fail('instance.missing', { instance: uri.instance, actual });
 }

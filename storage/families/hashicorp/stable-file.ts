@@ -11,6 +11,7 @@ import type { FileLayer } from '../../files/file-layer.ts';
 import { refuseNewerFormat } from '../../files/format-name.ts';
 import { BoltFile, type Bucket } from './bbolt/bolt-file.ts';
 import { BoltWriter } from './bbolt/bolt-writer.ts';
+import { openFrozen } from './bbolt/frozen-file.ts';
 import type { Item } from './bbolt/pages.ts';
 
 /** By key, which has one character for each byte. */
@@ -31,6 +32,8 @@ export interface StableFileOptions {
   readonly files: FileLayer;
   readonly path: string;
   readonly isWriting: boolean;
+  /** A program may be writing the file. */
+  readonly isPeeking?: boolean;
   /** The bucket of the stable keys, and the library's only other bucket. */
   readonly stableBucket: string;
   readonly otherBucket: string;
@@ -66,10 +69,10 @@ export class StableFile {
     options: StableFileOptions,
     use: (stable: StableFile) => Promise<Store>,
   ): Promise<Store> {
-    const handle = await options.files.open(
-      options.path,
-      options.isWriting ? 'read-write' : 'read',
-    );
+    const { files, path, isWriting, isPeeking = false } = options;
+    const handle = isPeeking
+      ? await openFrozen(files, path)
+      : await files.open(path, isWriting ? 'read-write' : 'read');
     let stable: StableFile | undefined;
     try {
       const file = await BoltFile.of(handle, options.path);

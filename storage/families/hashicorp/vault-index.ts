@@ -5,26 +5,31 @@
 import { dirname, join } from 'node:path';
 
 import { hasCode } from '../../../core/errors.ts';
-import type { FileLayer } from '../../files/file-layer.ts';
+import type { FileHandle, FileLayer } from '../../files/file-layer.ts';
 import { BoltFile } from './bbolt/bolt-file.ts';
+import { openFrozen } from './bbolt/frozen-file.ts';
+
+export function vaultDbPath(directory: string): string {
+  return join(dirname(directory), 'vault.db');
+}
 
 /** Null if there is no such file, or it does not say. Takes no lock. */
 export async function vaultIndex(files: FileLayer, directory: string): Promise<bigint | null> {
-  const path = join(dirname(directory), 'vault.db');
+  const path = vaultDbPath(directory);
   if ((await files.stat(path))?.kind !== 'file') return null;
-  const handle = await files.open(path, 'read');
+  let handle: FileHandle | undefined;
   try {
+    handle = await openFrozen(files, path);
     const file = await BoltFile.of(handle, path);
     const bucket = (await file.buckets()).get('config');
     const items = bucket === undefined ? [] : await file.items(bucket);
     const found = items.find(({ key }) => key === 'latest_indexes');
     return found === undefined ? null : indexIn(found.value);
   } catch (error) {
-    // A running Vault reuses the pages meanwhile.
     if (hasCode(error, 'data.corrupt')) return null;
     throw error;
   } finally {
-    await handle.close();
+    await handle?.close();
   }
 }
 

@@ -41,7 +41,13 @@ export const boltdbFormat: StoreFormat = {
   open: (options) => {
     const { files, directory, mode } = options;
     const buckets = { stableBucket: 'conf', otherBucket: logBucket };
-    const file = { files, path: join(directory, fileName), isWriting: isWriting(mode), ...buckets };
+    const file = {
+      files,
+      path: join(directory, fileName),
+      isWriting: isWriting(mode),
+      isPeeking: mode === 'peek',
+      ...buckets,
+    };
     return StableFile.open(file, (stable) => new BoltdbStore(options, stable).load());
   },
 };

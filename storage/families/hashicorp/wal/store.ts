@@ -62,7 +62,7 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
       const path = join(directory, walName, metaName);
       const buckets = { stableBucket: 'stable', otherBucket: listBucket };
       return StableFile.open(
-        { files, path, isWriting: isWriting(mode), ...buckets },
+        { files, path, isWriting: isWriting(mode), isPeeking: mode === 'peek', ...buckets },
         async (stable) => {
           const stored = (await stable.items(listBucket)).find(({ key }) => key === listKey);
           const list = stored

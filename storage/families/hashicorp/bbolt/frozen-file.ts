@@ -1,0 +1,96 @@
+/**
+ * One transaction of a bbolt file that a program is writing.
+ *
+ * bbolt reuses the pages of a transaction once the next one is committed, which may be within a
+ * millisecond. An append replaces only the pages at the edge of a tree. Those are therefore read
+ * without yielding to the event loop, and kept if the transaction id is unchanged afterwards. The
+ * inner pages are read from the file later. They change only when the log is cut, and the reader
+ * then finds its keys out of order.
+ */
+import { fstatSync, readSync } from 'node:fs';
+
+import { hasCode } from '../../../../core/errors.ts';
+import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
+import { BoltFile } from './bolt-file.ts';
+
+const attempts = 100;
+
+/** Opens the file for reading, without a lock. @throws Error if it changes during every attempt */
+export async function openFrozen(files: FileLayer, path: string): Promise<FileHandle> {
+  const handle = await files.open(path, 'read');
+  const { descriptor } = handle;
+  if (descriptor === undefined) return handle;
+  try {
+    for (let attempt = 0; attempt < attempts; attempt += 1) {
+      const frozen = new FrozenFile(handle, descriptor);
+      const file = await BoltFile.of(frozen, path);
+      await readEdges(file);
+      const after = await BoltFile.of(new FrozenFile(handle, descriptor), path);
+      if (after.meta.txid === file.meta.txid && after.hasInvalidMeta === file.hasInvalidMeta)
+        return frozen.freeze();
+    }
+    throw new Error(`${path} changed during each of ${attempts} reads`);
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+/** Listing the buckets reads their left edges. The later reader finds real damage again. */
+async function readEdges(file: BoltFile): Promise<void> {
+  try {
+    for (const bucket of (await file.buckets()).values()) await file.lastLeaf(bucket);
+  } catch (error) {
+    if (!hasCode(error, 'data.corrupt')) throw error;
+  }
+}
+
+const readOnly = () => Promise.reject(new Error('the file is open for reading only'));
+
+/** Reads synchronously and keeps the bytes. After {@link freeze}, they hide those of the file. */
+class FrozenFile implements FileHandle {
+  readonly write = readOnly;
+  readonly truncate = readOnly;
+  readonly sync = readOnly;
+  readonly #file: FileHandle;
+  readonly #descriptor: number;
+  readonly #kept: { readonly position: number; readonly bytes: Uint8Array }[] = [];
+  #isFrozen = false;
+
+  constructor(file: FileHandle, descriptor: number) {
+    this.#file = file;
+    this.#descriptor = descriptor;
+  }
+
+  freeze(): this {
+    this.#isFrozen = true;
+    return this;
+  }
+
+  async read(
+    buffer: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+  ): Promise<number> {
+    if (!this.#isFrozen) {
+      const got = readSync(this.#descriptor, buffer, offset, length, position);
+      this.#kept.push({ position, bytes: Buffer.from(buffer.subarray(offset, offset + got)) });
+      return got;
+    }
+    const got = await this.#file.read(buffer, offset, length, position);
+    for (const { position: at, bytes } of this.#kept) {
+      const [from, to] = [Math.max(position, at), Math.min(position + got, at + bytes.length)];
+      if (from < to) buffer.set(bytes.subarray(from - at, to - at), offset + from - position);
+    }
+    return got;
+  }
+
+  async size(): Promise<number> {
+    return fstatSync(this.#descriptor).size;
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
