@@ -28,6 +28,7 @@ import type {
   OwnAnswer,
   PingAnswer,
   PreflightAnswer,
+  PreflightScope,
   SoakAnswer,
   SoakRequest,
   StepAnswer,
@@ -48,7 +49,9 @@ export type StepActivities = {
 };
 
 export interface HostActivities extends StepActivities {
-  preflight(request: Addressee & { readonly input: MigrationInput }): Promise<PreflightAnswer>;
+  preflight(
+    request: Addressee & PreflightScope & { readonly input: MigrationInput },
+  ): Promise<PreflightAnswer>;
   checkSoak(request: SoakRequest): Promise<SoakAnswer>;
   own(request: OwnActivityRequest): Promise<OwnAnswer>;
   decideRollback(request: DecisionRequest): Promise<StepAnswer>;

@@ -21,6 +21,11 @@ const hookSchema = z.union([
   z.literal('none'),
   z.strictObject({
     exec: execSchema,
+    check: execSchema
+      .exactOptional()
+      .describe(
+        'A command that changes nothing, and fails if the hook would. Plans and preflights run it.',
+      ),
     timeoutSeconds: z
       .number()
       .int()

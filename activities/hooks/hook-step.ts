@@ -6,6 +6,7 @@ import type { MigrationState } from '../../schemas/binding-record.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
+import { hookVariables } from './hook-environment.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
 import { hasCode } from '../../core/errors.ts';
 import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
@@ -109,16 +110,13 @@ function hookEnvironment(
   { families }: AgentContext,
   { migration, side, phase, store }: MigrationHook,
 ): Record<string, string> {
-  const { uris } = migration[side];
-  return {
-    QUORUMSHIFT_CLUSTER: store.replica.cluster,
-    QUORUMSHIFT_MEMBER: store.replica.member,
-    QUORUMSHIFT_MIGRATION: migration.id,
-    QUORUMSHIFT_PHASE: phase,
-    QUORUMSHIFT_DIRECTION: migration.rollback === null ? 'forward' : 'back',
-    QUORUMSHIFT_FAMILY: families.familyOf(uris).name,
-    QUORUMSHIFT_LOG_URI: uris.log,
-    QUORUMSHIFT_META_URI: uris.meta,
-    QUORUMSHIFT_SNAPSHOT_URI: uris.snapshot,
-  };
+  return hookVariables(families, {
+    replica: store.replica,
+    migrationId: migration.id,
+    direction: migration.rollback === null ? 'forward' : 'back',
+    source: migration.source.uris,
+    target: migration.target.uris,
+    side,
+    phase,
+  });
 }

@@ -36,6 +36,14 @@ export interface Finding {
   readonly code?: string;
 }
 
+/** What else a preflight checks. Agents of earlier releases ignore it. */
+export interface PreflightScope extends Signed {
+  /** The member is part of a rollout, which transfers the leadership. */
+  readonly rollout?: { readonly stopLeader: boolean };
+  /** For a plan: the public key with which its client would sign the start; null without one. */
+  readonly orderKey?: string | null;
+}
+
 export interface PreflightAnswer {
   readonly findings: readonly Finding[];
   readonly entries: string;

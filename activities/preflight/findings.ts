@@ -1,5 +1,6 @@
 /** Collects the findings of a preflight, one check at a time. A failed check includes a remedy. */
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { uncheckedPrefix } from '../../core/migration/warnings.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import type { Finding } from '../contract.ts';
 
@@ -10,6 +11,21 @@ import type { Finding } from '../contract.ts';
 export interface Warning {
   readonly warning: string;
   readonly remedy: string;
+}
+
+/** The result of a check that could not be made. @param what is unknown, and why */
+export function unchecked(what: string, remedy: string): Warning {
+  return { warning: `${uncheckedPrefix}${what}`.slice(0, 500), remedy };
+}
+
+/** Fails a check, with a remedy that depends on the cause. */
+export class Obstacle extends Error {
+  readonly remedy: string;
+
+  constructor(message: string, remedy: string) {
+    super(message);
+    this.remedy = remedy;
+  }
 }
 
 /**
@@ -70,7 +86,8 @@ async function finding(
     const error = systemFailure(thrown) ?? thrown;
     const measured = messageOf(error);
     const known = error instanceof QuorumshiftError;
-    const remedy = known ? error.definition.remedy : (remedyOf(check) ?? 'fix this first');
+    const own = error instanceof Obstacle ? error.remedy : remedyOf(check);
+    const remedy = known ? error.definition.remedy : (own ?? 'fix this first');
     const code = known && { code: error.code };
     return { check, ok: false, measured: measured.slice(0, 500), limit, remedy, ...code };
   }

@@ -1,11 +1,16 @@
-/** Preflight: checks that the commands that a migration will run exist and are executable. */
+/** Preflight: checks that the commands that a migration will run exist and would succeed. */
+import { messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
+import { CommandFailed, runCommand } from '../../storage/os/run-command.ts';
 import type { AgentContext } from '../agent-context.ts';
+import type { Finding } from '../contract.ts';
+import { commandEnvironment } from '../hooks/command-environment.ts';
+import { hookVariables, type HookOccasion } from '../hooks/hook-environment.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
-import type { Check } from './findings.ts';
+import { gatherFindings, Obstacle, unchecked, type Check } from './findings.ts';
 import { commandProblem } from './runnable-command.ts';
 
 /** The hooks that each kind of migration runs, in either direction. */
@@ -41,6 +46,58 @@ export async function checkHooks(
     remedy:
       'add a "repoint" hook to the agent’s configuration (docs/integrate/hooks.md), unless the "start" hook passes QUORUMSHIFT_LOG_URI and the other URIs to the node',
   }));
+}
+
+/** The exit code of a check that cannot tell, as of a skipped test in Automake. */
+const cannotTell = 77;
+const longestCheckSeconds = 60;
+
+type CheckedHooks = HookOccasion & { readonly hooks: readonly HookName[] };
+
+/** Runs the `check` of each of these hooks that has one, and returns a finding for each. */
+export async function hookCheckFindings(
+  context: AgentContext,
+  given: CheckedHooks,
+): Promise<readonly Finding[]> {
+  const { findings, check } = gatherFindings();
+  await runHookChecks(context, given, check);
+  return findings;
+}
+
+/** A check changes nothing, so it needs no ledger, and may run while a hook does. */
+export async function runHookChecks(
+  context: AgentContext,
+  given: CheckedHooks,
+  check: Check,
+): Promise<void> {
+  for (const name of given.hooks) {
+    const hook = hooksOf(context, given.replica)[name];
+    if (hook === 'none' || hook.check === undefined) continue;
+    // The node is stopped on the side that it leaves.
+    const side = (name === 'stop') === (given.direction === 'forward') ? 'source' : 'target';
+    const command = {
+      exec: hook.check,
+      env: commandEnvironment(hookVariables(context.families, { ...given, side, phase: 'check' })),
+      timeoutMs: Math.min(hook.timeoutSeconds, longestCheckSeconds) * 1000,
+      maxOutputBytes: 1024 * 1024,
+    };
+    await check(`${name} hook works`, 'its check exits with code 0', async () => {
+      try {
+        await runCommand(command);
+        return 'its check passes';
+      } catch (error) {
+        const failed = error instanceof CommandFailed ? error : null;
+        const said = failed === null || failed.said === '' ? messageOf(error) : failed.said;
+        if (failed?.code === cannotTell) {
+          return unchecked(`whether the ${name} hook works: ${said}`, 'make sure of it yourself');
+        }
+        throw new Obstacle(
+          said,
+          `fix that on machine ${context.config.host}, or correct the hook and its "check"`,
+        );
+      }
+    });
+  }
 }
 
 /** A stopped replica's process opens the target itself. Only the configuration tells if it can. */

@@ -16,7 +16,8 @@ import { isMountPoint } from '../../storage/os/mount-points.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { namesBeside } from '../steps/checks/uncopied-files.ts';
-import type { Check } from './findings.ts';
+import { unchecked, type Check } from './findings.ts';
+import { readRunning } from './running-checks.ts';
 import { fileBytes } from './state-size.ts';
 
 interface InPlace {
@@ -84,11 +85,20 @@ async function partElsewhere(files: FileLayer, directory: string): Promise<strin
 export async function compactedBytes(
   { files, families }: AgentContext,
   { source, policy }: MigrationInput,
+  check?: Check,
 ): Promise<number | null> {
   if (policy.compact !== true) return null;
-  // The program may be rewriting the files.
-  const estimate = families.familyOf(source).compactedBytes?.(source, { files });
-  return (await estimate?.catch(() => null)) ?? null;
+  const read = async () => families.familyOf(source).compactedBytes?.(source, { files });
+  // Other checks report a source that is missing or damaged.
+  const estimate = await readRunning(read).catch(() => null);
+  if (!(estimate instanceof Error)) return estimate ?? null;
+  await check?.('compacted size', 'an estimate', async () =>
+    unchecked(
+      `the size after the compaction: ${estimate.message}`,
+      'plan again; this plan assumes that nothing is freed',
+    ),
+  );
+  return null;
 }
 
 /** @param bytes the estimated size of the state */

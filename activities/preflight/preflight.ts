@@ -18,7 +18,7 @@ import { ownerProblem } from '../../storage/files/node-file-access.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { requireUnambiguous, spacedTwin } from '../../storage/uris/spaced-paths.ts';
 import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.ts';
-import type { PreflightAnswer } from '../contract.ts';
+import type { PreflightAnswer, PreflightScope } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import {
   modeOf,
@@ -29,11 +29,12 @@ import {
 import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
-import { checkHooks, checkSchemes } from './hook-checks.ts';
+import { checkHooks, checkSchemes, hooksOfMode, runHookChecks } from './hook-checks.ts';
 import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkReplacement } from './replacement-checks.ts';
 import { checkLockedState, checkLogEnd } from './running-checks.ts';
-import { checkSnapshotTree } from './snapshot-checks.ts';
+import { checkServer } from './server-checks.ts';
+import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
@@ -41,7 +42,7 @@ import { checkInPlace, compactedBytes, reportCompaction } from './in-place-check
 
 export async function preflight(
   context: AgentContext,
-  request: PreflightRequest,
+  request: PreflightRequest & PreflightScope,
 ): Promise<PreflightAnswer> {
   checkAddressee(context, request);
   const { input } = request;
@@ -52,8 +53,15 @@ export async function preflight(
   const isCompaction = input.policy.compact === true;
   await checkHooks(context, { replica: input.replica, mode, isCompaction }, check);
   if (!(await checkFamilies(context, { input, mode }, check))) return { findings, ...nothing };
+  // A preflight needs no signed order, so commands get only URIs that have passed the checks.
+  const checkNode = async () => {
+    const hooks = hooksOfMode[mode];
+    await runHookChecks(context, { ...input, direction: 'forward', hooks }, check);
+    await checkServer(context, request, check);
+  };
   if (mode === 'binary') {
     const size = await checkReplacement(context, request, check);
+    if (findings.every(({ ok }) => ok)) await checkNode();
     return { findings, mode, ...size };
   }
   if (mode === 'stopped') await checkSchemes(context, input, check);
@@ -66,6 +74,7 @@ export async function preflight(
   );
   if (!durable) return { findings, ...nothing };
   if (!(await checkPrimary(context, request, check))) return { findings, ...nothing };
+  await checkNode();
   for (const uris of [input.source, input.target]) await checkSpelling(context, uris, check);
   const shared = sharedPaths(families, input);
   if (shared !== null && !(await checkInPlace(context, { input, mode, shared }, check))) {
@@ -136,6 +145,7 @@ export async function preflight(
       return `${holders.length} files are open now (the stop hook must close them)`;
     },
   );
+  await checkExternalSnapshot(context, input, check);
   await checkLogEnd(context, input, check);
   const size = await checkSource(context, input, check);
   if (isCompaction) await reportCompaction(context, { input, bytes: size.bytes }, check);
@@ -221,7 +231,7 @@ async function checkRunning(
   const { files, families } = context;
   await checkLockedState(context, input, check);
   const bytes =
-    (await compactedBytes(context, input)) ??
+    (await compactedBytes(context, input, check)) ??
     (await fileBytes(files, ownPaths(families, input.source)));
   await checkSpace(context, { input, bytes, check });
   return { entries: String(await runningEntries(context, input.source)), bytes };

@@ -2,6 +2,7 @@
 import { assert, QuorumshiftError } from '../../core/errors.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
+import { snapshotLeftBehind } from '../../storage/binding/locations/external-snapshot.ts';
 import type { SnapshotSurvey } from '../../storage/contracts.ts';
 import {
   hasListing,
@@ -10,7 +11,7 @@ import {
   requireSupported,
 } from '../../storage/snapshots/snapshot-listing.ts';
 import type { AgentContext } from '../agent-context.ts';
-import type { Check, Warning } from './findings.ts';
+import { Obstacle, type Check, type Warning } from './findings.ts';
 import { requireFilesFit } from './state-checks.ts';
 
 /** Adds a finding only for a snapshot that is not just a fixed set of listed files. */
@@ -37,6 +38,21 @@ export async function checkSnapshotTree(
     requireSupported(tree);
     requireFilesFit(context.families.familyOf(target), tree.files);
     return describe(tree);
+  });
+}
+
+/** Adds a finding only if the program would look for its snapshot at another path. */
+export async function checkExternalSnapshot(
+  context: AgentContext,
+  input: MigrationInput,
+  check: Check,
+): Promise<void> {
+  // Other checks report a path that cannot be reached.
+  const left = await snapshotLeftBehind(context, input).catch(() => null);
+  if (left === null) return;
+  await check('external snapshot', 'the same file beside the target', async () => {
+    if (left.isMissing) throw new Obstacle(left.reason, left.remedy);
+    return { warning: left.reason, remedy: left.remedy };
   });
 }
 

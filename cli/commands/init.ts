@@ -5,15 +5,14 @@ import { dirname, join, resolve } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
-import type { ProgramName } from '../../core/raft/programs.ts';
+import { programs, type LogStore, type ProgramName } from '../../core/raft/programs.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import { serverAccessSchema, type ServerAccess } from '../../schemas/agent-config.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import { askCluster } from '../init/ask-cluster.ts';
-import { clusterFiles, type NewFile } from '../init/cluster-files.ts';
+import { clusterFiles, uriOf, type NewFile } from '../init/cluster-files.ts';
 import { clusterSetup, type ClusterSetup, type SetupOptions } from '../init/cluster-setup.ts';
-import { programDefaults } from '../init/program-defaults.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
 interface InitOptions extends SetupOptions {
@@ -39,17 +38,17 @@ export async function init(program: ProgramName, options: InitOptions): Promise<
   const setup = clusterSetup(access, await askCluster(access), options);
   const files = clusterFiles(setup);
   await writeDirectory(directory, files);
-  const { from, to, machines } = setup;
+  const { from, to, machines, warnings } = setup;
   const members = machines.map(({ member, raftId, raftDir, access: { url } }) => {
     return { member, raftId, url, raftDir };
   });
   const paths = files.map(({ path }) => path);
-  const answer = { t: 'init', cluster, from, to, members, directory, files: paths };
+  const answer = { t: 'init', cluster, from, to, members, directory, files: paths, warnings };
   print(options.output, answer, () => summary(setup, dir));
 }
 
 function accessOf(kind: ProgramName, options: InitOptions): ServerAccess {
-  const { url = programDefaults[kind].url, serverName } = options;
+  const { url = programs[kind].url, serverName } = options;
   const files = (['tokenFile', 'caFile', 'certFile', 'keyFile'] as const).flatMap((name) => {
     const file = options[name];
     return file === undefined ? [] : [[name, resolve(file)] as const];
@@ -88,11 +87,13 @@ async function writeDirectory(directory: string, files: readonly NewFile[]): Pro
   }
 }
 
-function summary({ release, cluster, from, to, machines }: ClusterSetup, dir: string): string {
+function summary(setup: ClusterSetup, dir: string): string {
+  const { release, from, to, machines, warnings = [] } = setup;
   const goal = from === to ? `compacts ${to}` : `migrates from ${from} to ${to}`;
-  const file = (name: string) => quoted(join(dir, name));
+  const servers = machines.length === 1 ? '1 server' : `${machines.length} servers`;
   return [
-    `Wrote ${dir} for ${machines.length} servers of ${release}. The policy ${goal}.`,
+    `Wrote ${dir} for ${servers} of ${release}. The policy ${goal}.`,
+    ...warnings.map((warning) => `warning: ${warning}`),
     '',
     'Check these settings, and copy each directory’s files to its machine:',
     ...machines.flatMap(({ member, agentDir, access, raftDir, unit }) => [
@@ -101,6 +102,28 @@ function summary({ release, cluster, from, to, machines }: ClusterSetup, dir: st
     ]),
     '',
     'Start "quorumshift agent" on each machine. Then run the checks, which change nothing:',
-    `  quorumshift cluster plan ${cluster} --inventory ${file('inventory.yaml')} --policy ${file('policy.yaml')}`,
+    ...planCommands(setup, dir),
   ].join('\n');
+}
+
+/** A rollout stops no server that the quorum needs, which in a group of one or two is every one. */
+function planCommands(setup: ClusterSetup, dir: string): string[] {
+  const { cluster, to, machines } = setup;
+  const file = (name: string) => quoted(join(dir, name));
+  if (machines.length > 2) {
+    return [
+      `  quorumshift cluster plan ${cluster} --inventory ${file('inventory.yaml')} --policy ${file('policy.yaml')}`,
+    ];
+  }
+  const commands = machines.map(({ member, raftDir, from = setup.from }) => {
+    const uri = (store: LogStore) => quoted(uriOf(setup, store, raftDir));
+    const goal = from === to ? '--compact' : `--target ${uri(to)}`;
+    return `  quorumshift plan ${cluster}/${member} --host ${member} --source ${uri(from)} ${goal} --finalize manual`;
+  });
+  return [
+    ...commands,
+    '',
+    'A rollout needs three servers, so migrate one at a time with "start". The cluster accepts no',
+    'writes while a server is stopped.',
+  ];
 }

@@ -4,12 +4,12 @@ import { posix } from 'node:path';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
+import { programs, type LogStore } from '../../core/raft/programs.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
 import { hookScript, probeSeconds } from './hook-script.ts';
-import type { LogStore } from './program-defaults.ts';
 
 export interface NewFile {
   /** Relative to the new directory. */
@@ -52,10 +52,14 @@ function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script
   const { member, stateDir, raftDir, access } = machine;
   const { timeoutSeconds: _default, ...adapter } = access;
   const hooks = {
-    stop: { exec: [script, 'stop'] },
-    repoint: { exec: [script, 'repoint'] },
+    stop: { exec: [script, 'stop'], check: [script, 'check-stop'] },
+    repoint: { exec: [script, 'repoint'], check: [script, 'check-repoint'] },
     start: { exec: [script, 'start'] },
-    probe: { exec: [script, 'probe'], timeoutSeconds: probeSeconds + 30 },
+    probe: {
+      exec: [script, 'probe'],
+      check: [script, 'check-probe'],
+      timeoutSeconds: probeSeconds + 30,
+    },
   };
   const schemes = hasWal ? ['boltdb', 'wal'] : ['boltdb'];
   return {
@@ -70,10 +74,10 @@ function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script
 
 function inventoryText(setup: ClusterSetup): string {
   const members = setup.machines.map(
-    ({ member, raftId, raftDir }) => `      ${scalar(member)}:
+    ({ member, raftId, raftDir, from = setup.from }) => `      ${scalar(member)}:
         host: ${scalar(member)}
         raftId: ${scalar(raftId)}
-        source: ${scalar(uriOf(setup, setup.from, raftDir))}
+        source: ${scalar(uriOf(setup, from, raftDir))}
 `,
   );
   return `version: 1
@@ -101,9 +105,8 @@ finalize: manual`,
   return `${parts.filter((part) => part !== false).join('\n\n')}\n`;
 }
 
-/** Vault's snapshot is vault.db, beside the Raft directory. */
-function uriOf({ program }: ClusterSetup, family: LogStore, raftDir: string): string {
-  return `${family}://${raftDir}${program === 'vault' ? '?snapshots=external' : ''}`;
+export function uriOf({ program }: ClusterSetup, family: LogStore, raftDir: string): string {
+  return `${family}://${raftDir}${programs[program].uriQuery}`;
 }
 
 /** YAML reads a JSON string as that string, even "true" or "1". */

@@ -3,14 +3,23 @@ import { posix } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
-import type { ProgramName } from '../../core/raft/programs.ts';
+import {
+  isAtLeast,
+  knowsWal,
+  programs,
+  releaseText,
+  walCaution,
+  walProblem,
+  type LogStore,
+  type ProgramName,
+} from '../../core/raft/programs.ts';
 import type { ServerAccess } from '../../schemas/agent-config.ts';
 import type { FoundCluster, FoundServer } from './ask-cluster.ts';
-import { isAtLeast, programDefaults, type LogStore } from './program-defaults.ts';
+import { storeAt } from './detect-store.ts';
 
 export interface SetupOptions {
   readonly cluster?: string;
-  readonly from: LogStore;
+  readonly from?: LogStore;
   readonly to?: LogStore;
   readonly raftDir?: string;
   readonly serverConfig?: string;
@@ -26,6 +35,8 @@ export interface Machine {
   readonly raftId: string;
   readonly access: ServerAccess;
   readonly raftDir: string;
+  /** Its log store now; absent if that is unknown. */
+  readonly from?: LogStore | undefined;
   readonly serverConfig: string;
   readonly unit: string;
   readonly agentDir: string;
@@ -43,6 +54,7 @@ export interface ClusterSetup {
   readonly hasWal: boolean;
   readonly canTransfer: boolean;
   readonly machines: readonly Machine[];
+  readonly warnings?: readonly string[];
 }
 
 /** @throws `usage.invalid` */
@@ -52,13 +64,11 @@ export function clusterSetup(
   options: SetupOptions,
 ): ClusterSetup {
   const { kind: program } = access;
-  const defaults = programDefaults[program];
-  const release = `${defaults.title} ${found.version.join('.')}`;
-  const hasWal = isAtLeast(found.version, defaults.walSince);
-  const { cluster = program, from, to = hasWal ? 'wal' : 'boltdb' } = options;
-  if (!hasWal && [from, to].includes('wal')) {
-    throw usage(`${release} has only boltdb; wal needs ${defaults.walSince.join('.')} or later`);
-  }
+  const defaults = programs[program];
+  const release = releaseText(program, found);
+  const noWal = walProblem(program, found);
+  const hasWal = knowsWal(program, found);
+  const { cluster = program, to = noWal === null ? 'wal' : 'boltdb' } = options;
   const raftDir = pathOf('--raft-dir', options.raftDir ?? found.raftDir ?? defaults.raftDir);
   const serverConfig = pathOf('--server-config', options.serverConfig ?? defaults.serverConfig);
   const agentDir = pathOf('--agent-dir', options.agentDir);
@@ -74,6 +84,7 @@ export function clusterSetup(
       raftId: server.raftId,
       access: { ...access, url },
       raftDir: fill(raftDir),
+      from: options.from ?? storeAt(fill(raftDir)) ?? found.logStore,
       serverConfig: fill(serverConfig),
       unit: fill(unit),
       agentDir: fill(agentDir),
@@ -82,7 +93,17 @@ export function clusterSetup(
   });
   requireApart(servers, machines);
   const canTransfer = isAtLeast(found.version, defaults.transferSince);
-  return { program, release, cluster, from, to, hasWal, canTransfer, machines };
+  const stores = machines.flatMap((machine) => machine.from ?? []);
+  // Some servers may have been migrated already.
+  const from = stores.find((store) => store !== to) ?? stores[0] ?? 'boltdb';
+  if (noWal !== null && (to === 'wal' || (from === 'wal' && !hasWal))) throw usage(noWal);
+  const warnings = [
+    hasWal &&
+      stores.length === 0 &&
+      `boltdb is assumed, because the server does not report its log store and ${raftDir} is not readable here; "plan" checks that, and --from corrects it`,
+    to === 'wal' && from !== to && walCaution(program, found),
+  ].filter((warning) => typeof warning === 'string');
+  return { program, release, cluster, from, to, hasWal, canTransfer, machines, warnings };
 }
 
 /** With names that Quorumshift accepts, in their order. */

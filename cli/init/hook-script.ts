@@ -1,34 +1,88 @@
-/** The shell script with a server's four hooks. Operators read and edit it. */
+/** The shell script with a server's four hooks and their checks. Operators read and edit it. */
+import { programs } from '../../core/raft/programs.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import type { ServerAccess } from '../../schemas/agent-config.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
+import { settingFunctions } from './setting-script.ts';
 
 /** A server restores its whole snapshot before it responds. */
 export const probeSeconds = 600;
 
 export function hookScript(setup: ClusterSetup, machine: Machine): string {
+  const setting = setup.hasWal
+    ? settingFunctions(programs[setup.program].setting, machine.serverConfig)
+    : withoutWal(setup.release);
   return `#!/bin/sh
 # Quorumshift's hooks for the server ${machine.member} (${setup.release}).
 set -eu
+export LC_ALL=C
 
 unit=${quoted(machine.unit)}
+user="user $(id -un 2>/dev/null || true)"
+direction=\${QUORUMSHIFT_DIRECTION-forward}
+source=\${QUORUMSHIFT_SOURCE_URI-}
+target=\${QUORUMSHIFT_TARGET_URI-}
 
 fail() {
   echo "$*" >&2
   exit 1
 }
 
-${settingFunctions(setup, machine)}
+${setting}
 
 ${servesFunction(machine.access)}
 
+# A compaction changes no setting.
+keeps_family() { [ -n "$source" ] && [ "\${source%%:*}" = "\${target%%:*}" ]; }
+
+directory_of() {
+  path=\${1#*://}
+  realpath -m "/\${path%%[?]*}"
+}
+
+check_repoint() {
+  [ "$direction" = back ] || [ "$(directory_of "$source")" = "$(directory_of "$target")" ] ||
+    fail "$0 does not change the server's data directory: migrate in place"
+  keeps_family || check_setting
+}
+
+# systemd has no dry run. The last two requests need the same permission as a stop, and leave a unit
+# that runs as it is. Exit code 77 means that the check cannot tell.
+check_unit() {
+  command -v systemctl >/dev/null || fail "systemctl is not on PATH"
+  said=$(systemctl show "$unit" -p LoadState -p RefuseManualStop -p RefuseManualStart 2>&1 |
+    grep -E '=(not-found|masked|bad-setting|error|yes)$') && fail "the unit $unit has $said"
+  if ! systemctl is-active --quiet "$unit"; then
+    ! serves >/dev/null 2>&1 || fail "the server runs, but not as the unit $unit: correct unit= in $0"
+    [ "$(id -u)" != 0 ] || return 0
+    echo "$unit is not running, so the permission of $user cannot be tried" >&2
+    exit 77
+  fi
+  systemctl reset-failed "$unit" 2>/dev/null || said=$(systemctl start "$unit" --job-mode=fail 2>&1) ||
+    fail "$user may not stop and start $unit; run the agent as root, or add a polkit rule: $said"
+}
+
+# A server that does not serve must still be able to roll back.
+check_probe() {
+  command -v curl >/dev/null || fail "curl is not on PATH"
+  [ "$direction" = forward ] && systemctl is-active --quiet "$unit" || return 0
+  for _ in 1 2 3 4 5 6 7 8; do
+    said=$(serves 2>&1) && return 0
+    sleep 1
+  done
+  fail "$unit runs, but does not pass the probe: \${said:-it knows no leader}"
+}
+
 case \${1-} in
+  check-stop) check_unit ;;
+  check-repoint) check_repoint ;;
+  check-probe) check_probe ;;
   stop)
     # A setting that cannot be changed is found while the server still runs.
-    [ "\${QUORUMSHIFT_PHASE-}" != stop ] || check_setting
+    [ "\${QUORUMSHIFT_PHASE-}" != stop ] || check_repoint
     systemctl stop "$unit"
     ;;
-  repoint) write_setting "$QUORUMSHIFT_FAMILY" ;;
+  repoint) keeps_family || write_setting "$QUORUMSHIFT_FAMILY" ;;
   start)
     # After several failed starts, systemd would also refuse the start of a rollback.
     systemctl reset-failed "$unit" 2>/dev/null || true
@@ -42,85 +96,25 @@ case \${1-} in
       sleep 0.5
     done
     ;;
-  *) fail "usage: $0 stop|repoint|start|probe" ;;
+  *) fail "usage: $0 stop|repoint|start|probe|check-stop|check-repoint|check-probe" ;;
 esac
 `;
 }
 
-function settingFunctions({ program, hasWal, release }: ClusterSetup, machine: Machine): string {
-  if (!hasWal) {
-    return `# ${release} has only BoltDB, and refuses a setting for its log store.
+function withoutWal(release: string): string {
+  return `# ${release} has only BoltDB, and no setting for its log store.
 check_setting() { :; }
 
 write_setting() {
   [ "$1" = boltdb ] || fail "${release} cannot use $1"
 }`;
-  }
-  if (program === 'vault') return vaultFunctions(machine.serverConfig);
-  const block = String.raw`raft_logstore { backend = \"$1\" }`;
-  return `config=${quoted(machine.serverConfig)}
-
-check_setting() {
-  [ -d "$config" ] && [ -w "$config" ] || fail "$config is not a writable directory"
 }
 
-# The server reads its files in alphabetical order, and the last value counts.
-write_setting() {
-  file=$config/zz-quorumshift.hcl
-  echo "${program === 'nomad' ? `server { ${block} }` : block}" >"$file.new"
-  chmod 644 "$file.new"
-  sync "$file.new"
-  mv "$file.new" "$file"
-  sync "$config"
-}`;
-}
-
-/** Vault does not merge `storage` blocks of several files, so the operator's own file is edited. */
-function vaultFunctions(serverConfig: string): string {
-  return String.raw`config=${quoted(serverConfig)}
-
-# Prints the configuration for a family. Only the line raft_wal differs.
-edited() {
-  awk -v family="$1" '
-    /^[ \t]*raft_wal[ \t]*=[ \t]*"?[a-z]+"?[ \t\r]*((#|\/\/).*)?$/ { next }
-    /raft_wal"?[ \t]*[=:]/ && !/^[ \t]*(#|\/\/)/ { inline = 1 }
-    { print }
-    /^[ \t]*storage[ \t]+"?raft"?[ \t]*[{][ \t\r]*((#|\/\/).*)?$/ {
-      blocks++
-      if (family == "wal") print "  raft_wal = \"true\""
-    }
-    END { exit inline || (family == "wal" && blocks != 1) }
-  ' "$config" || fail "$config needs one line 'storage \"raft\" {', and raft_wal on a line of its own"
-}
-
-check_setting() {
-  edited wal >/dev/null
-  [ -w "$(dirname "$(realpath "$config")")" ] || fail "the directory of $config is not writable"
-}
-
-write_setting() {
-  text=$(edited "$1")
-  [ "$text" != "$(cat "$config")" ] || return 0
-  file=$(realpath "$config")
-  cp -p "$file" "$file.new"
-  printf '%s\n' "$text" >"$file.new"
-  sync "$file.new"
-  mv "$file.new" "$file"
-  sync "$(dirname "$file")"
-}`;
-}
-
-/** Neither request needs a token. */
 function servesFunction(access: ServerAccess): string {
-  if (access.kind === 'vault') {
-    return `# A sealed server passes. The rollout waits until it is unsealed, and shows that reason.
+  const { path, pattern, comment } = programs[access.kind].probe;
+  return `# ${comment}
 serves() {
-  ${curl(access, 'sys/health?standbyok=true&perfstandbyok=true&sealedcode=200')}
-}`;
-  }
-  return `# The server has rejoined when it knows the leader.
-serves() {
-  ${curl(access, 'status/leader')} | grep :
+  ${curl(access, path)} | grep ${quoted(pattern)}
 }`;
 }
 

@@ -34,7 +34,9 @@ export function addCommands(program: Command): void {
     .option('--server-name <name>', 'name in the servers’ certificates, if not the URL’s host')
     .option('--dir <dir>', 'new directory for the files; by default, <cluster>-rollout')
     .option('--cluster <name>', 'name of the cluster in Quorumshift; by default, the program’s')
-    .addOption(familyOption('--from <family>', 'the servers’ log store now').default('boltdb'))
+    .addOption(
+      familyOption('--from <family>', 'the servers’ log store now; by default, it is detected'),
+    )
     .addOption(
       familyOption('--to <family>', 'by default wal, if the version has it; the same one compacts'),
     )

@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { passedText } from '../../core/migration/warnings.ts';
 import { phases } from '../../core/phases.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
@@ -93,8 +94,12 @@ export function clusterPlanText(
   for (const { member, reason } of refusals) {
     lines.push(`${pc.red('refused')}  ${member === null ? '' : `${member}: `}${reason}`);
   }
-  for (const { member, reason } of warnings) {
-    lines.push(`${pc.yellow('warning')}  ${member}: ${reason}`);
+  const findings = members.flatMap((plan) => plan.findings);
+  for (const reason of new Set(warnings.map((warning) => warning.reason))) {
+    const names = warnings.filter((one) => one.reason === reason).map(({ member }) => member);
+    lines.push(...names.map((member) => `${pc.yellow('warning')}  ${member}: ${reason}`));
+    const remedy = findings.find(({ measured }) => measured === reason)?.remedy;
+    if (remedy !== undefined) lines.push(`         what to do: ${remedy}`);
   }
   for (const member of members) lines.push(...memberPlanLines(member, limit));
   const sizes = members.flatMap(({ size }) => (size === null ? [] : [size]));
@@ -116,7 +121,7 @@ function memberPlanLines(
       : `${size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, about ${planEstimateText(size.bytes, bytesPerSecond)}`;
   if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
   const failed = findings.filter(({ ok }) => !ok);
-  const passed = `${findings.length - failed.length} of ${findings.length} checks passed`;
+  const passed = passedText(findings);
   return [
     `${pc.bold(member)} on ${host}: ${problem === null ? `${passed}; ${how}` : pc.red(problem)}`,
     ...findings

@@ -197,6 +197,7 @@ export class ClusterClient {
     await this.#requireOneAgent('plan', input);
     return runPlan<typeof planCluster>(this.#client, {
       workflow: 'planCluster',
+      signer: this.#calls.signer,
       input,
       subject: { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` },
       host: members.map(({ host }) => host).join(', '),

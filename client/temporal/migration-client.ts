@@ -167,7 +167,7 @@ export class MigrationClient implements Migrations {
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
     await this.#requireOneAgent('plan', input);
     try {
-      const plan = { workflow: 'planReplica', input, subject, host };
+      const plan = { workflow: 'planReplica', input, subject, host, signer: this.#calls.signer };
       return await runPlan<typeof planReplica>(this.#client, plan);
     } catch (cause) {
       const reason = hasCode(cause, 'agent.unreachable') ? await this.missingAgent(host) : null;

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
 
+import type { OrderSigner } from '../../control/signing/order-signer.ts';
 import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import { controlTimeoutMs, controlUnreachable, type Subject } from './workflow-calls.ts';
@@ -19,7 +20,7 @@ type Answering<Plan extends (input: never) => Promise<unknown>> = () => Promise<
   Awaited<ReturnType<Plan>>
 >;
 
-/** @throws `agent.unreachable`, `control.unreachable` */
+/** @throws `agent.unreachable`, `control.unreachable`, `key.unusable` */
 export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
   client: Client,
   request: {
@@ -28,13 +29,16 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     readonly subject: Subject;
     /** Names the machines that are queried. */
     readonly host: string;
+    /** Would sign the start; null if the client has no key. */
+    readonly signer?: OrderSigner | null;
   },
 ): Promise<Awaited<ReturnType<Plan>>> {
-  const { workflow, input, subject, host } = request;
+  const { workflow, input, subject, host, signer } = request;
+  const scope = signer === undefined ? {} : { orderKey: signer && (await signer.publicKey()) };
   const handle: WorkflowHandle<Answering<Plan>> = await client.workflow.start(workflow, {
     workflowId: `plan/${subject.workflowId}/${randomUUID()}`,
     taskQueue: controlTaskQueue,
-    args: [input],
+    args: [input, scope],
     workflowExecutionTimeout: planTimeoutMs,
   });
   const given = new AbortController();

@@ -7,7 +7,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { DecisionOrder, Order, RolloutOrder } from '../../schemas/order.ts';
 import { readSigningKey } from './key-directory.ts';
 import { ClusterTree, type OrderedCluster } from './membership.ts';
-import { signatureOf } from './signatures.ts';
+import { publicKeyOf, signatureOf } from './signatures.ts';
 
 type Unissued<Kind> = Kind extends unknown ? Omit<Kind, 'by' | 'atMs'> : never;
 
@@ -27,6 +27,10 @@ export class OrderSigner {
     this.#keyDir = given.keyDir;
     this.#by = given.by;
     this.#nowMs = given.nowMs ?? Date.now;
+  }
+
+  async publicKey(): Promise<string> {
+    return publicKeyOf(await readSigningKey(this.#keyDir));
   }
 
   async migration(inputDigest: string): Promise<SignedOrders> {

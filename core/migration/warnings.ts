@@ -11,3 +11,23 @@ export function isWarning({
 }): boolean {
   return ok && remedy !== '';
 }
+
+/** Begins the text of a warning whose check could not be made. */
+export const uncheckedPrefix = 'not checked: ';
+
+interface Measured {
+  readonly ok: boolean;
+  readonly measured: string;
+}
+
+export function isUnchecked({ ok, measured }: Measured): boolean {
+  return ok && measured.startsWith(uncheckedPrefix);
+}
+
+/** A check that could not be made has not passed. */
+export function passedText(findings: readonly Measured[]): string {
+  const unchecked = findings.filter(isUnchecked).length;
+  const passed = findings.filter(({ ok }) => ok).length - unchecked;
+  const rest = unchecked === 0 ? '' : `, ${unchecked} could not be made`;
+  return `${passed} of ${findings.length} checks passed${rest}`;
+}

@@ -1,30 +1,183 @@
-/** What the checks of a group must know about the programs that have a built-in adapter. Pure. */
+/**
+ * Describes each program that has a built-in adapter. Pure, because workflows use it. The other half
+ * of a description talks to the server (activities/members/adapters/server-program.ts).
+ */
 
 export const programNames = ['consul', 'nomad', 'vault'] as const;
 
 export type ProgramName = (typeof programNames)[number];
 
-interface ProgramTraits {
+export type Version = readonly [major: number, minor: number, patch?: number];
+
+export type LogStore = 'boltdb' | 'wal';
+
+/** How the checks of a group differ for a program. */
+type Trait =
   /**
    * A server does not report whether its configuration is committed. It is if all servers have the
    * same one, so they are compared.
    */
-  readonly hidesChanges: boolean;
+  | 'hidesChanges'
+  /** A server does not report its Raft term. */
+  | 'hidesTerm'
+  /** The leader can only step down, and not name its successor. */
+  | 'stepsDown'
   /** Autopilot removes a server that is down from the group, and adds it again when it is back. */
-  readonly removesStopped: boolean;
+  | 'removesStopped'
   /** A server runs no Raft until it is unsealed, so its probe passes before it has rejoined. */
-  readonly startsSealed: boolean;
+  | 'startsSealed';
+
+/** The setting that selects the log store. Without it, a server uses its `raft.db`. */
+export interface StoreSetting {
+  /** The nested blocks that contain it. */
+  readonly block: readonly string[];
+  readonly key: string;
+  readonly values: Readonly<Record<LogStore, string>>;
+  /** Whether the block is optional, so that a file of ours can add it. */
+  readonly isOptional: boolean;
+  /** Whether the blocks of several files are merged. Otherwise the last replaces the others. */
+  readonly isMerged: boolean;
+  /** A block beside which the server refuses this one. */
+  readonly rival?: { readonly block: readonly string[]; readonly remedy: string };
 }
 
-const traits: Readonly<Record<ProgramName, ProgramTraits>> = {
-  consul: { hidesChanges: true, removesStopped: true, startsSealed: false },
-  nomad: { hidesChanges: true, removesStopped: true, startsSealed: false },
-  vault: { hidesChanges: false, removesStopped: false, startsSealed: true },
+export interface Program {
+  readonly title: string;
+  readonly traits: readonly Trait[];
+  /** As HashiCorp's packages install it, like `raftDir` and `serverConfig`. */
+  readonly url: string;
+  readonly raftDir: string;
+  readonly serverConfig: string;
+  /** The options of its storage URIs. */
+  readonly uriQuery: string;
+  readonly tokenHeader: string;
+  /** A request without a token, and a pattern that the response of a started server matches. */
+  readonly probe: { readonly path: string; readonly pattern: string; readonly comment: string };
+  readonly setting: StoreSetting;
+  readonly walSince: Version;
+  /** The vendor calls WAL experimental in earlier versions. Null if it does so in all. */
+  readonly walStableSince: Version | null;
+  readonly transferSince: Version;
+}
+
+const knowsLeader = {
+  path: 'status/leader',
+  pattern: ':',
+  comment: 'The server has rejoined when it knows the leader.',
 };
 
-export function hasTrait(
-  view: { readonly program?: ProgramName } | null,
-  trait: keyof ProgramTraits,
-): boolean {
-  return view?.program !== undefined && traits[view.program][trait];
+const backend = { key: 'backend', values: { boltdb: 'boltdb', wal: 'wal' }, isOptional: true };
+
+export const programs: Readonly<Record<ProgramName, Program>> = {
+  consul: {
+    title: 'Consul',
+    traits: ['hidesChanges', 'removesStopped'],
+    url: 'http://127.0.0.1:8500',
+    raftDir: '/opt/consul/raft',
+    serverConfig: '/etc/consul.d',
+    uriQuery: '',
+    tokenHeader: 'x-consul-token',
+    probe: knowsLeader,
+    setting: { ...backend, block: ['raft_logstore'], isMerged: true },
+    // On the WAL of 1.15.0 and 1.15.1, a follower that was disconnected may never catch up.
+    walSince: [1, 15, 2],
+    walStableSince: [1, 20],
+    transferSince: [1, 15],
+  },
+  nomad: {
+    title: 'Nomad',
+    traits: ['hidesChanges', 'removesStopped'],
+    url: 'http://127.0.0.1:4646',
+    raftDir: '/opt/nomad/data/server/raft',
+    serverConfig: '/etc/nomad.d',
+    uriQuery: '',
+    tokenHeader: 'x-nomad-token',
+    probe: knowsLeader,
+    setting: {
+      ...backend,
+      block: ['server', 'raft_logstore'],
+      isMerged: false,
+      rival: {
+        block: ['server', 'raft_boltdb'],
+        remedy: 'move its settings into raft_logstore { boltdb { ... } }',
+      },
+    },
+    walSince: [2, 0],
+    walStableSince: [2, 0],
+    transferSince: [1, 7],
+  },
+  vault: {
+    title: 'Vault',
+    traits: ['hidesTerm', 'stepsDown', 'startsSealed'],
+    url: 'https://127.0.0.1:8200',
+    raftDir: '/opt/vault/data/raft',
+    serverConfig: '/etc/vault.d/vault.hcl',
+    // Its snapshot is vault.db, beside the Raft directory.
+    uriQuery: '?snapshots=external',
+    tokenHeader: 'x-vault-token',
+    probe: {
+      path: 'sys/health?standbyok=true&perfstandbyok=true&sealedcode=200',
+      pattern: 'initialized',
+      comment:
+        'A sealed server passes. The rollout waits until it is unsealed, and shows that reason.',
+    },
+    setting: {
+      block: ['storage', 'raft'],
+      key: 'raft_wal',
+      values: { boltdb: 'false', wal: 'true' },
+      isOptional: false,
+      isMerged: false,
+    },
+    walSince: [1, 16],
+    walStableSince: null,
+    transferSince: [0, 0],
+  },
+};
+
+/** @public @alias */
+export const programDefaults = programs;
+
+export function hasTrait(view: { readonly program?: ProgramName } | null, trait: Trait): boolean {
+  return view?.program !== undefined && programs[view.program].traits.includes(trait);
+}
+
+export function isAtLeast([major, minor, patch = 0]: Version, since: Version): boolean {
+  return (major - since[0] || minor - since[1] || patch - (since[2] ?? 0)) >= 0;
+}
+
+/** What a server runs. */
+export interface Release {
+  readonly version: Version;
+  /** The name of a fork that has the program's API, but no WAL. */
+  readonly fork?: string;
+}
+
+/** Such as "Consul 1.7". */
+export function releaseText(program: ProgramName, { version, fork }: Release): string {
+  return `${fork ?? programs[program].title} ${version[0]}.${version[1]}`;
+}
+
+/** Whether it has the setting, even if its WAL should not be used. */
+export function knowsWal(program: ProgramName, { version, fork }: Release): boolean {
+  const [major, minor] = programs[program].walSince;
+  return fork === undefined && isAtLeast(version, [major, minor]);
+}
+
+/** Why the release must not run on WAL; null if it can. */
+export function walProblem(program: ProgramName, release: Release): string | null {
+  const { title, walSince } = programs[program];
+  const { version, fork } = release;
+  const lacks = `${releaseText(program, release)} has only boltdb`;
+  if (fork !== undefined) return `${lacks}, and no wal`;
+  if (isAtLeast(version, walSince)) return null;
+  const isFaulty = knowsWal(program, release);
+  const what = isFaulty ? `the wal of ${title} ${version.join('.')} has known defects` : lacks;
+  return `${what}; wal needs ${walSince.join('.')} or later`;
+}
+
+/** Null unless the vendor calls the WAL of this release experimental. */
+export function walCaution(program: ProgramName, release: Release): string | null {
+  const { walStableSince } = programs[program];
+  if (walStableSince !== null && isAtLeast(release.version, walStableSince)) return null;
+  return `HashiCorp calls the WAL of ${releaseText(program, release)} experimental`;
 }

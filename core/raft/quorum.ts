@@ -172,8 +172,8 @@ function ofMember(
   return found;
 }
 
-function inTerm({ program, term }: RaftView): string {
-  return program === 'vault' ? '' : ` in term ${term}`;
+function inTerm(view: RaftView): string {
+  return hasTrait(view, 'hidesTerm') ? '' : ` in term ${view.term}`;
 }
 
 function configurationText({ members }: RaftView): string {

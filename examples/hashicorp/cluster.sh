@@ -186,7 +186,7 @@ prepare_vault() {
   wait_for unseal 1
   wait_for call 1 POST sys/storage/raft/autopilot/configuration '{"server_stabilization_time": "1s"}'
   call 1 POST sys/mounts/kv '{"type": "kv"}'
-  for path in storage/raft/configuration storage/raft/autopilot/state ha-status; do
+  for path in storage/raft/configuration storage/raft/autopilot/{state,configuration} ha-status; do
     rules+="path \\\"sys/$path\\\" { capabilities = [\\\"read\\\"] } "
   done
   rules+='path \"sys/step-down\" { capabilities = [\"update\", \"sudo\"] }'
@@ -261,6 +261,8 @@ case $command in
   systemctl)
     case $1 in
       start | stop) "$1" "$2" ;;
+      reset-failed) ;;
+      show) [ -d "$dir/$2/config" ] || echo LoadState=not-found ;;
       is-active) running "${!#}" ;;
       *) fail "the stand-in for systemctl has no command $1" ;;
     esac

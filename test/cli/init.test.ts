@@ -89,10 +89,10 @@ test('Vault’s hook changes one line, and stops no server whose file it cannot 
   await repoint('vault', 'boltdb');
   expect(await readFile(file, 'utf8')).toBe(head + tail);
 
-  for (const odd of ['{"storage": {"raft": {}}}\n', `${head}path = "/v", raft_wal = true }\n`]) {
+  for (const odd of ['storage "file" {}\n', head]) {
     await writeFile(file, odd);
     await expect(stop('vault')).rejects.toMatchObject({ stdout: '', code: 1 });
-    await expect(repoint('vault', 'wal')).rejects.toThrow('needs one line');
+    await expect(repoint('vault', 'wal')).rejects.toThrow(/no block|not valid/);
     expect(await readFile(file, 'utf8')).toBe(odd);
   }
 });
@@ -134,6 +134,22 @@ test.for([
   expect(stderr).toMatch(message);
   expect(code).not.toBe(0);
   expect(await readdir(root)).toEqual([]);
+});
+
+test('each server’s log store is detected, by its files rather than its setting', async () => {
+  await mkdir(join(root, 's1'));
+  await writeFile(join(root, 's1/raft.db'), 'x');
+  const onWal = consul('1.21.0', { RaftLogStoreConfig: { Backend: 'wal' } });
+  const { stdout } = await init('consul', onWal, '--raft-dir', join(root, '{member}'));
+  expect(stdout.toString()).toContain('migrates from boltdb to wal.\n\n');
+  const inventory = await readFile(join(root, 'out/inventory.yaml'), 'utf8');
+  expect(inventory.match(/\w+(?=:\/\/)/g)).toEqual(['boltdb', 'wal', 'wal']);
+});
+
+test('a single server gets the command of a single migration', async () => {
+  const alone = { 'operator/raft/configuration': { Servers: onOneMachine.Servers.slice(1) } };
+  const { stdout } = await init('consul', { ...old, ...alone });
+  expect(stdout.toString()).toMatch(/quorumshift plan consul\/s2 --host s2 --source \S+ --compact/);
 });
 
 test('an existing directory is left alone', async () => {

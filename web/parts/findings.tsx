@@ -1,4 +1,4 @@
-import { isWarning } from '../../core/migration/warnings.ts';
+import { isWarning, passedText } from '../../core/migration/warnings.ts';
 import type { Schemas } from '../api.ts';
 import { capitalized } from '../wording.ts';
 import { Shape } from './mark.tsx';
@@ -10,15 +10,12 @@ export function Findings({ findings }: { readonly findings: readonly Finding[] }
   // The finding of a compaction is its estimate, which the plan is made for.
   const isNews = (one: Finding) => !one.ok || isWarning(one) || one.check === 'compaction';
   const quiet = findings.filter((one) => !isNews(one));
-  const passed = findings.filter(({ ok }) => ok).length;
   return (
     <>
       <ul class="findings">{findings.filter(isNews).map(item)}</ul>
       {quiet.length > 0 && (
         <details>
-          <summary>
-            {passed} of {findings.length} checks passed
-          </summary>
+          <summary>{passedText(findings)}</summary>
           <ul class="findings">{quiet.map(item)}</ul>
         </details>
       )}

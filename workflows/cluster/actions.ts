@@ -2,6 +2,7 @@
 import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
+import { hasTrait } from '../../core/raft/programs.ts';
 import { isSameRaftId } from '../../core/raft/raft-id.ts';
 import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -150,11 +151,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async transfer({ state, log }, { from, to, isRollback }) {
     const { spec } = theMember(state, from);
     const leader = state.group?.members.find(({ member }) => member === from)?.raft;
-    const { program, term = '', commitIndex = '', members: peers = [] } = leader ?? {};
-    const reason =
-      program === 'vault'
-        ? `${from} steps down, at index ${commitIndex}`
-        : `${from} to ${to}, in term ${term}`;
+    const { term = '', commitIndex = '', members: peers = [] } = leader ?? {};
+    const reason = hasTrait(leader ?? null, 'stepsDown')
+      ? `${from} steps down, at index ${commitIndex}`
+      : `${from} to ${to}, in term ${term}`;
     const line = clusterLine(state, { action: 'transfer-leadership', reason });
     if (isRollback) log.add(line);
     else if (!(await log.permits(line))) return;

@@ -1,5 +1,7 @@
 /** Plans a rollout: its order, the current reasons against it, and each member's checks. */
-import type { Finding } from '../../activities/contract.ts';
+import { patched } from '@temporalio/workflow';
+
+import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
@@ -32,10 +34,14 @@ export interface ClusterPlan {
 const unnamed =
   'its status has no "raftId", so an adapter that points at another node would go unnoticed: add the field (docs/integrate/cluster-adapters.md)';
 
-export async function planCluster(rollout: ClusterRollout): Promise<ClusterPlan> {
-  const group = await checkGroup(rollout);
+export async function planCluster(
+  rollout: ClusterRollout,
+  scope: PreflightScope = {},
+): Promise<ClusterPlan> {
+  const isSigned = typeof scope.orderKey === 'string' && patched('signed-plan');
+  const group = await checkGroup(rollout, { isSigned });
   const members = await Promise.all(
-    rollout.members.map(({ member }) => planMember(rollout, member)),
+    rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
   );
   const left = members.filter(({ findings }) => !isMovedAlready(findings));
   const pending = left.map(({ member }) => member);
@@ -67,10 +73,15 @@ export function warningsOf(
 export async function planMember(
   rollout: ClusterRollout,
   name: string,
-  { step, attempt }: { readonly step: 'storage' | 'binary'; readonly attempt: number } = {
-    step: rollout.policy.shape === 'binary' ? 'binary' : 'storage',
-    attempt: 1,
-  },
+  {
+    step = rollout.policy.shape === 'binary' ? 'binary' : 'storage',
+    attempt = 1,
+    scope = {},
+  }: {
+    readonly step?: 'storage' | 'binary';
+    readonly attempt?: number;
+    readonly scope?: PreflightScope;
+  } = {},
 ): Promise<MemberPlan & { readonly isAway: boolean }> {
   const spec = rollout.members.find(({ member }) => member === name);
   if (spec === undefined) throw new Error(`no member ${name}`);
@@ -81,7 +92,8 @@ export async function planMember(
   const calls = agentCalls(host);
   try {
     const { agentId } = await calls.ask.ping();
-    const request = { contractVersion, agentId, replica: input.replica, input };
+    const ofRollout = { ...scope, rollout: { stopLeader: rollout.policy.stopLeader === true } };
+    const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };
     const { findings, entries, bytes, mode } = await calls.measure.preflight(request);
     const size = { mode, entries, bytes };
     const isAway = areOfHostAway(findings.filter(({ ok }) => !ok));

@@ -2,6 +2,7 @@
  * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
  */
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { signedOf } from '../shared/signed-orders.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
 import { checkAgainMs } from './group-risk.ts';
@@ -54,8 +55,9 @@ function checkLater(state: ClusterState, waiting: Reason): void {
 }
 
 async function planOf(state: ClusterState, member: Member) {
-  const { spec } = member;
-  const plan = await planMember(rolloutOf(state), spec.member, member);
+  const { spec, step, attempt } = member;
+  const scope = signedOf(state);
+  const plan = await planMember(rolloutOf(state), spec.member, { step, attempt, scope });
   const { findings, size, problem, isAway } = plan;
   member.size = size;
   if (isMovedAlready(findings) && rules.skipsMigratedMember()) {

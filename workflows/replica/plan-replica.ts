@@ -1,5 +1,5 @@
 /** Asks an agent what a migration would find; changes nothing. */
-import type { Finding } from '../../activities/contract.ts';
+import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -15,10 +15,13 @@ export interface PlanAnswer {
   readonly steps: readonly Phase[];
 }
 
-export async function planReplica(input: MigrationInput): Promise<PlanAnswer> {
+export async function planReplica(
+  input: MigrationInput,
+  scope: PreflightScope = {},
+): Promise<PlanAnswer> {
   const calls = agentCalls(input.host);
   const { agentId } = await calls.ask.ping();
-  const request = { contractVersion, agentId, replica: input.replica, input };
+  const request = { ...scope, contractVersion, agentId, replica: input.replica, input };
   const { findings, entries, bytes, mode } = await calls.measure.preflight(request);
   return { agentId, findings, entries, bytes, mode, steps: stepsFrom(firstPhase[mode], mode) };
 }

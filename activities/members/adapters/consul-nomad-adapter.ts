@@ -8,12 +8,16 @@ import { z } from 'zod';
 
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { Obstacle, type Warning } from '../../preflight/findings.ts';
 import { StatusError } from './http-call.ts';
 import { CannotTransfer, type MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
 import { ServerApi } from './server-api.ts';
+import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
 
 type Program = 'consul' | 'nomad';
+
+const logStoreSchema = z.enum(['boltdb', 'wal']).optional().catch(undefined);
 
 /** A client agent has none. */
 const statsSchema = z.object({
@@ -23,6 +27,7 @@ const statsSchema = z.object({
     commit_index: z.string(),
     applied_index: z.string(),
     last_log_index: z.string(),
+    logstore_backend: logStoreSchema,
   }),
 });
 
@@ -31,13 +36,20 @@ const consulSchema = z
     Stats: statsSchema,
     Config: z.object({ NodeID: z.string(), Version: z.string() }),
     // Consul does not promise to keep this part.
-    DebugConfig: z.object({ DataDir: z.string() }).nullable().catch(null),
+    DebugConfig: z
+      .object({
+        DataDir: z.string(),
+        RaftLogStoreConfig: z.object({ Backend: logStoreSchema }).optional(),
+      })
+      .nullable()
+      .catch(null),
   })
   .transform(({ Stats, Config, DebugConfig }) => ({
     stats: Stats.raft,
     raftId: Config.NodeID,
     version: Config.Version,
     raftDir: DebugConfig && join(DebugConfig.DataDir, 'raft'),
+    logStore: DebugConfig?.RaftLogStoreConfig?.Backend,
     nameSuffix: '',
   }));
 
@@ -55,6 +67,7 @@ const nomadSchema = z
     raftId: Tags.id,
     version: Tags.build,
     raftDir: config && join(config.Server.DataDir || join(config.DataDir, 'server'), 'raft'),
+    logStore: stats.raft.logstore_backend,
     nameSuffix: `.${Tags.region}`,
   }));
 
@@ -70,9 +83,72 @@ const configurationSchema = z.object({
   ),
 });
 
-const transfers = {
-  consul: { method: 'POST', path: 'operator/raft/transfer-leader' },
-  nomad: { method: 'PUT', path: 'operator/raft/transfer-leadership' },
+/** True if the list names an address. */
+const hasAddress = z
+  .array(z.string())
+  .nullish()
+  .transform((list) => (list ?? []).length > 0);
+
+const consulRejoining = z
+  .object({
+    DebugConfig: z.object({
+      LeaveOnTerm: z.boolean(),
+      RejoinAfterLeave: z.boolean().optional(),
+      RetryJoinLAN: hasAddress,
+      StartJoinAddrsLAN: hasAddress,
+    }),
+  })
+  .transform(({ DebugConfig: config }) => ({
+    leavesBy: config.LeaveOnTerm ? 'leave_on_terminate' : null,
+    joins: config.RejoinAfterLeave === true || config.RetryJoinLAN || config.StartJoinAddrsLAN,
+    asksConsul: false,
+  }));
+
+const nomadJoin = z.object({ RetryJoin: hasAddress, StartJoin: hasAddress });
+const nomadConsul = z.object({ ServerAutoJoin: z.boolean().nullish() });
+
+const nomadRejoining = z
+  .object({
+    config: z.object({
+      LeaveOnTerm: z.boolean(),
+      // The unit of HashiCorp's package stops Nomad with SIGINT.
+      LeaveOnInt: z.boolean().optional(),
+      Server: nomadJoin.extend({
+        RejoinAfterLeave: z.boolean().optional(),
+        ServerJoin: nomadJoin.nullish(),
+      }),
+      Consul: nomadConsul.nullish(),
+      Consuls: z.array(nomadConsul).nullish(),
+    }),
+  })
+  .transform(({ config: { LeaveOnTerm, LeaveOnInt, Server, Consul, Consuls } }) => ({
+    leavesBy: LeaveOnTerm
+      ? 'leave_on_terminate'
+      : LeaveOnInt === true
+        ? 'leave_on_interrupt'
+        : null,
+    joins:
+      Server.RejoinAfterLeave === true ||
+      [Server, Server.ServerJoin].some((by) => by && (by.RetryJoin || by.StartJoin)),
+    asksConsul: (Consuls?.[0] ?? Consul)?.ServerAutoJoin === true,
+  }));
+
+const dialects = {
+  consul: {
+    self: consulSchema,
+    rejoining: consulRejoining,
+    transfer: { method: 'POST', path: 'operator/raft/transfer-leader' },
+    mayTransfer: requireOperatorWrite,
+  },
+  nomad: {
+    self: nomadSchema,
+    rejoining: nomadRejoining,
+    transfer: { method: 'PUT', path: 'operator/raft/transfer-leadership' },
+    // This request needs a management token too.
+    mayTransfer: async (api: ServerApi) => {
+      await api.send('GET', 'operator/raft/configuration?stale');
+    },
+  },
 } as const;
 
 /** The other state is `Shutdown`. */
@@ -82,11 +158,22 @@ const roles = new Map([
   ['Follower', 'follower'],
 ]);
 
+export function consulNomadProgram(program: Program): ServerProgram {
+  const { self, mayTransfer } = dialects[program];
+  return {
+    adapter: (access) => consulNomadAdapter(program, access),
+    cluster: (api) => clusterOf(program, api),
+    release: async (api) => ({ version: versionOf((await api.get('agent/self', self)).version) }),
+    rejoins: (api) => rejoins(program, api),
+    mayTransfer,
+  };
+}
+
 export function consulNomadAdapter(program: Program, access: ServerAccess): MemberAdapter {
   return {
     view: async () => viewOf(program, await askServer(program, new ServerApi(access))),
     transferLeadership: async (to) => {
-      const { method, path } = transfers[program];
+      const { method, path } = dialects[program].transfer;
       try {
         await new ServerApi(access).send(method, `${path}?id=${encodeURIComponent(to)}`);
       } catch (error) {
@@ -99,7 +186,7 @@ export function consulNomadAdapter(program: Program, access: ServerAccess): Memb
 
 /** What the server reports of itself and of its group. */
 export async function askServer(program: Program, api: ServerApi) {
-  const self = await api.get('agent/self', program === 'consul' ? consulSchema : nomadSchema);
+  const self = await api.get('agent/self', dialects[program].self);
   const { Servers } = await api.get('operator/raft/configuration?stale', configurationSchema);
   return { ...self, servers: Servers };
 }
@@ -123,4 +210,44 @@ function viewOf(
     // `latest_configuration_index` is always 0. The group's check compares the servers instead.
     changePending: false,
   });
+}
+
+async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster> {
+  const { version, raftDir, logStore, servers, nameSuffix } = await askServer(program, api);
+  return {
+    version: versionOf(version),
+    raftDir,
+    logStore,
+    servers: servers.map(({ ID, Node, Address }) => {
+      if (Node === '(unknown)') throw new Error(`it does not know the server at ${Address}`);
+      const name = Node.endsWith(nameSuffix)
+        ? Node.slice(0, Node.length - nameSuffix.length)
+        : Node;
+      return { name, raftId: ID, host: hostOf(Address), url: null };
+    }),
+  };
+}
+
+/** A server that has left forgets the others, and they do not look for it. */
+async function rejoins(program: Program, api: ServerApi): Promise<string | Warning> {
+  const { leavesBy, joins, asksConsul } = await api.get('agent/self', dialects[program].rejoining);
+  if (leavesBy === null) return 'it does not leave when it is stopped';
+  if (joins) return 'it leaves, and joins again';
+  if ((await askServer(program, api)).servers.length === 1) return 'it is the only server';
+  const leaves = `the server leaves the cluster when it is stopped (${leavesBy}), and has no retry_join`;
+  const remedy = 'add retry_join with the other servers to its configuration, and restart it';
+  if (!asksConsul) throw new Obstacle(`${leaves}, so it would never return`, remedy);
+  return { warning: `${leaves}, so it returns only if it finds the others in Consul`, remedy };
+}
+
+/** Consul's own web page asks for its permissions in this way. */
+async function requireOperatorWrite(api: ServerApi): Promise<void> {
+  const schema = z.tuple([z.object({ Allow: z.boolean() })]);
+  const question = [{ Resource: 'operator', Access: 'write' }];
+  const [{ Allow }] = await api.get('internal/acl/authorize', schema, question);
+  if (Allow) return;
+  throw new Obstacle(
+    'the token may not transfer the leadership',
+    'add operator = "write" to its policy',
+  );
 }

@@ -3,26 +3,50 @@
  * kinds.
  */
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
-import type { AdapterConfig, AgentConfig } from '../../../schemas/agent-config.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
+import type { AdapterConfig, AgentConfig, ServerAccess } from '../../../schemas/agent-config.ts';
 import { braftAdapter } from './braft-adapter.ts';
-import { consulNomadAdapter } from './consul-nomad-adapter.ts';
+import { consulNomadProgram } from './consul-nomad-adapter.ts';
 import { execAdapter } from './exec-adapter.ts';
 import { httpAdapter } from './http-adapter.ts';
 import type { MemberAdapter, MemberAdapters } from './member-adapter.ts';
-import { vaultAdapter } from './vault-adapter.ts';
+import type { ServerProgram } from './server-program.ts';
+import { vaultProgram } from './vault-adapter.ts';
 
-/** The replica's own adapter, else its cluster's. */
-export function configuredAdapters({ clusters, replicas }: AgentConfig): MemberAdapters {
+export const serverPrograms: Readonly<Record<ProgramName, ServerProgram>> = {
+  consul: consulNomadProgram('consul'),
+  nomad: consulNomadProgram('nomad'),
+  vault: vaultProgram,
+};
+
+export function configuredAdapters(agent: AgentConfig): MemberAdapters {
   return (replica) => {
-    const own = replicas[replicaText(replica)]?.adapter;
-    const config = own ?? clusters[replica.cluster]?.adapter;
+    const config = configOf(agent, replica);
     return config === undefined ? null : adapterOf(config, replica);
   };
+}
+
+/** Null unless the replica belongs to one of the {@link serverPrograms}. */
+export function serverAccessOf(agent: AgentConfig, replica: ReplicaName): ServerAccess | null {
+  const config = configOf(agent, replica);
+  return config !== undefined && isServer(config) ? config : null;
+}
+
+function isServer(config: AdapterConfig): config is ServerAccess {
+  return config.kind in serverPrograms;
+}
+
+/** The replica's own adapter, else its cluster's. */
+function configOf(
+  { clusters, replicas }: AgentConfig,
+  replica: ReplicaName,
+): AdapterConfig | undefined {
+  return replicas[replicaText(replica)]?.adapter ?? clusters[replica.cluster]?.adapter;
 }
 
 function adapterOf(config: AdapterConfig, replica: ReplicaName): MemberAdapter {
   if (config.kind === 'braft') return braftAdapter(config, replica.cluster);
   if (config.kind === 'http') return httpAdapter(config);
   if (config.kind === 'exec') return execAdapter(config, replica);
-  return config.kind === 'vault' ? vaultAdapter(config) : consulNomadAdapter(config.kind, config);
+  return serverPrograms[config.kind].adapter(config);
 }

@@ -10,15 +10,9 @@ import { readFile } from 'node:fs/promises';
 import type { z } from 'zod';
 
 import { messageOf } from '../../../core/errors.ts';
-import type { ProgramName } from '../../../core/raft/programs.ts';
+import { programs } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { callMember, StatusError, type Call } from './http-call.ts';
-
-const tokenHeaders: Readonly<Record<ProgramName, string>> = {
-  consul: 'x-consul-token',
-  nomad: 'x-nomad-token',
-  vault: 'x-vault-token',
-};
 
 /** Make one for each query: all of its requests together have the adapter's time limit. */
 export class ServerApi {
@@ -30,9 +24,14 @@ export class ServerApi {
     this.#signal = AbortSignal.timeout(Math.ceil(access.timeoutSeconds * 1000));
   }
 
-  /** @param path below `/v1/` @throws Error that says why there is no such response */
-  async get<Shape>(path: string, schema: z.ZodType<Shape>): Promise<Shape> {
-    const parsed = schema.safeParse(jsonOrNull(await this.send('GET', path)));
+  /**
+   * @param path below `/v1/`
+   * @param question the body, for a query that is sent as a POST
+   * @throws Error that says why there is no such response
+   */
+  async get<Shape>(path: string, schema: z.ZodType<Shape>, question?: object): Promise<Shape> {
+    const text = await this.send(question ? 'POST' : 'GET', path, question);
+    const parsed = schema.safeParse(jsonOrNull(text));
     if (parsed.success) return parsed.data;
     const field = parsed.error.issues[0]?.path.join('.') ?? '';
     const what = field === '' ? 'is not a JSON object' : `has no valid "${field}"`;
@@ -42,7 +41,7 @@ export class ServerApi {
   }
 
   /** @returns the response's body @throws StatusError for a refusal, else Error */
-  async send(method: Call['method'], path: string): Promise<string> {
+  async send(method: Call['method'], path: string, json?: object): Promise<string> {
     const { kind, url, timeoutSeconds } = this.#access;
     const [token, tls] = await Promise.all([this.#token(), this.#tls()]);
     try {
@@ -52,7 +51,8 @@ export class ServerApi {
         timeoutMs: timeoutSeconds * 1000,
         signal: this.#signal,
         tls,
-        ...(token !== null && { secret: { header: tokenHeaders[kind], value: token } }),
+        ...(json && { json }),
+        ...(token !== null && { secret: { header: programs[kind].tokenHeader, value: token } }),
       });
     } catch (error) {
       if (!(error instanceof StatusError) || ![401, 403].includes(error.status)) throw error;

@@ -8,11 +8,15 @@
  */
 import { z } from 'zod';
 
+import type { Release } from '../../../core/raft/programs.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { Obstacle, type Warning } from '../../preflight/findings.ts';
+import { StatusError } from './http-call.ts';
 import type { MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
 import { ServerApi } from './server-api.ts';
+import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
 
 /** By default, each of these states has its own status code. */
 const states = ['standby', 'performancestandby', 'sealed', 'uninit', 'removed', 'haunhealthy'];
@@ -22,12 +26,15 @@ const healthSchema = z.object({
   initialized: z.boolean(),
   sealed: z.boolean(),
   version: z.string(),
+  enterprise: z.boolean().optional(),
+  replication_dr_mode: z.string().optional(),
   removed_from_cluster: z.boolean().nullish(),
 });
 
 /** `int` refuses an index above 2^53, which has lost digits. */
 const leaderSchema = z.object({
-  is_self: z.boolean(),
+  // OpenBao omits it on a standby.
+  is_self: z.boolean().default(false),
   leader_cluster_address: z.string(),
   raft_committed_index: z.int(),
   raft_applied_index: z.int(),
@@ -41,6 +48,29 @@ const configurationSchema = z.object({
 const autopilotSchema = z.object({
   data: z.object({ servers: z.record(z.string(), z.object({ healthy: z.boolean() })) }),
 });
+
+const haStatusSchema = z.object({
+  nodes: z.array(z.object({ api_address: z.string(), cluster_address: z.string() })),
+});
+
+const cleanupSchema = z.object({
+  data: z.object({
+    cleanup_dead_servers: z.boolean(),
+    dead_server_last_contact_threshold: z.string(),
+  }),
+});
+
+const capabilitiesSchema = z.object({ capabilities: z.array(z.string()) });
+
+const drSecondaryStatus = 472;
+
+export const vaultProgram: ServerProgram = {
+  adapter: vaultAdapter,
+  cluster: clusterOf,
+  release: releaseOf,
+  rejoins,
+  mayTransfer,
+};
 
 export function vaultAdapter(access: ServerAccess): MemberAdapter {
   return {
@@ -57,7 +87,7 @@ export function vaultAdapter(access: ServerAccess): MemberAdapter {
 
 /** @throws Error if the server runs no Raft, which says why */
 export async function askVault(api: ServerApi) {
-  const health = await api.get(healthPath, healthSchema);
+  const health = await healthOf(api);
   if (health.removed_from_cluster === true) throw new Error('it was removed from its cluster');
   if (!health.initialized) throw new Error('it is not initialized');
   if (health.sealed) throw new Error('it is sealed: unseal it with "vault operator unseal"');
@@ -94,4 +124,63 @@ async function viewOf(api: ServerApi): Promise<RaftView> {
     })),
     changePending: false,
   });
+}
+
+async function clusterOf(api: ServerApi): Promise<FoundCluster> {
+  const { servers } = await askVault(api);
+  const { nodes } = await api.get('sys/ha-status', haStatusSchema);
+  // An address that several servers advertise is that of a load balancer.
+  const own = nodes.filter(
+    (node) => !nodes.some((other) => other !== node && other.api_address === node.api_address),
+  );
+  return {
+    ...(await releaseOf(api)),
+    raftDir: null,
+    servers: servers.map(({ node_id: raftId, address }) => {
+      const node = own.find((one) => raftAddressOf(one.cluster_address) === address);
+      return { name: raftId, raftId, host: hostOf(address), url: node?.api_address ?? null };
+    }),
+  };
+}
+
+async function healthOf(api: ServerApi): Promise<z.infer<typeof healthSchema>> {
+  try {
+    const health = await api.get(healthPath, healthSchema);
+    if (health.replication_dr_mode !== 'secondary') return health;
+  } catch (error) {
+    if (!(error instanceof StatusError) || error.status !== drSecondaryStatus) throw error;
+  }
+  throw new Obstacle(
+    'the server is a DR secondary, whose Raft state no token can read',
+    'migrate this cluster while it is the primary',
+  );
+}
+
+/** OpenBao's versions begin at 2. It was forked before Vault began to report `enterprise`. */
+async function releaseOf(api: ServerApi): Promise<Release> {
+  const health = await healthOf(api);
+  const version = versionOf(health.version);
+  const isFork = version[0] >= 2 && health.enterprise === undefined;
+  return { version, ...(isFork && { fork: 'OpenBao' }) };
+}
+
+async function rejoins(api: ServerApi): Promise<string | Warning> {
+  const { data } = await api.get('sys/storage/raft/autopilot/configuration', cleanupSchema);
+  if (!data.cleanup_dead_servers) return 'autopilot removes no server';
+  return {
+    warning: `with cleanup_dead_servers, autopilot can remove a server for good that is stopped or sealed for ${data.dead_server_last_contact_threshold}`,
+    remedy:
+      'unless each server is unsealed well within that time, run "vault operator raft autopilot set-config -cleanup-dead-servers=false" first',
+  };
+}
+
+async function mayTransfer(api: ServerApi): Promise<void> {
+  const question = { paths: ['sys/step-down'] };
+  const { capabilities } = await api.get('sys/capabilities-self', capabilitiesSchema, question);
+  const has = (capability: string) => capabilities.includes(capability);
+  if (has('root') || (has('update') && has('sudo'))) return;
+  throw new Obstacle(
+    'the token may not use sys/step-down',
+    'add path "sys/step-down" { capabilities = ["update", "sudo"] } to its policy',
+  );
 }

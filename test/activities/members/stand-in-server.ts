@@ -46,21 +46,22 @@ const configuration = (suffix: string) => ({
 });
 
 /** The follower s2, of three servers on three machines. */
-export const consul = (version: string): Answers => ({
+export const consul = (version: string, config = {}): Answers => ({
   'agent/self': {
     Stats: { raft },
     Config: { NodeID: 'id-2', Version: version },
-    DebugConfig: { DataDir: '/srv/consul' },
+    DebugConfig: { DataDir: '/srv/consul', LeaveOnTerm: false, ...config },
   },
   'operator/raft/configuration': configuration(''),
+  'internal/acl/authorize': [200, '[{"Allow":true}]'],
   'status/leader': [200, '"127.0.1.1:8300"'],
 });
 
-export const nomad = (version: string): Answers => ({
+export const nomad = (version: string, config = {}): Answers => ({
   'agent/self': {
     stats: { raft },
     member: { Tags: { id: 'id-2', build: version, region: 'eu' } },
-    config: { DataDir: '/srv/nomad', Server: { DataDir: '' } },
+    config: { DataDir: '/srv/nomad', Server: { DataDir: '' }, LeaveOnTerm: false, ...config },
   },
   'operator/raft/configuration': configuration('.eu'),
 });
@@ -94,5 +95,9 @@ export const vault = (isActive = false): Answers => ({
       cluster_address: `https://127.0.1.${n}:8201`,
     })),
   },
+  'sys/storage/raft/autopilot/configuration': {
+    data: { cleanup_dead_servers: false, dead_server_last_contact_threshold: '24h0m0s' },
+  },
+  'sys/capabilities-self': { capabilities: ['sudo', 'update'] },
   'sys/step-down': [204, ''],
 });

@@ -1,10 +1,11 @@
 /** `plan` for a Raft directory whose program is running, and so has its bbolt file locked. */
-import { rename, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
+import { runCli } from '../../cli/run-cli.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import {
   formatOf,
@@ -79,4 +80,24 @@ test('so is a link to snapshots on another disk [CUT-15]', async () => {
   await rename(join(directory, 'snapshots'), `${directory}-large`);
   await symlink(`${directory}-large`, join(directory, 'snapshots'));
   expect(await refusals()).toEqual(['migration.not-in-place']);
+});
+
+test('a target that leaves vault.db behind is refused, and copy warns of it [ROLL-2]', async () => {
+  const { data, plan } = await planMachine();
+  const directory = await unpack('boltdb-never-voted', join(data, 'node'));
+  await writeVaultDb(directory, 2);
+  await mkdir(join(data, 'new'));
+  const source = families.expand(`boltdb://${directory}?snapshots=external`);
+  const target = `wal://${data}/new/raft?snapshots=external`;
+  expect(await plan({ source, target })).toMatchObject([{ check: 'external snapshot', ok: false }]);
+  await writeVaultDb(join(data, 'new/raft'), 2);
+  expect(await plan({ source, target })).toMatchObject([{ check: 'external snapshot', ok: true }]);
+  const { stderr } = await runCli([
+    'copy',
+    source.log,
+    `wal://${data}/raft?snapshots=external`,
+    '--state-dir',
+    join(data, 'state'),
+  ]);
+  expect(stderr).toMatch(/warning: .*vault.db is not copied, and the server starts uninitialized/);
 });

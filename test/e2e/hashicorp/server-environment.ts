@@ -57,6 +57,8 @@ export class ServerEnvironment extends ProductEnvironment {
     ]);
     this.#installsAtFirst = await this.#installs();
     servers.startWriting();
+    const { text } = await this.#run(['cluster', 'plan', servers.program, ...this.#files]);
+    expect(text.match(/: (\d+) of \1 checks passed;/g), text).toHaveLength(members.length);
   }
 
   override get env(): Readonly<Record<string, string>> {

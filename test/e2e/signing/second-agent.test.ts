@@ -6,10 +6,12 @@ import { Worker } from '@temporalio/worker';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { HttpControlPlane } from '../../../client/http/http-control-plane.ts';
+import { MigrationClient } from '../../../client/temporal/migration-client.ts';
 import { quiet } from '../../../core/log.ts';
 import { workflowBundle } from '../../../worker/control/workflow-bundle.ts';
 import { installRuntime } from '../../../worker/temporal/temporal-runtime.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
+import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
@@ -33,6 +35,15 @@ describe.skipIf(missing('temporal'))('machines that enforce signed orders', () =
     const policy = { approval: 'manual', finalize: 'manual', deleteSource: true } as const;
     const request = { replica, host: 'm2', ...sides, policy };
     const keyless = fleet.migrations;
+    const refusalsWith = async (keyDir?: string) => {
+      const { findings } = await new MigrationClient({ client: fleet.temporal, keyDir }).plan(
+        request,
+      );
+      return findings.flatMap(({ ok, measured }) => (ok ? [] : measured)).join();
+    };
+    expect(await refusalsWith()).toContain('this client has no key');
+    expect(await refusalsWith(fleet.path('m1-keys'))).toContain('not trusted on the machine');
+    expect(await refusalsWith(fleet.path('keys'))).toBe('');
     await keyless.start(request);
     await expect(keyless.result(replica)).rejects.toThrow(/failed/);
     expect((await keyless.status(replica)).failure).toContain('m2 refuses to migrate a/n2');
@@ -73,6 +84,9 @@ describe.skipIf(missing('temporal'))('machines that enforce signed orders', () =
     onTestFinished(() => second.killAll());
     await second.start('second', ['agent', '--config', file], fleet.env);
     const files = await fleet.files({ finalize: 'per-cluster' });
+    const env = { ...fleet.env, QUORUMSHIFT_KEY_DIR: fleet.path('keys') };
+    const plan = await runCli(['cluster', 'plan', 'b', ...files], { env });
+    expect(plan.stdout.toString()).toMatch(/refused .*machine m2 is signed with key/);
     await signedCli(fleet, 'cluster', 'start', 'b', ...files);
     await fleet.untilCluster('b', 'it doubts the answer', ({ waiting }) =>
       /machine m2 is signed with key \w+, which is revoked or not/.test(waiting?.reason ?? ''),

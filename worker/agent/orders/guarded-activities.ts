@@ -33,9 +33,12 @@ import { fail, hasCode } from '../../../core/errors.ts';
 import { migrationInputSchema, replicaNameSchema } from '../../../schemas/migration.ts';
 import { changeAccepted } from './accepted-orders.ts';
 import { allowDecision, isDecidable } from './decision-rules.ts';
+import { keyFindings } from './key-findings.ts';
 import { allowOwn, allowTransfer } from './start-rules.ts';
 
 type Activity = (request: never) => Promise<unknown>;
+
+type PreflightRequest = Parameters<HostActivities['preflight']>[0];
 
 const counter = z
   .int()
@@ -52,6 +55,8 @@ const ownSchema = z.object({
   claim: text,
   signed,
 });
+
+const preflightSchema = ownSchema.omit({ claim: true }).extend({ orderKey: text.nullish() });
 
 const stepSchema = z.object({
   replica: replicaNameSchema,
@@ -82,7 +87,8 @@ const transferSchema = z.object({
 /** Activities on the queue `host-<id>`. */
 export function guardedHostActivities(context: AgentContext): HostActivities {
   const plain = createHostActivities(context);
-  if (context.config.signing?.enforce !== true) return plain;
+  const { signing } = context.config;
+  if (signing?.enforce !== true) return plain;
   // An activity that is added later is guarded as a step until it gets a rule of its own.
   const guardedSteps = Object.entries<Activity>({ ...plain }).map(([name, run]) => [
     name,
@@ -90,7 +96,19 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
   ]);
   return {
     ...(Object.fromEntries(guardedSteps) as HostActivities),
-    preflight: (request) => plain.preflight(request),
+    preflight: guarded(
+      context,
+      // The checks of hooks receive parts of the input.
+      async (request: PreflightRequest) => ({
+        ...parsed(preflightSchema, request),
+        input: request.input,
+      }),
+      async (request: PreflightRequest) => {
+        const answer = await plain.preflight(request);
+        const ofKeys = await keyFindings(signing.keyDir, request);
+        return { ...answer, findings: [...answer.findings, ...ofKeys] };
+      },
+    ),
     own: guarded(
       context,
       async (request: OwnActivityRequest) => {

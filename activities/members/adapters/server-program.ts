@@ -1,0 +1,44 @@
+/** The half of a program's description that talks to a server. core/raft/programs.ts is the other. */
+import type { LogStore, Release, Version } from '../../../core/raft/programs.ts';
+import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import type { Warning } from '../../preflight/findings.ts';
+import type { MemberAdapter } from './member-adapter.ts';
+import type { ServerApi } from './server-api.ts';
+
+export interface FoundServer {
+  readonly name: string;
+  readonly raftId: string;
+  /** Of its Raft address. An IPv6 address is in brackets. */
+  readonly host: string;
+  /** The address of its API; null if the cluster does not report one of its own for it. */
+  readonly url: string | null;
+}
+
+/** All but `servers` describes the server that was asked. */
+export interface FoundCluster extends Release {
+  readonly raftDir: string | null;
+  /** Absent if it does not report it. */
+  readonly logStore?: LogStore | undefined;
+  readonly servers: readonly FoundServer[];
+}
+
+/** The questions change nothing. They throw an `Obstacle` for "no", and else if there is no answer. */
+export interface ServerProgram {
+  adapter(access: ServerAccess): MemberAdapter;
+  cluster(api: ServerApi): Promise<FoundCluster>;
+  release(api: ServerApi): Promise<Release>;
+  /** Whether the server is a member again after a stop and a start. */
+  rejoins(api: ServerApi): Promise<string | Warning>;
+  /** Whether the token may transfer the leadership. */
+  mayTransfer(api: ServerApi): Promise<void>;
+}
+
+export function hostOf(address: string): string {
+  return address.replace(/:\d+$/, '');
+}
+
+export function versionOf(text: string): Version {
+  const [, major, minor, patch = 0] = /^v?(\d+)\.(\d+)(?:\.(\d+))?/.exec(text) ?? [];
+  if (major === undefined) throw new Error(`its version is "${text.slice(0, 40)}"`);
+  return [Number(major), Number(minor), Number(patch)];
+}

@@ -1,0 +1,70 @@
+/** Preflight: asks a server with a built-in adapter whether it can take what is planned for it. */
+import { messageOf } from '../../core/errors.ts';
+import {
+  isAtLeast,
+  programs,
+  releaseText,
+  walCaution,
+  walProblem,
+} from '../../core/raft/programs.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { AgentContext } from '../agent-context.ts';
+import type { PreflightScope } from '../contract.ts';
+import { StatusError } from '../members/adapters/http-call.ts';
+import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
+import { ServerApi } from '../members/adapters/server-api.ts';
+import { Obstacle, unchecked, type Check, type Warning } from './findings.ts';
+
+export async function checkServer(
+  { config, families }: Pick<AgentContext, 'config' | 'families'>,
+  { input, rollout }: PreflightScope & { readonly input: MigrationInput },
+  check: Check,
+): Promise<void> {
+  const access = serverAccessOf(config, input.replica);
+  if (access === null) return;
+  const { kind } = access;
+  const server = serverPrograms[kind];
+  const ask = (
+    name: string,
+    claim: string,
+    question: (api: ServerApi) => Promise<string | Warning>,
+  ) =>
+    check(name, claim, () =>
+      question(new ServerApi(access)).catch((error: unknown) => unanswered(claim, error)),
+    );
+  const [from, to] = [input.source, input.target].map((uris) => families.familyOf(uris).name);
+  const isSupported = await ask('server version', `the server can run on ${to}`, async (api) => {
+    const release = await server.release(api);
+    if (to !== 'wal' || from === to) return releaseText(kind, release);
+    const problem = walProblem(kind, release);
+    if (problem !== null) throw new Obstacle(problem, 'stay on boltdb, which a compaction shrinks');
+    const warning = walCaution(kind, release);
+    if (warning === null) return releaseText(kind, release);
+    return { warning, remedy: 'save a snapshot first, and finalize only after a long soak' };
+  });
+  if (!isSupported) return;
+  await ask('server rejoins', 'the server rejoins after a stop', (api) => server.rejoins(api));
+  if (rollout === undefined) return;
+  await ask('leadership transfer', 'the token may transfer the leadership', async (api) => {
+    const release = await server.release(api);
+    if (isAtLeast(release.version, programs[kind].transferSince)) {
+      await server.mayTransfer(api);
+      return 'it may';
+    }
+    if (rollout.stopLeader) return 'the leader is stopped instead';
+    return {
+      warning: `${releaseText(kind, release)} cannot transfer its leadership, so the rollout will wait until you restart the leader`,
+      remedy: 'set "stopLeader: true" in the policy',
+    };
+  });
+}
+
+/** A server that is down or sealed can still be migrated. */
+function unanswered(claim: string, error: unknown): Warning {
+  if (error instanceof Obstacle) throw error;
+  const remedy =
+    error instanceof StatusError && [401, 403].includes(error.status)
+      ? 'give the token the permissions in docs/integrate/cluster-adapters.md'
+      : 'plan again while the server responds, or make sure of it yourself';
+  return unchecked(`whether ${claim}: ${messageOf(error)}`, remedy);
+}

@@ -1,0 +1,110 @@
+/** What a plan learns from the checks of hooks, and from the server itself [ROLL-2]. */
+import { expect, test } from 'vitest';
+
+import { gatherFindings } from '../../../activities/preflight/findings.ts';
+import { hookCheckFindings } from '../../../activities/preflight/hook-checks.ts';
+import { checkServer } from '../../../activities/preflight/server-checks.ts';
+import { passedText } from '../../../core/migration/warnings.ts';
+import { agentConfigSchema, hooksSchema } from '../../../schemas/agent-config.ts';
+import { consul, nomad, standIn, vault } from '../members/stand-in-server.ts';
+import { migrationInput, replica } from '../steps/machine-driver.ts';
+import { families, planMachine } from './plan-machine.ts';
+
+const checked = (script: string) => ({ exec: ['false'], check: ['sh', '-c', script] });
+const input = migrationInput('m1', {
+  source: families.expand('boltdb:///r'),
+  target: families.expand('wal:///r'),
+});
+
+test('a check that fails refuses, and one that cannot tell has not passed [ROLL-2]', async () => {
+  const { plan } = await planMachine();
+  const hooks = {
+    stop: checked('echo it is down; exit 77'),
+    repoint: checked('echo no $QUORUMSHIFT_FAMILY >&2; exit 1'),
+    start: checked('true'),
+    probe: { ...checked('sleep 60'), timeoutSeconds: 1 },
+    replace: checked('false'),
+  };
+  const findings = await plan({ hooks });
+  expect(findings).toMatchObject([
+    { ok: true, measured: 'not checked: whether the stop hook works: it is down' },
+    { ok: false, measured: 'no sqlite' },
+    { ok: false, measured: 'sh ran longer than 1 s and was killed' },
+  ]);
+  expect(passedText(findings)).toBe('0 of 3 checks passed, 1 could not be made');
+  expect(await plan({ hooks, target: 'sqlite:///outside' })).toMatchObject([
+    { check: 'paths allowed' },
+  ]);
+});
+
+test('the checks of a rollback get the sides that its hooks get', async () => {
+  const { context } = await planMachine();
+  const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY; exit 1');
+  const config = { ...context.config, hooks: hooksSchema.parse({ stop: hook, repoint: hook }) };
+  const findings = await hookCheckFindings(
+    { ...context, config },
+    { ...input, direction: 'back', hooks: ['stop', 'repoint', 'start'] },
+  );
+  expect(findings.map(({ measured }) => measured)).toEqual(['back wal', 'back boltdb']);
+});
+
+const cleanup = 'sys/storage/raft/autopilot/configuration';
+const health = { initialized: true, sealed: false, version: '2.4.1' };
+const leaves = { LeaveOnTerm: true };
+
+test.for([
+  ['consul', consul('1.21.0'), /^$/],
+  ['consul', consul('1.15.1'), /^refused .*1.15.1 has known defects; wal needs 1.15.2/],
+  ['consul', consul('1.15.2'), /^warning .*experimental$/],
+  ['consul', consul('1.21.0', leaves), /^refused .*leave_on_terminate.*never return$/],
+  ['consul', consul('1.21.0', { ...leaves, RetryJoinLAN: ['s1'] }), /^$/],
+  [
+    'consul',
+    { ...consul('1.21.0'), 'internal/acl/authorize': [200, '[{"Allow":false}]'] },
+    /^refused the token/,
+  ],
+  ['nomad', nomad('2.0.5'), /^$/],
+  ['nomad', nomad('2.0.5', { LeaveOnInt: true }), /^refused .*leave_on_interrupt/],
+  [
+    'nomad',
+    nomad('2.0.5', { ...leaves, Consuls: [{ ServerAutoJoin: true }] }),
+    /^warning .*in Consul$/,
+  ],
+  [
+    'vault',
+    { ...vault(), 'sys/health': { ...health, enterprise: false } },
+    /^warning .*experimental$/,
+  ],
+  ['vault', { ...vault(), 'sys/health': health }, /^refused OpenBao 2.4 has only boltdb/],
+  ['vault', { 'sys/health': [472, '{}'] }, /^refused .*DR secondary/],
+  [
+    'vault',
+    { ...vault(), 'sys/capabilities-self': { capabilities: ['update'] } },
+    /refused .*sys\/step-down/,
+  ],
+  [
+    'vault',
+    { ...vault(), [cleanup]: [403, ''] },
+    /warning not checked: whether the server rejoins/,
+  ],
+  [
+    'vault',
+    {
+      ...vault(),
+      [cleanup]: {
+        data: { cleanup_dead_servers: true, dead_server_last_contact_threshold: '1m0s' },
+      },
+    },
+    /warning with cleanup_dead_servers.*1m0s/,
+  ],
+] as const)('a rollout of %s to WAL (%#) [ROLL-2]', async ([kind, answers, expected]) => {
+  const { url } = await standIn(answers);
+  const clusters = { [replica.cluster]: { adapter: { kind, url } } };
+  const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
+  const { findings, check } = gatherFindings();
+  await checkServer({ config, families }, { input, rollout: { stopLeader: false } }, check);
+  const lines = findings
+    .filter(({ remedy }) => remedy !== '')
+    .map(({ ok, measured }) => `${ok ? 'warning' : 'refused'} ${measured}`);
+  expect(lines.join('\n')).toMatch(expected);
+});

@@ -1,0 +1,64 @@
+/** Reading a BoltDB without a lock, while its writer reuses pages. */
+import { expect, test } from 'vitest';
+
+import { readRunning } from '../../../../activities/preflight/running-checks.ts';
+import { fail } from '../../../../core/errors.ts';
+import { boltdbFamily } from '../../../../storage/families/hashicorp/family.ts';
+import { boltdbFormat } from '../../../../storage/families/hashicorp/boltdb/store.ts';
+import type { FileLayer } from '../../../../storage/files/file-layer.ts';
+import { nodeFileLayer } from '../../../../storage/files/node-file-layer.ts';
+import { unpack } from './raft-directories.ts';
+
+test('commits before every read change neither the state nor the estimate', async () => {
+  const directory = await unpack('boltdb-nomad-1.11-killed');
+  const uris = boltdbFamily.expand(`boltdb://${directory}`);
+  const writer = await boltdbFormat.open({
+    files: nodeFileLayer,
+    directory,
+    instance: uris.log,
+    mode: 'write',
+    gapsUpTo: null,
+  });
+  const { first = 0n, last = 0n } = writer.range ?? {};
+  const how = { maxBytes: 1 << 20, passing: false, statesPayloads: false, hashesLeaves: false };
+  const tail: Parameters<typeof writer.append>[0][] = [];
+  for await (const batch of writer.read(last, last, how)) tail.push(batch);
+  const rewriteTail = async () => {
+    for (const batch of [...tail, ...tail, ...tail]) {
+      await writer.keep({ first, last: last - 1n });
+      await writer.append(batch);
+      await writer.commit();
+    }
+  };
+  let writing = rewriteTail();
+  await writing;
+  const busy: FileLayer = {
+    ...nodeFileLayer,
+    open: async (path, mode) => {
+      const handle = await nodeFileLayer.open(path, mode);
+      const read = handle.read.bind(handle);
+      handle.read = async (...args) => {
+        await (writing = writing.then(rewriteTail));
+        return read(...args);
+      };
+      return handle;
+    },
+  };
+  const look = async (files: FileLayer) => [
+    await boltdbFamily.peek?.(uris, { files }),
+    await boltdbFamily.compactedBytes?.(uris, { files }),
+  ];
+  const atRest = await look(nodeFileLayer);
+  expect(await look(busy)).toEqual(atRest);
+  await writing;
+  await writer.close();
+});
+
+const damage = (offset: number) =>
+  Promise.reject(fail('data.corrupt', { file: 'f', offset, reason: 'bad' }));
+
+test('damage that stays is reported, and damage that moves is a failed read', async () => {
+  await expect(readRunning(() => damage(0))).rejects.toMatchObject({ code: 'data.corrupt' });
+  let offset = 0;
+  expect(await readRunning(() => damage((offset += 1)))).toBeInstanceOf(Error);
+});
