@@ -5,6 +5,7 @@
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Loss, Side } from '../../core/migration/losses.ts';
+import { decisionIn } from '../../core/migration/step-facts.ts';
 import { firstPhase, type MigrationMode, type StepPhase } from '../../core/phases.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { instanceAccess } from '../../storage/binding/locations/instance-access.ts';
@@ -135,7 +136,7 @@ async function hasState({ files, families, migration }: Inspection): Promise<boo
 export async function markLocations(step: Step): Promise<void> {
   const inspection = inspect(step);
   const { mode, results } = inspection.migration;
-  const isFirst = results.every(({ info }) => info['decision'] !== undefined);
+  const isFirst = results.every((result) => decisionIn(result) !== null);
   if (step.phase !== firstPhase[mode] || !isFirst || (await readMarking(inspection))) return;
   await requireLocation(inspection, 'source');
   const hadState = mode !== 'live' && (await hasState(inspection));

@@ -1,4 +1,5 @@
 /** Admits the published target to its paths. From then on, a process may open it (CUT-7). */
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { leaveGuards } from '../../storage/binding/fences/family-guards.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
@@ -19,7 +20,7 @@ export const admit: StepBody = async (step) => {
   await unfenceInstance(step, target.uris, targetTag);
   return {
     outcome: 'done',
-    info: { admitted: target.uris.log, from: targetTag, generation },
+    info: { admitted: target.uris.log, from: targetTag, generation } satisfies StepFacts['admit'],
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },

@@ -4,6 +4,7 @@
  * staging directory. If a stalled attempt holds the lock, this attempt starts a new one (BOOT-4).
  */
 import { hasCode } from '../../core/errors.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { parkedUris, urisNow } from '../../storage/binding/fences/parking.ts';
 import { instanceAccess, makePlaces } from '../../storage/binding/locations/instance-access.ts';
 import { outlineOf, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
@@ -46,10 +47,12 @@ export const copy: StepBody = async (step) => {
     }
     const outline = await outlineOf(source);
     const range = { firstIndex: String(outline.firstIndex), lastIndex: String(outline.lastIndex) };
-    const read = direction === 'back' ? 'targetState' : 'sourceState';
+    const state = outlineToJson(outline);
+    const read: StepFacts['copy'] =
+      direction === 'back' ? { targetState: state } : { sourceState: state };
     return {
       outcome: 'done',
-      info: { ...range, place: tag, digestVersion, [read]: outlineToJson(outline) },
+      info: { ...range, place: tag, digestVersion, ...read } satisfies StepFacts['copy'],
     };
   } finally {
     await source.close();

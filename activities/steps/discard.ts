@@ -4,6 +4,7 @@
  * (CUT-11).
  */
 import { hasCode } from '../../core/errors.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { LeftAside } from '../../schemas/binding-record.ts';
 import { removeDraft, removeFence } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
@@ -17,7 +18,11 @@ import {
   holdsAnything,
   missingLocations,
 } from '../../storage/binding/locations/location-marker.ts';
-import { resultsOf, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
+import {
+  acceptedLosses,
+  resultsOf,
+  wasAdmitted,
+} from '../../storage/binding/migration/migration-history.ts';
 import { regression } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -34,11 +39,12 @@ import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 export const discard: StepBody = async (step) => {
   const { migration } = step.guard;
   const { targetTag } = migration;
-  const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info['equal'];
+  const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info.equal;
   // The operator has given it up, or the source was in doubt: it may hold what the source lacks.
   if (isEqual === false && (await mayHoldTarget(step)))
     return keepTarget(step, 'the rollback did not find it equal to the source');
-  if (wasAdmitted(migration)) return discardStaging(step, { parked: targetTag });
+  if (wasAdmitted(migration))
+    return discardStaging(step, { parked: targetTag } satisfies StepFacts['discard']);
   return deleteTarget(step);
 };
 
@@ -46,7 +52,7 @@ export const discard: StepBody = async (step) => {
 export function thenDeleteTarget(probe: StepBody): StepBody {
   return async (step) => {
     const probed = await probe(step);
-    const isParked = resultsOf(step.guard.migration, 'discard').at(-1)?.info['parked'];
+    const isParked = resultsOf(step.guard.migration, 'discard').at(-1)?.info.parked;
     if (probed.outcome !== 'done' || isParked === undefined) return probed;
     // The probe may have taken an hour.
     const deleted = await ifSourceIsThere(deleteUnlessBehind)(step);
@@ -109,7 +115,7 @@ async function mayHoldTarget(step: Step): Promise<boolean> {
   const { target, targetTag, results } = step.guard.migration;
   // Its disk may come back, although the empty mount point has been marked and fenced. In place,
   // any accepted loss concerns that disk.
-  const accepted = results.flatMap(({ info }) => info['accepted'] ?? []);
+  const accepted = acceptedLosses(results);
   if (accepted.some((loss) => loss === 'target-lost' || isInPlace(step.guard.migration)))
     return true;
   if ((await locationDoubt(inspect(step), 'target')) !== null) return true;

@@ -14,7 +14,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import {
   fencedDigest,
   giveUp,
-  ranOnDoubt,
+  fencedTargetDamage,
   sourceAside,
   turnedForward,
 } from './checks/copy-back-checks.ts';
@@ -42,7 +42,7 @@ export const forwardDigest: StepBody = async (step) => {
 
 export const forwardRestore: StepBody = async (step) => {
   const { target, targetTag: tag } = step.guard.migration;
-  const doubt = await ranOnDoubt(step);
+  const doubt = await fencedTargetDamage(step);
   if (doubt !== null) return giveUp(step, doubt);
   const missing = await locationDoubt(inspect(step), 'source');
   const why = `a copy back that was cancelled. ${missing ?? ''}, so nothing was deleted there`;

@@ -3,6 +3,7 @@
  * They stop the migration (CUT-7).
  */
 import type { Side } from '../../core/migration/losses.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { describeHolders } from '../../storage/binding/fences/open-files.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
@@ -29,7 +30,10 @@ async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
   const holders = await step.context.findHolders(paths, { mayNotLook });
   const found = holders.length > 0 ? describeHolders(holders) : await describeLocks(step, at);
   const outcome = found === '' ? 'done' : 'held';
-  return { outcome, info: { holders: found.slice(0, longestText), mayNotLook } };
+  return {
+    outcome,
+    info: { holders: found.slice(0, longestText), mayNotLook } satisfies StepFacts['look'],
+  };
 }
 
 /** A program's lock shows even if the agent passes over processes that it cannot inspect. */

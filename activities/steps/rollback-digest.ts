@@ -5,6 +5,7 @@
  */
 import { lossNames, type Side } from '../../core/migration/losses.ts';
 import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
@@ -44,7 +45,7 @@ export const rollbackDigest: StepBody = async (step) => {
       digest: target.digest,
       equal: source.fit === 'proven' && target.fit === 'proven',
       ...(source.outline && { sourceState: outlineToJson(source.outline) }),
-    },
+    } satisfies StepFacts['rollback-digest'],
   };
 };
 
@@ -83,7 +84,7 @@ async function copyBack(
       reversalInto: uris.log,
       ...(target.outline && { targetState: outlineToJson(target.outline) }),
       ...(!isSound && { reason: source.found.join('. ').slice(0, 500) }),
-    },
+    } satisfies StepFacts['rollback-digest'],
     change: (current, state) => ({
       ...current,
       generation: current.generation + 1,

@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 
 import { replicaText } from '../../core/ids.ts';
 import { sides, type Side } from '../../core/migration/losses.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
@@ -49,7 +50,7 @@ export const rollbackFence: StepBody = async (step) => {
   const { sourceTag, targetTag } = step.guard.migration;
   return {
     outcome: 'done',
-    info: { parkedUnder: isFenced ? targetTag : null },
+    info: { parkedUnder: isFenced ? targetTag : null } satisfies StepFacts['rollback-fence'],
     change: (record, migration) => {
       const source = { ...migration.source, parkedTag: sourceTag };
       const target = { ...migration.target, parkedTag: targetTag };
@@ -81,7 +82,7 @@ export async function areBothFenced(step: Step): Promise<boolean> {
 
 /** Whether {@link rollbackFence} could not write to the disk of a target that is given up. */
 export function hasFailedOnTarget(migration: MigrationState): boolean {
-  return resultsOf(migration, 'rollback-fence').at(-1)?.info['parkedUnder'] === null;
+  return resultsOf(migration, 'rollback-fence').at(-1)?.info.parkedUnder === null;
 }
 
 /** An unrecognised location may be written to only if the operator confirms (CUT-13). */

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { QuorumshiftError } from '../../core/errors.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { InstanceRef } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
@@ -87,7 +88,7 @@ async function prove(
   const digest = comparison.a.root;
   return {
     outcome: 'done',
-    info: { proof: digest, file },
+    info: { proof: digest, file } satisfies StepFacts['validate'],
     change: (current, state) => ({
       ...current,
       migration: { ...state, proof: { file, digest, generation } },

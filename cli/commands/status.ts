@@ -15,7 +15,8 @@ import {
   type MachinePlaces,
 } from '../connection/machine-record.ts';
 import { print, type OutputFormat } from '../text/output.ts';
-import { localText, reportText, withProcessText, type MergedReport } from '../text/status-text.ts';
+import { localText, withProcessText } from '../text/record-text.ts';
+import { reportText, type MergedReport } from '../text/status-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedReplica } from '../watch/watched-replica.ts';

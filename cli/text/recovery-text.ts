@@ -8,7 +8,7 @@ import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { needsApproval } from '../../worker/recovery/recovery-plan.ts';
 import { recoverCommand } from './request-text.ts';
-import { phaseText, recordLines } from './status-text.ts';
+import { phaseText, recordLines } from './record-text.ts';
 
 export interface ShownPlan {
   readonly record: BindingRecord;
@@ -25,7 +25,12 @@ export function recoveryPlanText(plan: ShownPlan): string {
   const lines = [...recordLines(record, null), ''];
   if (steps.length > 0) {
     lines.push(pc.bold('Without Temporal, the recovery would:'));
-    lines.push(...steps.map((phase, i) => `${String(i + 1).padStart(3)}  ${phaseText(phase)}`));
+    lines.push(
+      ...steps.map(
+        (phase, i) =>
+          `${String(i + 1).padStart(3)}  ${phaseText(phase, plan.record.migration?.direction)}`,
+      ),
+    );
   }
   if (isPaused) lines.push('The migration is paused. The recovery ignores the pause.');
   const isApprovedLater = migration !== null && steps.indexOf('swap') > 0;

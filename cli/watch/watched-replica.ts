@@ -4,7 +4,8 @@ import { hasReached, isPhase, phaseNames } from '../../core/phases.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import type { MigrationOutcome, Waiting } from '../../workflows/messages.ts';
 import { oneLine } from '../text/output.ts';
-import { isAgentAway, phaseText } from '../text/status-text.ts';
+import { phaseText } from '../text/record-text.ts';
+import { isAgentAway } from '../text/status-text.ts';
 import { waitingNews } from './watched-cluster.ts';
 import { endingNews, progressNews, unansweredNews, type Watched } from './watched.ts';
 
@@ -58,7 +59,9 @@ function newsOf(report: MigrationReport, view: ReplicaView): string[] {
   if (status === null) return unansweredNews(view);
   const refused = status.findings.filter(({ ok }) => !ok);
   return [
-    ...(view.phase === null ? [] : [`phase ${phaseText(view.phase)}`]),
+    ...(view.phase === null
+      ? []
+      : [`phase ${phaseText(view.phase, report.status?.view?.direction)}`]),
     ...(progress === null ? [] : progressNews(`${progress.phase}:`, view.progress)),
     ...(isAgentAway(report)
       ? [`machine ${status.input.host} does not answer: is its agent running?`]

@@ -16,6 +16,10 @@ export const sides = ['source', 'target'] as const;
 
 export type Side = (typeof sides)[number];
 
+export function sideOf(loss: Loss): Side {
+  return loss === 'source-lost' || loss === 'source-behind' ? 'source' : 'target';
+}
+
 export const lossNames = Object.keys(losses) as [Loss, ...Loss[]];
 
 /** The choices in the details of `migration.needs-choice`. */

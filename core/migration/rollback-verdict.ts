@@ -2,7 +2,7 @@
  * Which copy a stopped replica returns to (CUT-11, CUT-12). Pure:
  * `activities/steps/rollback-digest.ts` reads both copies and carries the verdict out.
  */
-import type { Loss, Side } from './losses.ts';
+import { sideOf, type Loss, type Side } from './losses.ts';
 
 export interface CopyFinding {
   /**
@@ -56,6 +56,6 @@ function asItIs(findings: RollbackFindings, side: Side): Loss[] {
 function copyBack(findings: RollbackFindings): RollbackVerdict {
   const { source, accepted, ranOn } = findings;
   const instead = ranOn === 'target' ? [] : asItIs(findings, 'source');
-  const mayWrite = !source.isMissing || accepted.some((loss) => loss.startsWith('source'));
+  const mayWrite = !source.isMissing || accepted.some((loss) => sideOf(loss) === 'source');
   return mayWrite ? { do: 'copy-back' } : { do: 'ask', choices: ['source-lost', ...instead] };
 }

@@ -1,9 +1,11 @@
 /** The steps of one migration: those that ran, with their times, and those that remain. */
+import { factsOf } from '../migration/step-facts.ts';
 import {
   firstPhase,
   nextPhase,
-  phases,
+  phaseDescription,
   stepsFrom,
+  type Direction,
   type Phase,
   type Position,
   type StepOutcome,
@@ -43,19 +45,43 @@ export function replicaSteps(seen: StepsSeen): StepView[] {
   const phase = position.phase === 'soak-validate' ? 'soak' : position.phase;
   const last = timeline.at(-1);
   const running = isOpen && last?.phase === phase && last.outcome === null ? last : null;
-  const ran = timeline.map((step): StepView => {
+  const ran = timeline.map((step, i): StepView => {
     const unfinished = step === running ? 'current' : 'interrupted';
     const state = step.outcome === null ? unfinished : 'done';
-    return { ...step, text: phases[step.phase].says, state };
+    return { ...step, text: phaseDescription(step.phase, directionAt(seen, i)), state };
   });
   const left = isOpen ? remaining({ ...position, phase }) : [];
   return [
     ...earlier(seen, timeline[0]?.phase ?? phase).map((step) => untimed(step, 'done')),
     ...ran,
     ...left
-      .map((step, i) => untimed(step, i === 0 ? 'current' : 'pending'))
+      .map((step, i) => untimed(step, i === 0 ? 'current' : 'pending', position.direction))
       .slice(running === null ? 0 : 1),
   ];
+}
+
+/** A reversal repeats the steps of the forward direction. */
+function directionAt({ timeline, position }: StepsSeen, index: number): Direction {
+  const turn = timeline.slice(0, index).findLast(({ phase }) => turns.includes(phase));
+  if (turn !== undefined) {
+    return turn.outcome === 'different' || turn.outcome === 'lost' ? 'back' : 'forward';
+  }
+  // An earlier workflow may have begun the reversal.
+  return timeline.some(({ phase }) => turns.includes(phase)) ? 'forward' : position.direction;
+}
+
+/** The steps that may exchange the roles of source and target. */
+const turns: readonly Phase[] = ['rollback-digest', 'rollback-validate', 'forward-restore'];
+
+/** How long the writers of a live replica waited at each change of the primary. */
+export function writerPauses(
+  results: readonly { readonly did: Phase; readonly info: object }[],
+): { readonly ms: number; readonly at: string }[] {
+  return results.flatMap((result) => {
+    const ms = factsOf(result, 'swap', 'rollback-swap')?.pauseMs;
+    const at = result.did === 'swap' ? 'cutover' : `step ${result.did}`;
+    return ms === undefined ? [] : [{ ms, at }];
+  });
 }
 
 /** The steps that an earlier workflow must have run for this one to begin at `first`. */
@@ -74,6 +100,13 @@ function remaining(position: Position): Phase[] {
   return steps;
 }
 
-function untimed(phase: Phase, state: StepView['state']): StepView {
-  return { phase, text: phases[phase].says, state, startedMs: null, endedMs: null, outcome: null };
+function untimed(phase: Phase, state: StepView['state'], direction?: Direction): StepView {
+  return {
+    phase,
+    text: phaseDescription(phase, direction),
+    state,
+    startedMs: null,
+    endedMs: null,
+    outcome: null,
+  };
 }

@@ -62,6 +62,15 @@ describe('source files', () => {
     expect(linesWhere(tests, (line) => forbidden.test(line))).toEqual([]);
   });
 
+  test('read the facts of a step by their types, and keep replay in the files of rules', () => {
+    const source = code.filter(({ path }) =>
+      /^(activities|workflows|storage\/binding\/migration)\//.test(path),
+    );
+    expect(linesWhere(source, (line) => /\binfo\[/.test(line))).toEqual([]);
+    const deciding = source.filter(({ path }) => basename(path) !== 'rules.ts');
+    expect(linesWhere(deciding, (line) => /\bpatched\(|\bhas\w+Rules\b/.test(line))).toEqual([]);
+  });
+
   test('silence neither compiler nor linter without a reason', () => {
     const silenced = /@ts-ignore|@ts-nocheck|oxlint-disable(?!.* -- )/;
     expect(linesWhere(others, (line) => silenced.test(line))).toEqual([]);

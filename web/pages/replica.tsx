@@ -1,5 +1,6 @@
 /** The migration of a replica: its steps, its performance, its proof, and what may be done. */
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
+import { writerPauses } from '../../core/view/replica-steps.ts';
 import { Actions } from '../actions/actions.tsx';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
@@ -64,9 +65,7 @@ function Status({
   const { replica, attempt, summary } = migration;
   const { view, findings, input, results } = status;
   const proof = view?.proof?.digest;
-  const pausesMs = results
-    .map(({ info }) => info['pauseMs'])
-    .filter((ms) => typeof ms === 'number');
+  const pausesMs = writerPauses(results).map(({ ms }) => ms);
   return (
     <>
       <ReplicaWaiting migration={migration} />

@@ -1,6 +1,7 @@
 /** Applies a machine's responses to a migration's state. Pure. */
 import type { BindingView, RequestedControl, StepAnswer } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
+import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { Failure } from '../shared/failures.ts';
 import {
@@ -70,9 +71,9 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
   noteEnd(state, { phase: result.did, outcome: result.outcome }, nowMs);
   takeView(state, view, nowMs);
   state.results = [...state.results, result].slice(-shownResults);
-  const { did, outcome, next, info } = result;
+  const { did, outcome, next } = result;
   delete state.choices;
-  const reason = String(info['reason'] ?? '');
+  const { reason = '' } = commonFactsOf(result);
   if (did === 'soak-validate') {
     afterComparison(state, outcome === 'done' ? null : reason, nowMs);
     if (outcome !== 'different') return;
@@ -81,7 +82,7 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
   } else if (outcome === 'held') {
     askAfter(state, 'held', checksBeforeAsking, {
       kind: 'held',
-      reason: `processes still hold files of the replica: ${String(info['holders'] ?? '')}`,
+      reason: `processes still hold files of the replica: ${factsOf(result, 'look', 'rollback-look')?.holders ?? ''}`,
       remedy: 'stop them, then resume',
     });
   } else if (outcome === 'different' && next === 'copy' && isOfCopy(did)) {

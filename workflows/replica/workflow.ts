@@ -5,6 +5,7 @@
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
+import { commonFactsOf } from '../../core/migration/step-facts.ts';
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
 import { waitingSince } from '../shared/actions.ts';
@@ -103,6 +104,6 @@ function listedState({ waiting, paused, stage }: ReplicaState): string {
 
 /** Why it ended as it did: a request, or where the instances differed. */
 function reasonOf({ abandon, rollback, results }: ReplicaState): string | null {
-  const difference = results.findLast(({ outcome }) => outcome === 'different')?.info['reason'];
-  return (abandon ?? rollback)?.reason ?? (typeof difference === 'string' ? difference : null);
+  const difference = results.findLast(({ outcome }) => outcome === 'different');
+  return (abandon ?? rollback)?.reason ?? (difference && commonFactsOf(difference).reason) ?? null;
 }

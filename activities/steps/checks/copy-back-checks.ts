@@ -30,7 +30,7 @@ export function whileCopyingBack(body: StepBody): StepBody {
     if (step.guard.migration.direction === 'forward') return body(step);
     const missing = await locationDoubt(inspect(step), 'source');
     if (missing !== null) return withoutFreshCopy(step, missing);
-    const doubt = await (step.phase === 'copy' ? ranOnDoubt(step) : freshCopyDoubt(step));
+    const doubt = await (step.phase === 'copy' ? fencedTargetDamage(step) : freshCopyDoubt(step));
     if (doubt !== null) return giveUp(step, doubt);
     return body(step).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
@@ -70,12 +70,15 @@ export function unlessCopyIsDamaged(body: StepBody): StepBody {
 }
 
 /** Describes any loss that a short read finds in the target since it was fenced; null if none. */
-export async function ranOnDoubt(step: Step): Promise<string | null> {
+export async function fencedTargetDamage(step: Step): Promise<string | null> {
   const inspection = inspect(step);
   const expected = recordedOutline(step.guard.migration, 'target');
   const missing = await locationDoubt(inspection, 'target');
   return missing ?? stateDoubt(inspection, { side: 'target', expected });
 }
+
+/** The name in earlier releases. @public */
+export const ranOnDoubt: typeof fencedTargetDamage = (step) => fencedTargetDamage(step);
 
 /** A staging directory cannot be opened, so `publish` detects its damage itself. */
 async function freshCopyDoubt(step: Step): Promise<string | null> {
@@ -104,8 +107,7 @@ export async function completeCopy(step: Step): Promise<Digested | null> {
 
 /** The target's digest when the copy back began. */
 export function fencedDigest(migration: MigrationState): string | null {
-  const digest = resultsOf(migration, 'rollback-digest').at(-1)?.info['digest'];
-  return typeof digest === 'string' ? digest : null;
+  return resultsOf(migration, 'rollback-digest').at(-1)?.info.digest ?? null;
 }
 
 /** @throws `migration.needs-choice` until the disk is back or the operator gives it up */

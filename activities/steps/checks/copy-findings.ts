@@ -60,13 +60,13 @@ export async function stampDoubt(site: MigrationSite, side: Side): Promise<strin
   const { families, migration } = site;
   const { uris, tag } = copyOf(migration, side);
   const admitted = resultsOf(migration, 'admit').findLast(({ info }) => {
-    return info['admitted'] === uris.log && (info['from'] ?? tag) === tag;
+    return info.admitted === uris.log && (info.from ?? tag) === tag;
   });
   if (admitted === undefined || ownPaths(families, uris).length === 0) return null;
   for (const at of [uris, parkedUris(families, uris, tag)]) {
     const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
     if (stamp?.replica !== replicaText(migration.input.replica)) continue;
-    if (stamp.generation >= Number(admitted.info['generation'] ?? 0)) return null;
+    if (stamp.generation >= (admitted.info.generation ?? 0)) return null;
   }
   return `The ${side} at ${uris.log} has lost its stamp: it may have been wiped, or restored from a backup`;
 }
@@ -82,8 +82,8 @@ export async function expectedOutline(
   const recorded = recordedOutline(site.migration, side);
   const [copied] = resultsOf(site.migration, 'copy');
   if (recorded !== null || copied === undefined) return recorded;
-  const firstIndex = BigInt(copied.info['firstIndex'] ?? 1);
-  const lastIndex = BigInt(copied.info['lastIndex'] ?? 0);
+  const firstIndex = BigInt(copied.info.firstIndex ?? 1);
+  const lastIndex = BigInt(copied.info.lastIndex ?? 0);
   const term = await provenTerm(site);
   // No entry's term exceeds the current term.
   const lastTerm = term ?? 2n ** 63n;
@@ -92,8 +92,8 @@ export async function expectedOutline(
 }
 
 async function provenTerm({ files, stateDir, migration }: MigrationSite): Promise<bigint | null> {
-  const file = firstValidation(migration)?.info['file'];
-  if (typeof file !== 'string') return null;
+  const file = firstValidation(migration)?.info.file;
+  if (file === undefined) return null;
   const { proofs } = replicaDirectory(stateDir, migration.input.replica);
   const proof = await readProof(files, join(proofs, file)).catch(() => null);
   return proof && BigInt(proof.cut.term);

@@ -87,8 +87,7 @@ function judgeTarget({ digest, outline }: Digested, wanted: Expectation): Judgem
 }
 
 function provenDigest({ guard }: Step): string | null {
-  const digest = firstValidation(guard.migration)?.info['proof'];
-  return typeof digest === 'string' ? digest : null;
+  return firstValidation(guard.migration)?.info.proof ?? null;
 }
 
 async function examine(

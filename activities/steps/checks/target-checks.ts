@@ -1,7 +1,7 @@
 /** Checks a stopped replica's new primary before a node may start on it (CUT-12, CUT-13). */
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
-import type { StepInfo } from '../../../schemas/binding-record.ts';
+import type { StepFacts } from '../../../core/migration/step-facts.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
@@ -35,7 +35,7 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
  * @throws `location.missing`, `target.damaged`; `migration.needs-choice` if a node has run on the
  *   target and it can be read
  */
-export async function requireSoundTarget(step: Step): Promise<StepInfo> {
+export async function requireSoundTarget(step: Step): Promise<StepFacts['admit']> {
   const { record, migration } = step.guard;
   const inspection = inspect(step);
   const doubt = await primaryDoubt(step);

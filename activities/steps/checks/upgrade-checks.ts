@@ -2,6 +2,7 @@
  * Keeps a program upgrade from starting its node on less state than the node had when it was
  * stopped (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
  */
+import type { StepFacts } from '../../../core/migration/step-facts.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import {
   hasAccepted,
@@ -37,7 +38,7 @@ export function ifNothingIsLost(start: StepBody): StepBody {
   };
 }
 
-async function presentState({ context, guard }: Step): Promise<{ sourceState?: string }> {
+async function presentState({ context, guard }: Step): Promise<StepFacts['stop']> {
   const reading = await readOutline(context, copyOf(guard.migration, 'source'));
   return 'outline' in reading ? { sourceState: outlineToJson(reading.outline) } : {};
 }

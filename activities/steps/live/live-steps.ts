@@ -9,6 +9,7 @@
 import { join } from 'node:path';
 
 import { fail, hasCode, messageOf } from '../../../core/errors.ts';
+import type { StepFacts } from '../../../core/migration/step-facts.ts';
 import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
@@ -38,7 +39,13 @@ export const beginMirror: StepBody = async (step) => {
   await askForBulk(step, (client, asked, onProgress) =>
     client.mirror({ ...asked, target: uris, bytesPerSecond: null }, onProgress),
   );
-  return { outcome: 'done', info: { mirror: uris.log, ...(copiesWholeTree && { digestVersion }) } };
+  return {
+    outcome: 'done',
+    info: {
+      mirror: uris.log,
+      ...(copiesWholeTree && { digestVersion }),
+    } satisfies StepFacts['mirror'],
+  };
 };
 
 /** Reads back and compares both sides of the pair while writes continue. */
@@ -121,7 +128,7 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
       const { pauseMs } = await askHost(step, (client, asked) =>
         client.cutOver({ ...asked, digest: proof.digest }),
       );
-      return { outcome: 'done', info: { ...info, pauseMs } };
+      return { outcome: 'done', info: { ...info, pauseMs } satisfies StepFacts['swap'] };
     } catch (error) {
       if (hasCode(error, 'proof.stale')) return stale;
       throw error;
@@ -177,7 +184,12 @@ function proven({ digest, file, firstIndex, lastIndex, generation }: Proof): Ste
   const proof = { digest, file, generation: Number(generation) };
   return {
     outcome: 'done',
-    info: { proof: digest, file, firstIndex: String(firstIndex), lastIndex: String(lastIndex) },
+    info: {
+      proof: digest,
+      file,
+      firstIndex: String(firstIndex),
+      lastIndex: String(lastIndex),
+    } satisfies StepFacts['validate'],
     change: (record, migration) => ({ ...record, migration: { ...migration, proof } }),
   };
 }

@@ -6,13 +6,9 @@
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
+import type { DecisionFacts } from '../../../core/migration/step-facts.ts';
 import { forwardStart, rollbackStart, type Phase } from '../../../core/phases.ts';
-import type {
-  BindingRecord,
-  MigrationState,
-  StepInfo,
-  StepResult,
-} from '../../../schemas/binding-record.ts';
+import type { BindingRecord, MigrationState, StepResult } from '../../../schemas/binding-record.ts';
 import { isSame } from '../fences/parking.ts';
 import type { RecordStore } from '../record/record-store.ts';
 import { checkNewer, recordedResult, type AnyClaim } from './step-guard.ts';
@@ -40,13 +36,13 @@ export async function noteStandalone(
 }
 
 interface Decision {
-  readonly name: 'rollback' | 'forward-again' | 'accept';
+  readonly name: DecisionFacts['decision'];
   /** The phase that it leads to. @throws `migration.illegal-action` */
   readonly next: (migration: MigrationState, record: BindingRecord) => Phase;
   /** What else it changes. */
   readonly change: (migration: MigrationState) => Partial<MigrationState>;
   /** What else the result and the journal say. */
-  readonly details?: StepInfo;
+  readonly details?: Pick<DecisionFacts, 'accepted'>;
 }
 
 /**
@@ -140,7 +136,7 @@ async function decide(
       did: migration.phase,
       next,
       outcome: 'done',
-      info: { decision: name, by, reason, ...details },
+      info: { decision: name, by, reason, ...details } satisfies DecisionFacts,
     };
     const results = [...migration.results, result];
     const decided = { ...migration, ...change(migration), phase: next, results };

@@ -1,19 +1,35 @@
 /**
  * What a migration has read and proven, and what operators have decided, from its recorded results.
  */
-import type { Loss, Side } from '../../../core/migration/losses.ts';
+import { sideOf, type Loss, type Side } from '../../../core/migration/losses.ts';
+import {
+  commonFactsOf,
+  decisionIn,
+  factsOf,
+  type StepFacts,
+} from '../../../core/migration/step-facts.ts';
 import type { Phase } from '../../../core/phases.ts';
 import type { MigrationState, StepResult } from '../../../schemas/binding-record.ts';
 import { digestVersion, type DigestVersion } from '../../image/digest/digest-tree.ts';
 import { outlineFromJson, type StateOutline } from './state-outline.ts';
 
+export type ResultOf<P extends Phase> = Omit<StepResult, 'info'> & { readonly info: StepFacts[P] };
+
 /** The results of the steps of this phase, oldest first, without decisions made during it. */
-export function resultsOf({ results }: MigrationState, phase: Phase): StepResult[] {
-  return results.filter(({ did, info }) => did === phase && info['decision'] === undefined);
+export function resultsOf<P extends Phase>({ results }: MigrationState, phase: P): ResultOf<P>[] {
+  return results.flatMap((result) => {
+    const info = factsOf(result, phase);
+    return info === null ? [] : [{ ...result, info }];
+  });
+}
+
+/** The losses that operators have accepted, oldest first, including those that have expired. */
+export function acceptedLosses(results: readonly StepResult[]): Loss[] {
+  return results.flatMap((result) => decisionIn(result)?.accepted ?? []);
 }
 
 /** The validation that allowed the first cutover; undefined if there is none. */
-export function firstValidation(migration: MigrationState): StepResult | undefined {
+export function firstValidation(migration: MigrationState): ResultOf<'validate'> | undefined {
   const { results } = migration;
   const turn = results.findIndex(({ did }) => did === 'rollback-digest');
   const forward = { ...migration, results: turn < 0 ? results : results.slice(0, turn) };
@@ -24,14 +40,11 @@ export function firstValidation(migration: MigrationState): StepResult | undefin
  * The state that a step last read from this side and continued with. The target begins with the
  * source's state. Null before the copy has ended, and if an earlier release made it.
  */
-export function recordedOutline({ results }: MigrationState, side: Side): StateOutline | null {
-  const own = results.findLast(({ info }) => typeof info[`${side}State`] === 'string');
-  const json = own?.info[`${side}State`] ?? results.find(isFirstCopy)?.info['sourceState'];
-  return typeof json === 'string' ? outlineFromJson(json) : null;
-}
-
-function isFirstCopy({ did, info }: StepResult): boolean {
-  return did === 'copy' && info['sourceState'] !== undefined;
+export function recordedOutline(migration: MigrationState, side: Side): StateOutline | null {
+  const own = migration.results.flatMap((result) => commonFactsOf(result)[`${side}State`] ?? []);
+  const [copied] = resultsOf(migration, 'copy').flatMap(({ info }) => info.sourceState ?? []);
+  const json = own.at(-1) ?? copied;
+  return json === undefined ? null : outlineFromJson(json);
 }
 
 /**
@@ -46,7 +59,7 @@ export function digestVersionOf(migration: MigrationState | null): DigestVersion
 export function versionsOfCopies(migration: MigrationState): DigestVersion[] {
   return [...resultsOf(migration, 'copy'), ...resultsOf(migration, 'mirror')]
     .filter(({ outcome }) => outcome === 'done')
-    .map(({ info }) => (info['digestVersion'] === undefined ? 1 : digestVersion));
+    .map(({ info }) => (info.digestVersion === undefined ? 1 : digestVersion));
 }
 
 /**
@@ -63,10 +76,8 @@ export function wasAdmitted({ results }: MigrationState): boolean {
  * change, or a copy is admitted.
  */
 export function hasAccepted({ results }: MigrationState, loss: Loss): boolean {
-  const side = loss.slice(0, loss.indexOf('-'));
   const since = results.slice(results.findLastIndex(endsAcceptance) + 1);
-  const last = since.findLast(({ info }) => String(info['accepted']).startsWith(side));
-  return last?.info['accepted'] === loss;
+  return acceptedLosses(since).findLast((one) => sideOf(one) === sideOf(loss)) === loss;
 }
 
 /** Whether the operator has decided about this side, one way or the other. */
@@ -74,8 +85,10 @@ export function hasDecidedOn(migration: MigrationState, side: Side): boolean {
   return hasAccepted(migration, `${side}-lost`) || hasAccepted(migration, `${side}-behind`);
 }
 
-function endsAcceptance({ did, outcome, info }: StepResult): boolean {
-  if (info['decision'] !== undefined) return info['decision'] !== 'accept';
+function endsAcceptance(result: StepResult): boolean {
+  const { did, outcome } = result;
+  const decided = decisionIn(result);
+  if (decided !== null) return decided.decision !== 'accept';
   if (did === 'admit') return true;
   return did !== 'soak-validate' && (outcome === 'different' || outcome === 'lost');
 }

@@ -56,8 +56,8 @@ export async function isAtPath(site: Site, path: string, tag: string): Promise<b
 async function hasTargetStamp(site: Site): Promise<boolean> {
   const { families, migration } = site;
   const { target, targetTag, proof } = migration;
-  const admitted = resultsOf(migration, 'admit').find(({ info }) => info['from'] === targetTag);
-  const least = admitted ? Number(admitted.info['generation']) : proof && proof.generation + 1;
+  const admitted = resultsOf(migration, 'admit').find(({ info }) => info.from === targetTag);
+  const least = admitted ? Number(admitted.info.generation) : proof && proof.generation + 1;
   if (least === null) return false;
   // Of several directories, the one with the stamp may be parked already.
   for (const uris of [target.uris, parkedUris(families, target.uris, targetTag)]) {

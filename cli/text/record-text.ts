@@ -1,0 +1,164 @@
+/** The text of a machine's own record, and of what its storage host reports. */
+import pc from 'picocolors';
+
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import {
+  phaseDescription,
+  type Direction,
+  type MigrationMode,
+  type Phase,
+} from '../../core/phases.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
+import type { BindingRecord, LeftAside } from '../../schemas/binding-record.ts';
+import { heldTag, type Holder } from '../../storage/binding/record/holder-file.ts';
+import { oneLine } from './output.ts';
+import { recoverCommand } from './request-text.ts';
+import type { TextOptions } from './view-text.ts';
+
+function asideLines(leftAside: readonly LeftAside[]): string[] {
+  return leftAside.map(({ uris, tag, why }) => `aside    ${instanceText(uris)} ${tag}: ${why}`);
+}
+
+const whileItStands = {
+  live: {
+    leave: 'the storage host serves it, and no write is lost',
+    never: 'move or remove its instances, or use "replica" commands on it during the migration',
+  },
+  stopped: {
+    leave: 'no node can open a fenced path, and no write is lost',
+    never: 'move or remove fence files, or start the replica by hand while it is fenced',
+  },
+  binary: {
+    leave: 'its storage is not moved; its group runs without it while it is stopped',
+    never: 'replace its program or start the replica by hand during the migration',
+  },
+} as const satisfies Record<MigrationMode, object>;
+
+/** @param config the agent's configuration, if one was named, so that commands repeat it */
+export function recordText(
+  record: BindingRecord,
+  served: ReplicaStatus | null = null,
+  config?: string,
+): string {
+  return localText(record, { served, config });
+}
+
+/** A status from the machine's record, without Temporal. */
+export function localText(
+  record: BindingRecord,
+  options: TextOptions & {
+    readonly served: ReplicaStatus | null;
+    readonly config?: string | undefined;
+  },
+): string {
+  const { served, config } = options;
+  return [...recordLines(record, served, options), ...adviceLines(record, config)].join('\n');
+}
+
+export function recordLines(
+  record: BindingRecord,
+  served: ReplicaStatus | null,
+  { verbose = false }: TextOptions = {},
+): string[] {
+  const { migration, primary, lastEnded, generation, revision } = record;
+  const name = replicaText(record.replica);
+  const lines = [
+    `${pc.bold(name)}${verbose ? `  generation ${generation}, revision ${revision}` : ''}`,
+    `primary  ${placeText(instanceText(primary.uris), primary.parkedTag)}`,
+    ...servedLines(served),
+  ];
+  if (primary.parkedTag === heldTag) lines.push(...heldLines(name, served));
+  if (migration === null) {
+    lines.push('no migration owns it: it is safe to start a new one');
+    if (lastEnded !== null) {
+      lines.push(`last     migration ${lastEnded.id}: ${lastEnded.result}, ${lastEnded.at}`);
+      lines.push(...asideLines(lastEnded.leftAside));
+    }
+    return lines;
+  }
+  const { phase, direction, rollback, input, proof } = migration;
+  const token = verbose ? `, token ${record.lease}.${record.token.step}` : '';
+  lines.push(`owner    migration ${migration.id}${token}`);
+  lines.push(`phase    ${phaseText(phase, direction)}`);
+  lines.push(`from     ${instanceText(input.source)}`, `to       ${instanceText(input.target)}`);
+  if (direction === 'back') lines.push('         rolling back into a new instance at the source');
+  if (rollback !== null)
+    lines.push(`rollback decided by ${rollback.by}: ${oneLine(rollback.reason)}`);
+  if (proof !== null) lines.push(`proof    ${proof.digest} (${proof.file})`);
+  return [...lines, ...asideLines(migration.leftAside)];
+}
+
+/**
+ * For a replica that its process has handed over to the storage host, and cannot open by itself.
+ */
+function heldLines(name: string, served: ReplicaStatus | null): string[] {
+  const away = served === null ? ', which does not answer' : '';
+  return [
+    `holder   the storage host owns it${away}; its process writes through the storage host`,
+    ...(served === null ? [`${pc.bold('safe:')} restart the storage host: quorumshift host`] : []),
+    `${pc.bold('safe:')} quorumshift replica release ${name}  (hands it back permanently, unless it has a mirror)`,
+    `${pc.bold('never:')} remove the files at its paths, or move the data beside them`,
+  ];
+}
+
+export function withProcessText(replica: ReplicaName, { uris }: Holder): string {
+  return [
+    `${pc.bold(replicaText(replica))}  its process owns it, at ${instanceText(uris)}`,
+    'it has never been migrated: it is safe to start a migration',
+  ].join('\n');
+}
+
+/** What is safe to do while a migration owns the replica, and what never to do. */
+function adviceLines({ replica, migration }: BindingRecord, config?: string): string[] {
+  if (migration === null) return [];
+  const name = replicaText(replica);
+  const { leave, never } = whileItStands[migration.mode];
+  return [
+    `${pc.bold('safe:')} leave it as it is: ${leave}`,
+    `${pc.bold('safe:')} quorumshift resume ${name} --from-record  (if no workflow runs; needs Temporal)`,
+    ...(migration.rollback === null
+      ? [`${pc.bold('safe:')} quorumshift rollback ${name} --from-record  (the same, to roll back)`]
+      : []),
+    `${pc.bold('safe:')} ${recoverCommand(replica, config)}  (without Temporal; it first shows what it would do)`,
+    `${pc.bold('never:')} ${never}`,
+  ];
+}
+
+/**
+ * The storage host's measurements. In the soak of a live migration, they show how the target
+ * performs.
+ */
+export function servedLines(served: ReplicaStatus | null): string[] {
+  if (served === null) return [];
+  const { refusal, withProcess, mirror, stage, former, firstIndex, lastIndex, term } = served;
+  if (withProcess) return [`host     ${refusal}`];
+  if (refusal !== '') return [`${pc.red('host')}     it is not served: ${refusal}`];
+  const range = `entries ${firstIndex}..${lastIndex}, term ${term}`;
+  const lines = [
+    `host     ${range}; append p50 ${msText(served.appendP50Ms)}, p99 ${msText(served.appendP99Ms)}`,
+  ];
+  if (mirror !== undefined) {
+    const lag = `; p99 ${msText(served.mirrorLagP99Ms)} longer than the primary`;
+    lines.push(`mirror   ${mirror.logUri}, ${stage}${stage === 'dual' ? lag : ''}`);
+  }
+  if (former !== undefined) {
+    const lost = former.wasPrimary ? ' (rollback target lost)' : '';
+    lines.push(`${pc.yellow('left')}     ${former.logUri}${lost}: ${former.why}`);
+  }
+  return lines;
+}
+
+export function msText(ms: number): string {
+  return `${ms.toFixed(1)} ms`;
+}
+
+/** The phase's name and description. Some descriptions equal the name, or begin with it. */
+export function phaseText(phase: Phase, direction?: Direction): string {
+  const says = phaseDescription(phase, direction);
+  return says === phase || says.startsWith(`${phase}: `) ? says : `${phase}: ${says}`;
+}
+
+export function placeText(place: string, parkedTag: string | null): string {
+  return parkedTag === null ? `${place} (at its path)` : `${place} (parked under ${parkedTag})`;
+}

@@ -1,0 +1,91 @@
+/**
+ * What the result of each step says in its `info`. The names are stored in records, journals and
+ * histories. A step writes them with `satisfies StepFacts[phase]`, and all code reads them through
+ * this file, so the compiler checks both ends. Pure.
+ *
+ * Every fact is optional, because a step that ends early, or ran in an earlier release, lacks it.
+ */
+import type { Phase } from '../phases.ts';
+import type { Loss } from './losses.ts';
+
+/** Any step may have these. A state is an outline as JSON (CUT-12). */
+interface CommonFacts {
+  reason: string;
+  sourceState: string;
+  targetState: string;
+}
+
+interface Range {
+  firstIndex: string;
+  lastIndex: string;
+}
+
+interface Comparison extends Range {
+  /** The proof's digest, and its file in `proofs/`. */
+  proof: string;
+  file: string;
+}
+
+interface Search {
+  holders: string;
+  mayNotLook: string;
+}
+
+interface Cutover {
+  primary: string;
+  /** How long the writers of a live replica waited. */
+  pauseMs: number;
+}
+
+/** A phase is listed if code reads its facts. Those of the others are only for people. */
+interface FactsByPhase {
+  look: Search;
+  mirror: { mirror: string; digestVersion: number };
+  copy: Range & { place: string; digestVersion: number };
+  validate: Comparison;
+  swap: Cutover;
+  /** The copy's log URI, the tag that it was parked under, and its stamp. */
+  admit: { admitted: string; from: string; generation: number };
+  /** Null if the target's disk could not be written. */
+  'rollback-fence': { parkedUnder: string | null };
+  'rollback-look': Search;
+  /** The target's digest, and whether both copies hold the proven state. */
+  'rollback-digest': { digest: string | null; equal: boolean; reversalInto: string };
+  'rollback-swap': Cutover;
+  /** The target's tag, under the name of what became of it. */
+  discard: { parked: string; discarded: string; kept: string };
+}
+
+export type StepFacts = {
+  readonly [P in Phase]: Readonly<
+    Partial<CommonFacts & (P extends keyof FactsByPhase ? FactsByPhase[P] : unknown)>
+  >;
+};
+
+/** A decision is stored as a result of the phase in which it was made. */
+export interface DecisionFacts {
+  readonly decision: 'rollback' | 'forward-again' | 'accept' | 'adopt';
+  readonly by: string;
+  readonly reason: string;
+  readonly accepted?: Loss;
+}
+
+interface StoredResult {
+  readonly did: Phase;
+  readonly info: object;
+}
+
+/** Null for the result of a step. */
+export function decisionIn({ info }: StoredResult): DecisionFacts | null {
+  return 'decision' in info ? (info as DecisionFacts) : null;
+}
+
+/** Null unless the result is that of a step of one of these phases. */
+export function factsOf<P extends Phase>(result: StoredResult, ...of: P[]): StepFacts[P] | null {
+  const isMeant = of.some((phase) => phase === result.did) && decisionIn(result) === null;
+  return isMeant ? (result.info as StepFacts[P]) : null;
+}
+
+export function commonFactsOf({ info }: StoredResult): Readonly<Partial<CommonFacts>> {
+  return info;
+}
