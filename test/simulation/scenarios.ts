@@ -1,4 +1,5 @@
 /** What can be simulated. Each kind makes a plan from a seed, runs it, and can make it smaller. */
+import { availability } from './availability/scenario.ts';
 import { live } from './live/scenario.ts';
 import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.ts';
 import { simulateReplica } from './replica/simulate-replica.ts';
@@ -17,6 +18,7 @@ export interface Scenario<Plan extends { readonly seed: number }> {
 export type AnyScenario = Scenario<{ readonly seed: number }>;
 
 export const scenarios: Readonly<Record<string, AnyScenario>> = {
+  availability,
   live,
   stopped: {
     planOf,

@@ -86,7 +86,7 @@ export class World {
   }
 
   /** Runs events until `isOver`, a check fails, or none is left. */
-  async run(isOver: () => boolean): Promise<void> {
+  async run(isOver: () => boolean, afterEvent?: () => void): Promise<void> {
     while (this.violation === null && !isOver()) {
       const event = this.#queue.pop();
       if (event === undefined) return;
@@ -96,6 +96,7 @@ export class World {
       await turn();
       // A workflow's activation takes several turns. Other work may wait for later events.
       if (result instanceof Activation) await result.done;
+      afterEvent?.();
     }
   }
 }

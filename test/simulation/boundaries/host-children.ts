@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { promisify } from 'node:util';
 
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
-import { hostProcess } from './host-process.ts';
+import { parentOf } from './host-process.ts';
 
 /** As `replace-host-modules.ts` rewrites it. */
 export interface Program {
@@ -39,7 +39,7 @@ async function run(args: string[], signal: AbortSignal | undefined): Promise<{ s
     stdout: { write: (text: string) => (output.stdout += text) },
     stderr: { write: (text: string) => (output.stderr += text) },
   };
-  const host = hostProcess();
+  const host = parentOf(args);
   await host.withChild((files) => {
     signal?.throwIfAborted();
     const defaultFamilies = () => host.families;

@@ -73,7 +73,7 @@ export class LiveFaults {
 
   readonly #effects: Record<LiveFaultKind, (fault: LiveFault, task: ActivityTask) => unknown> = {
     'host is killed': (fault) => this.#arm(fault, () => this.#killHost()),
-    'agent is killed': (fault) => this.#arm(fault, () => this.#parts.machine.killAgent()),
+    'agent is killed': (fault) => this.#arm(fault, () => this.#parts.machine.agent.kill()),
     'power is lost': (fault) => this.#arm(fault, () => this.#losePower()),
     // The attempt times out and is repeated, and what it has begun goes on later.
     'process stalls': (fault, task) =>

@@ -4,6 +4,7 @@
  */
 import { batchOf, canonicalBytes, EntryType } from '../../../storage/entry-batch.ts';
 import type { World } from '../world.ts';
+import type { Site } from './machine.ts';
 import type { LiveModel } from './model.ts';
 import { Session, type NodeState } from './session.ts';
 
@@ -17,11 +18,13 @@ const kindsOfWrite = ['append', 'append', 'append', 'vote', 'truncate', 'snapsho
 export class HostedNode {
   readonly #world: World;
   readonly #model: LiveModel;
+  readonly #site: Site;
   #running: Running | null = null;
   #busy: Promise<void> | null = null;
   #tokens = 0;
 
-  constructor(world: World, model: LiveModel) {
+  constructor(world: World, model: LiveModel, site: Site) {
+    this.#site = site;
     this.#world = world;
     this.#model = model;
   }
@@ -56,7 +59,7 @@ export class HostedNode {
   }
 
   async #start(): Promise<void> {
-    const session = new Session();
+    const session = new Session(this.#site);
     const state = await session.open();
     this.#world.note('node', `starts with ${state.snapshotIndex + state.log.length} entries`);
     const entries = [...state.snapshot, ...state.log.map(({ token }) => token)];

@@ -5,7 +5,7 @@ import * as wire from '../../../host/proto/gen/storage_host.ts';
 import { protocolMajor } from '../../../host/protocol/messages.ts';
 import { entryAt, parseCanonicalRun } from '../../../storage/entry-batch.ts';
 import { tokensIn } from '../machine/raft-node.ts';
-import { clientSocket, replica } from './machine.ts';
+import type { Site } from './machine.ts';
 
 export interface Entry {
   readonly token: string;
@@ -34,13 +34,25 @@ function asked<Response>(ask: (answer: Answer<Response>) => unknown): Promise<Re
 const noChange = { truncate: undefined, entries: undefined, metadata: undefined };
 
 export class Session {
-  readonly #client = new wire.StorageHostClient(`unix:${clientSocket}`, {} as ChannelCredentials);
+  readonly #client: wire.StorageHostClient;
+  readonly #replica: Site['replica'];
   #epoch = 0n;
   #sequence = 0n;
 
+  constructor({ socket, replica }: Site) {
+    this.#client = new wire.StorageHostClient(`unix:${socket}`, {} as ChannelCredentials);
+    this.#replica = replica;
+  }
+
   /** Reads everything, as a node that starts. */
   async open(): Promise<NodeState> {
-    const request = { replica, client: 'node', protocolMajor, opener: '', resumes: 0n };
+    const request = {
+      replica: this.#replica,
+      client: 'node',
+      protocolMajor,
+      opener: '',
+      resumes: 0n,
+    };
     const opened = await asked<wire.OpenResponse>((answer) => this.#client.open(request, answer));
     const { lastIndex = 0n, metadata, snapshot } = opened.state ?? {};
     this.#epoch = opened.epoch;
@@ -55,7 +67,7 @@ export class Session {
   }
 
   async write(change: Partial<wire.Mutation>): Promise<void> {
-    const request = { replica, epoch: this.#epoch, ...this.#next(change) };
+    const request = { replica: this.#replica, epoch: this.#epoch, ...this.#next(change) };
     await asked<wire.WriteResponse>((answer) => this.#client.writeOne(request, answer));
   }
 
@@ -64,7 +76,7 @@ export class Session {
     const place = { lastIncludedIndex: index, lastIncludedTerm: term };
     const metadata = { ...place, peers: ['127.0.0.1:1:0'], oldPeers: [], auxiliary: new Map() };
     const parts: wire.WriteSnapshotRequest['part'][] = [
-      { $case: 'begin', value: { replica, epoch: this.#epoch, metadata } },
+      { $case: 'begin', value: { replica: this.#replica, epoch: this.#epoch, metadata } },
       { $case: 'file', value: { path: 'data', bytes: 0n } },
       { $case: 'bytes', value: data },
       { $case: 'end', value: this.#next({ truncate: { $case: 'firstKept', value: index } }) },
@@ -83,7 +95,7 @@ export class Session {
 
   async #readSnapshot(): Promise<string[]> {
     const parts: wire.ReadSnapshotResponse[] = await this.#client
-      .readSnapshot({ replica })
+      .readSnapshot({ replica: this.#replica })
       .toArray();
     const bytes = parts.flatMap(({ part }) => (part?.$case === 'bytes' ? [part.value] : []));
     return [...tokensIn([Buffer.concat(bytes)])];
@@ -91,7 +103,9 @@ export class Session {
 
   async #read(first: bigint, last: bigint): Promise<Entry[]> {
     if (last < first) return [];
-    const runs: wire.ReadResponse[] = await this.#client.read({ replica, first, last }).toArray();
+    const runs: wire.ReadResponse[] = await this.#client
+      .read({ replica: this.#replica, first, last })
+      .toArray();
     return runs.flatMap((run) => {
       const batch = parseCanonicalRun(run.canonical, run.first);
       return Array.from({ length: batch.count }, (_, i) => {

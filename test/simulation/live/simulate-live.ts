@@ -15,7 +15,7 @@ import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { LiveFaults } from './faults.ts';
 import { HostedNode } from './hosted-node.ts';
-import { LiveMachine, replica, type LiveObserver } from './machine.ts';
+import { LiveMachine, onlySite, replica, type LiveObserver } from './machine.ts';
 import { LiveModel } from './model.ts';
 import { LiveOperator } from './operator.ts';
 import type { LivePlan } from './plan.ts';
@@ -50,9 +50,12 @@ class LiveSimulation implements LiveObserver {
     const names = { contractVersion, migrationId: 'm1', replica, host, requestedBy: 'operator' };
     const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
     const server = (this.#server = new Server(world));
-    const machine = (this.#machine = new LiveMachine(server, this, plan.host));
+    const machine = (this.#machine = new LiveMachine(server, this, {
+      site: onlySite,
+      settings: plan.host,
+    }));
     const model = (this.#model = new LiveModel(world, machine.disks));
-    const node = (this.#node = new HostedNode(world, model));
+    const node = (this.#node = new HostedNode(world, model, onlySite));
     const operator = (this.#operator = new LiveOperator(server, { input, machine, model }));
     this.#faults = new LiveFaults({ server, machine, node, model, operator }, plan.faults);
     this.#world = world;
@@ -65,7 +68,7 @@ class LiveSimulation implements LiveObserver {
       await machine.disks.format();
       await machine.startHost();
       for (let writes = world.between(4, 12); writes > 0; writes -= 1) await node.work();
-      machine.startAgent();
+      machine.agent.start();
       this.#operator.start();
       void this.#repeat(world.pick([20_000, 200_000]), () => node.work());
       void this.#repeat(10_000, async () => node.isRunning || node.work());

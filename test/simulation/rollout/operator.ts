@@ -8,6 +8,8 @@ import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
 
+type Judge = Pick<Model, 'requested' | 'leftOut' | 'stands'>;
+
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
 const queries: Readonly<Record<string, string>> = {
@@ -36,10 +38,10 @@ const remedies: Readonly<Record<string, string>> = {
 export class Operator {
   readonly #server: Server;
   readonly #world: World;
-  readonly #model: Model;
+  readonly #model: Judge;
   readonly #shown = new Map<string, string>();
 
-  constructor(server: Server, model: Model) {
+  constructor(server: Server, model: Judge) {
     this.#server = server;
     this.#world = server.world;
     this.#model = model;

@@ -1,5 +1,6 @@
-/** A Raft group of three voters, as their adapters and hooks see it. */
+/** A Raft group of voters, as their adapters and hooks see it. */
 import type { MemberAdapter } from '../../../activities/members/adapters/member-adapter.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
 import type { World } from '../world.ts';
 
 export const memberNames = ['n1', 'n2', 'n3'] as const;
@@ -24,6 +25,16 @@ export class RaftNode {
   get name(): string {
     return `${this.cluster}/${this.member}`;
   }
+
+  /** Whether it votes. */
+  isUpAt(nowMs: number): boolean {
+    return !this.isStopped && nowMs >= this.downUntilMs;
+  }
+
+  /** What its adapter throws while it is not up. */
+  silence(): Error {
+    return new Error('it does not answer');
+  }
 }
 
 export class RaftGroup {
@@ -31,30 +42,36 @@ export class RaftGroup {
   /** When a node last became leader without a transfer. */
   electedMs = 0;
   readonly #world: World;
+  readonly #program: ProgramName | undefined;
   #leader: RaftNode | null;
   #term = 5;
 
-  constructor(world: World, nodes: readonly RaftNode[]) {
+  constructor(world: World, nodes: readonly RaftNode[], program?: ProgramName) {
+    this.#program = program;
     this.#world = world;
     this.nodes = nodes;
     this.#leader = world.pick(nodes);
   }
 
+  get majority(): number {
+    return Math.floor(this.nodes.length / 2) + 1;
+  }
+
   /** An election takes place when somebody looks. */
   get leader(): RaftNode | null {
     const up = this.nodes.filter((node) => this.isUp(node));
-    if (up.length < 2) this.#leader = null;
+    if (up.length < this.majority) this.#leader = null;
     else if (!up.some((node) => node === this.#leader)) this.elect();
     return this.#leader;
   }
 
-  isUp({ isStopped, downUntilMs }: RaftNode): boolean {
-    return !isStopped && this.#world.nowMs >= downUntilMs;
+  isUp(node: RaftNode): boolean {
+    return node.isUpAt(this.#world.nowMs);
   }
 
   elect(): void {
     const up = this.nodes.filter((node) => this.isUp(node));
-    this.#leader = up.length < 2 ? null : this.#world.pick(up);
+    this.#leader = up.length < this.majority ? null : this.#world.pick(up);
     this.#term += 1;
     this.electedMs = this.#world.nowMs;
   }
@@ -62,10 +79,13 @@ export class RaftGroup {
   adapter(node: RaftNode): MemberAdapter {
     return {
       view: async () => {
-        if (!this.isUp(node)) throw new Error('it does not answer');
+        if (!this.isUp(node)) throw node.silence();
         const { leader } = this;
+        // A Vault standby forwards the request for the configuration.
+        if (leader === null && this.#program === 'vault') throw new Error('no server is active');
         const index = this.#world.nowMs < node.lagsUntilMs ? '1' : '5000';
         return {
+          ...(this.#program && { program: this.#program }),
           raftId: node.member,
           role: node === leader ? 'leader' : 'follower',
           term: `${this.#term}`,
@@ -73,7 +93,7 @@ export class RaftGroup {
           commitIndex: '5000',
           appliedIndex: index,
           lastIndex: index,
-          members: memberNames.map((raftId) => ({ raftId, voter: true })),
+          members: this.nodes.map(({ member: raftId }) => ({ raftId, voter: true })),
           changePending: false,
         };
       },

@@ -1,0 +1,166 @@
+/**
+ * Five rules keep the product from causing an outage. They are judged by the members' processes,
+ * the hooks, the files and what an operator is shown, and by no rule of the product.
+ *
+ * 1. Never stop a member that the quorum needs.
+ * 2. Never wait for health that only our next step can restore.
+ * 3. Look before stopping.
+ * 4. Yield to an operator who repairs by hand.
+ * 5. No server stays down to wait for a person or a clock.
+ */
+import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
+import type { Wait } from '../../../core/view/run-view.ts';
+import type { Change } from '../machine/process-files.ts';
+import type { World } from '../world.ts';
+import type { Member } from './member.ts';
+import type { Plan } from './plan.ts';
+import { raftPath } from './raft-directory.ts';
+import { ServerMember } from './server-member.ts';
+
+/** The product cannot know of a change that is younger: on another machine, and on its own. */
+const groupNewsMs = 75_000;
+const ownNewsMs = 5_000;
+
+/** Longer than a copy takes. A migration that finishes no step in this time is waiting. */
+const idleMs = 150_000;
+
+/** What the model knows of one member. */
+class Seen {
+  isActive = true;
+  /** When it last began or ceased to be active. */
+  changedMs = -Infinity;
+  /** When a fault or an operator last ended its process. */
+  struckMs = -Infinity;
+  /** The product has stopped it while it was active, and it has not voted since. */
+  isAtRisk = false;
+  /** When its migration last finished a step, or had no agent or workflow to do so. */
+  progressMs = 0;
+  backupSinceMs = Infinity;
+  /** A hook has stopped it, although the backup file had been there for a while. */
+  isStoppedBlindly = false;
+  /** Its storage is not what the product left, and no operator has had that adopted. */
+  isAltered = false;
+  isPaused = false;
+}
+
+export class Model {
+  readonly #world: World;
+  readonly #plan: Plan;
+  readonly #seen: ReadonlyMap<Member, Seen>;
+
+  constructor(world: World, plan: Plan, members: readonly Member[]) {
+    this.#world = world;
+    this.#plan = plan;
+    this.#seen = new Map(members.map((member) => [member, new Seen()]));
+  }
+
+  of(member: Member): Seen {
+    const seen = this.#seen.get(member);
+    if (seen === undefined) throw new Error(`${member.name} is not a member`);
+    return seen;
+  }
+
+  /** A fault or an operator ends its process. Every other end is the product's doing. */
+  kill(member: Member): void {
+    const { nowMs } = this.#world;
+    if (member.isActive) this.of(member).struckMs = nowMs;
+    Object.assign(this.of(member), { isActive: false, isAtRisk: false, changedMs: nowMs });
+    member.kill();
+  }
+
+  afterEvent(): void {
+    const { nowMs } = this.#world;
+    for (const [member, seen] of this.#seen) {
+      if (seen.isActive && !member.isActive) this.#checkStop(member);
+      if (seen.isActive !== member.isActive) seen.changedMs = nowMs;
+      seen.isActive = member.isActive;
+      if (member.isUpAt(nowMs)) seen.isAtRisk = false;
+      if (!member.agent.isRunning) seen.progressMs = nowMs;
+    }
+  }
+
+  /** Rule 1, and the limit of rule 2: only a sealed or dead member is stopped without a quorum. */
+  #checkStop(member: Member): void {
+    const [world, { voters }, seen] = [this.#world, this.#plan, this.of(member)];
+    if (!member.isStopped) world.violate('a node ends without a fault', member.member);
+    // It was started or unsealed after its agent had looked.
+    if (world.nowMs < seen.changedMs + ownNewsMs) return;
+    seen.isAtRisk = true;
+    const others = [...this.#seen.keys()].filter((other) => other !== member);
+    const out = others.filter((other) => !other.isUpAt(world.nowMs));
+    const known = out.filter((other) => world.nowMs >= this.of(other).struckMs + groupNewsMs);
+    const text = `${member.member} is stopped without ${out.map((one) => one.member).join(', ')}`;
+    if (voters > 2 && 2 * (others.length - known.length) <= voters) {
+      world.violate('a member that the quorum needs is stopped', text);
+    } else if (out.some((other) => this.of(other).isAtRisk)) {
+      world.violate('two voters are at risk', text);
+    }
+  }
+
+  beforeHook(member: Member, { hook }: HookRun): void {
+    const [world, seen] = [this.#world, this.of(member)];
+    const stops = hook === 'stop' && member.hasProcess;
+    if (hook === 'stop' && !member.isStopped) seen.progressMs = world.nowMs;
+    if (stops) seen.isStoppedBlindly = world.nowMs > seen.backupSinceMs + ownNewsMs;
+    if (hook === 'start') seen.isStoppedBlindly = false;
+    if (seen.isAltered && (stops || hook !== 'stop')) {
+      world.violate('a repair by hand is disturbed', `the ${hook} hook of ${member.member} runs`);
+    }
+  }
+
+  /** Makes a change of the agent. Rules 1 and 4. */
+  async around(member: Member, { call, path }: Change, make: () => Promise<void>): Promise<void> {
+    if (!this.of(member).isAltered || !(member instanceof ServerMember) || call === 'sync')
+      return make();
+    const before = await member.directory.identity();
+    await make();
+    const isTouched = path.startsWith(`${raftPath}/`) || path.endsWith('.db');
+    if (!isTouched && before === (await member.directory.identity())) return;
+    this.#world.violate('a repair by hand is disturbed', `${member.member}: ${call} ${path}`);
+  }
+
+  afterStep(member: Member, step: string): void {
+    const seen = this.of(member);
+    seen.progressMs = this.#world.nowMs;
+    if (
+      step === 'finalize' &&
+      member.isSealed &&
+      seen.isAtRisk &&
+      this.#plan.change !== 'upgrade'
+    ) {
+      this.#world.violate('the source of a sealed server is given up', member.member);
+    }
+  }
+
+  /** Rule 3. */
+  afterRefusal(member: Member, reason: string): void {
+    if (!this.of(member).isStoppedBlindly || !reason.includes('.bak')) return;
+    this.#world.violate(
+      'a server is stopped for a step that is refused',
+      `${member.member}: ${reason}`,
+    );
+  }
+
+  /**
+   * Rules 2, 3 and 5: a server that the product has stopped waits only where an operator has asked
+   * for that.
+   * @param waits what its migration shows, and then its rollout
+   */
+  checkWait(member: Member, waits: readonly (Wait | null)[]): void {
+    const [world, seen, { by, policy }] = [this.#world, this.of(member), this.#plan];
+    if (!member.isStopped || seen.isAltered || world.nowMs < seen.progressMs + idleMs) return;
+    const shows = (kind: string) => waits.some((wait) => wait?.kind === kind);
+    const isAsked =
+      (shows('paused') && seen.isPaused) ||
+      (shows('approval') && by === 'single migrations' && policy.approval === 'per-cluster') ||
+      (shows('window') && policy.atWindowEnd === 'hold');
+    const text = `${member.member}: ${waits.map((wait) => wait?.reason ?? 'no wait').join(' / ')}`;
+    if (!isAsked)
+      return world.violate(`a server stays down: ${waits.at(-1)?.kind ?? 'no wait'}`, text);
+    world.reached.add('a server stays down on request');
+    // Once such a wait is over, the migration needs a moment.
+    seen.progressMs = world.nowMs - idleMs / 2;
+    if (waits.every((wait) => /^the node .*is down/.test(wait?.reason ?? ''))) return;
+    world.violate('the status does not say that the node is down', text);
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * The operator of a cluster unseals servers, starts those that have crashed, and follows the
+ * printed remedies, each after the plan's reaction time. A server that the product has stopped is
+ * left to the product.
+ */
+import { messageOf } from '../../../core/errors.ts';
+import { clusterView } from '../../../core/view/cluster-view.ts';
+import { replicaView, type ReplicaReport } from '../../../core/view/replica-view.ts';
+import { answerTo, type RunView } from '../../../core/view/run-view.ts';
+import { Operator } from '../rollout/operator.ts';
+import type { Server } from '../temporal/server.ts';
+import type { StartOptions } from '../temporal/workflow-run.ts';
+import type { World } from '../world.ts';
+import { cluster, type Member } from './member.ts';
+import type { Model } from './model.ts';
+import type { Plan } from './plan.ts';
+import { ServerMember } from './server-member.ts';
+import { migrationStart, rolloutStart, rolloutWorkflowId } from './starts.ts';
+
+interface Parts {
+  readonly plan: Plan;
+  readonly members: readonly Member[];
+  readonly model: Model;
+}
+
+const ignore = () => {};
+
+export class ClusterOperator extends Operator {
+  readonly #server: Server;
+  readonly #world: World;
+  readonly #parts: Parts;
+  readonly #isRollout: boolean;
+  /** The runs that have not reached an outcome. */
+  readonly #open: Set<StartOptions>;
+  /** By subject: what the operator has noticed there, and when. */
+  readonly #noticed = new Map<string, { readonly what: string | null; readonly atMs: number }>();
+
+  constructor(server: Server, parts: Parts) {
+    super(server, { requested: ignore, leftOut: ignore, stands: ignore });
+    const { plan, members } = parts;
+    this.#server = server;
+    this.#world = server.world;
+    this.#parts = parts;
+    this.#isRollout = plan.by === 'rollout';
+    this.#open = new Set(
+      this.#isRollout
+        ? [rolloutStart(plan, members)]
+        : members.map((one) => migrationStart(plan, one)),
+    );
+  }
+
+  get isDone(): boolean {
+    return this.#open.size === 0;
+  }
+
+  /** Single migrations are started without regard for each other. */
+  async start(): Promise<void> {
+    for (const start of [...this.#open]) {
+      void this.#server.start(start);
+      await this.#world.sleep(this.#world.pick([0, 20_000, 100_000]));
+    }
+  }
+
+  /** What `status` prints for the member, and then for its rollout; nothing without a migration. */
+  viewsOf(member: Member): RunView[] {
+    const own = this.#reportOf(member).map(replicaView);
+    return own.length === 0 ? [] : [...own, ...this.#rolloutView()];
+  }
+
+  /** It soaks and no decision is pending, or its migration was finalized. */
+  isAtRest({ workflowId }: Member): boolean {
+    const status = this.status(workflowId);
+    if (status === undefined) return this.#endingOf(workflowId) === 'finalized';
+    return 'view' in status && status.phase === 'soak' && status.requested == null;
+  }
+
+  /** @param isDirect past its rollout */
+  rollBack({ member, workflowId }: Member, { isDirect = false } = {}): Promise<boolean> {
+    return this.#isRollout && !isDirect
+      ? this.request(rolloutWorkflowId, 'rollback', { member })
+      : this.request(workflowId, 'rollback');
+  }
+
+  async requestOfAll(action: string): Promise<void> {
+    for (const { workflowId } of this.#open) await this.request(workflowId, action);
+  }
+
+  async work(): Promise<void> {
+    this.look();
+    for (const member of this.#parts.members) {
+      await this.#tend(member);
+      for (const report of this.#reportOf(member))
+        await this.#follow(member.workflowId, replicaView(report));
+    }
+    for (const view of this.#rolloutView()) await this.#follow(rolloutWorkflowId, view);
+    for (const start of this.#open) await this.#restartUnlessEnded(start);
+  }
+
+  async #tend(member: Member): Promise<void> {
+    const [world, server] = [this.#world, member instanceof ServerMember ? member : null];
+    const hasCrashed = !member.hasProcess && !member.isStopped && server?.isInRepair !== true;
+    if (!this.#isDue(member.name, member.isSealed ? 'sealed' : hasCrashed ? 'crashed' : null))
+      return;
+    if (member.isSealed) {
+      world.note('operator', `unseals ${member.member}`);
+      world.reached.add('a server is unsealed');
+      server?.unseal();
+    } else if (server?.crashesOnTarget === true) await this.rollBack(member);
+    else if (world.nowMs >= member.neglectedUntilMs) {
+      world.note('operator', `starts ${member.member}`);
+      await member.start();
+    }
+  }
+
+  async #follow(workflowId: string, { waiting, actions }: RunView): Promise<void> {
+    if (!this.#isDue(workflowId, waiting?.kind ?? null) || waiting === null) return;
+    await this.#repairAsPrinted(workflowId, `${waiting.reason} ${waiting.remedy}`);
+    const answer = answerTo(waiting, actions);
+    // The members of a rollout are steered through it, unless it refers to their own status.
+    const [rollout] = workflowId === rolloutWorkflowId ? [] : this.#rolloutView();
+    const isReferred = rollout?.waiting?.kind === 'member' && answer === 'resume';
+    if (answer === null || (rollout !== undefined && !isReferred)) return;
+    await this.request(workflowId, answer === 'finalize' ? 'complete' : answer);
+  }
+
+  async #repairAsPrinted(workflowId: string, text: string): Promise<void> {
+    const { members, model } = this.#parts;
+    const named = members.filter(
+      (one) => one.workflowId === workflowId || text.includes(one.member),
+    );
+    const [backup] = /\/old\/[^\s"]*\.bak/.exec(text) ?? [];
+    for (const member of named.filter((one) => one instanceof ServerMember)) {
+      if (backup === undefined || model.of(member).backupSinceMs === Infinity) continue;
+      if (!(await member.directory.has(backup))) continue;
+      this.#world.note('operator', `${member.member}: removes ${backup}`);
+      await member.directory.remove(backup);
+      model.of(member).backupSinceMs = Infinity;
+    }
+  }
+
+  async #restartUnlessEnded(start: StartOptions): Promise<void> {
+    const { workflowId } = start;
+    const ending = this.#endingOf(workflowId);
+    if (ending === null) return;
+    const isOutcome = ['finalized', 'rolled-back', 'partly'].includes(ending);
+    if (!isOutcome && !this.#isDue(workflowId, ending)) return;
+    this.#world.note('status', `${workflowId} has ended: ${ending}`);
+    if (isOutcome) {
+      this.#world.reached.add(`outcome ${ending}`);
+      this.#open.delete(start);
+    } else {
+      await this.#repairAsPrinted(workflowId, ending);
+      void this.#server.start(start);
+    }
+  }
+
+  /** Its outcome, or why it has none; null unless it is closed. */
+  #endingOf(workflowId: string): string | null {
+    const closing = this.#server.runOf(workflowId)?.closing;
+    if (closing?.as === 'completed') return (closing.result as { outcome: string }).outcome;
+    if (closing?.as === 'failed') return messageOf(closing.error.cause ?? closing.error);
+    return closing?.as ?? null;
+  }
+
+  /** True each time that the same thing has lasted for the reaction time. */
+  #isDue(subject: string, what: string | null): boolean {
+    const { nowMs } = this.#world;
+    const noticed = this.#noticed.get(subject);
+    const isSame = noticed?.what === what;
+    const isDue = isSame && nowMs >= noticed.atMs + this.#parts.plan.reactionMs;
+    if (isDue || !isSame) this.#noticed.set(subject, { what, atMs: nowMs });
+    return isDue && what !== null;
+  }
+
+  #reportOf({ member, workflowId }: Member): ReplicaReport[] {
+    const status = this.status(workflowId);
+    if (status === undefined || !('view' in status)) return [];
+    return [{ run: 'running', status, replica: { cluster, member }, progress: null }];
+  }
+
+  #rolloutView(): RunView[] {
+    const status = this.status(rolloutWorkflowId);
+    if (status === undefined || !('members' in status)) return [];
+    const migrations = this.#parts.members.flatMap((member) => this.#reportOf(member));
+    return [clusterView({ run: 'running', status, migrations })];
+  }
+}

@@ -1,0 +1,138 @@
+/** What happens to one cluster: its program, how it is migrated, and the faults. Plain JSON. */
+import type { Plan as RolloutPlan } from '../rollout/plan.ts';
+import { World } from '../world.ts';
+
+/** `faults.ts` says what each does. The number is its weight in a random plan. */
+const weights = {
+  'member dies': 4,
+  'members die together': 3,
+  'members die on their targets': 4,
+  'probe fails': 5,
+  'agent is down': 2,
+  'leader changes': 1,
+  'migration is terminated': 1,
+  'backup file is left': 4,
+  'operator writes peers.json': 3,
+  'operator reverts by hand': 3,
+  'operator rolls back the member': 4,
+  'operator rolls back everything': 3,
+  'operator finalizes': 2,
+  'operator pauses': 2,
+} as const;
+
+export type FaultKind = keyof typeof weights;
+
+export interface Fault {
+  readonly kind: FaultKind;
+  /** What it waits for. It concerns the member of that moment, or the one that `choice` names. */
+  readonly at: 'step' | 'soak' | 'rollback step' | 'finalize';
+  /** So many such moments pass first. */
+  readonly skip: number;
+  readonly delayMs: number;
+  /** Chooses the member, the variant and the duration. */
+  readonly choice: number;
+}
+
+export interface Plan {
+  readonly seed: number;
+  /** Vault restarts sealed. The probes of the others need a leader. */
+  readonly program: 'vault' | 'consul' | 'other';
+  readonly voters: number;
+  /** The first so many members are in a storage host. */
+  readonly live: number;
+  /** One rollout, or a migration of each member by itself. */
+  readonly by: 'rollout' | 'single migrations';
+  readonly change: 'to wal' | 'compaction' | 'upgrade';
+  readonly copyMs: number;
+  /** How long the operator takes to unseal a server, or to follow a remedy. */
+  readonly reactionMs: number;
+  /** Single migrations take from it what applies to them. */
+  readonly policy: RolloutPlan['policy'];
+  readonly faults: readonly Fault[];
+}
+
+const kinds = Object.keys(weights) as FaultKind[];
+const weighted = kinds.flatMap((kind) => Array.from({ length: weights[kind] }, () => kind));
+
+/** What enough seeds should reach. */
+export const reachable = [
+  ...kinds.map((kind) => `fault ${kind}`),
+  ...['approval', 'health', 'window'].map((kind) => `cluster waits: ${kind}`),
+  ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
+  'a server is unsealed',
+  'the quorum is lost',
+];
+
+/** The first two end while members are being copied. */
+const windows = [
+  { from: '00:00', to: '00:01' },
+  { from: '00:06', to: '00:08' },
+  { from: '00:15', to: '23:00' },
+];
+
+export function planOf(seed: number): Plan {
+  const world = new World(~seed);
+  const program = world.pick(['vault', 'vault', 'consul', 'consul', 'other'] as const);
+  const by = world.pick(['rollout', 'single migrations'] as const);
+  const voters = world.pick([3, 3, 3, 3, 3, 3, 5, ...(by === 'rollout' ? [] : [1, 2])]);
+  const live = program === 'other' ? world.between(1, Math.min(3, voters)) : 0;
+  const isUpgrade = live === 0 && world.oneIn(6);
+  const faults: Fault[] = [];
+  for (let left = world.between(0, 4); left > 0; left -= 1) {
+    const fault = faultOf(world, { voters, isFirst: faults.length === 0 });
+    faults.push(fault);
+    // A file does no harm until something reads its directory.
+    if (fault.kind !== 'backup file is left' || fault.at !== 'soak') continue;
+    const kind = world.pick(['operator rolls back the member', 'probe fails'] as const);
+    faults.push({ ...fault, kind, delayMs: fault.delayMs + 20_000 });
+  }
+  return {
+    seed,
+    program,
+    voters,
+    live,
+    by,
+    change: isUpgrade ? 'upgrade' : world.pick(['to wal', 'to wal', 'compaction'] as const),
+    copyMs: world.pick([0, 15_000, 70_000]),
+    reactionMs: world.pick([5_000, 60_000, 240_000]),
+    policy: policyOf(world),
+    faults,
+  };
+}
+
+function faultOf(world: World, { voters, isFirst }: { voters: number; isFirst: boolean }): Fault {
+  const kind = world.pick(weighted);
+  const moments: Fault['at'][] = ['soak', 'soak', 'soak', 'step', 'step'];
+  if (!isFirst) moments.push('rollback step');
+  if (kind === 'operator reverts by hand') moments.push('finalize', 'finalize');
+  const at = world.pick(moments);
+  const skip = world.random.below(
+    { step: 12 * voters, 'rollback step': 8, soak: voters, finalize: voters }[at],
+  );
+  const delayMs = world.pick([0, world.between(1, 5_000), world.between(1, 100_000)]);
+  return { kind, at, skip, delayMs, choice: world.random.below(1000) };
+}
+
+function policyOf(world: World): Plan['policy'] {
+  return {
+    ...(world.oneIn(3) && { windows }),
+    ...(world.oneIn(2) && { atWindowEnd: world.pick(['hold', 'detach'] as const) }),
+    soakSeconds: world.pick([30, 300, 300]),
+    approval: world.pick(['none', 'none', 'per-cluster'] as const),
+    finalize: world.pick(['manual', 'per-cluster'] as const),
+    onFailure: world.pick(['hold', 'hold', 'rollback-replica', 'rollback-cluster'] as const),
+    replica: { probeEverySeconds: 30, probeFailures: 2, deleteSource: world.oneIn(2) },
+  };
+}
+
+/** The plans that have one fault less, or one setting at its default. */
+export function smallerPlans(plan: Plan): Plan[] {
+  const fewer = plan.faults.map((_, i) => ({ ...plan, faults: plan.faults.toSpliced(i, 1) }));
+  const plainer = (['windows', 'approval', 'onFailure'] as const)
+    .filter((name) => name in plan.policy)
+    .map((name) => {
+      const { [name]: _, ...policy } = plan.policy;
+      return { ...plan, policy };
+    });
+  return [...fewer, ...plainer, ...(plan.copyMs > 0 ? [{ ...plan, copyMs: 0 }] : [])];
+}

@@ -1,0 +1,105 @@
+/** The Raft directory of a Consul or Vault server, as the server and an operator use it. */
+import type { InstanceUris } from '../../../storage/contracts.ts';
+import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
+import { boltdbFamily, raftFamily } from '../../../storage/families/hashicorp/family.ts';
+import { walFormat } from '../../../storage/families/hashicorp/wal/store.ts';
+import { FamilyRegistry } from '../../../storage/family-registry.ts';
+import { makeDirectories, removeTree, writeDurably } from '../../../storage/files/durable-files.ts';
+import type { Disks } from '../machine/disks.ts';
+import { ProcessFiles } from '../machine/process-files.ts';
+
+export const raftFamilies = new FamilyRegistry([boltdbFamily, raftFamily(walFormat(4096))]);
+
+export const raftPath = '/old/data/raft';
+export const backupName = 'raft.db.bak';
+
+const lockedFiles = { boltdb: 'raft.db', wal: 'wal/wal-meta.db' } as const;
+
+export type Backend = keyof typeof lockedFiles;
+
+export function urisOf(backend: Backend): InstanceUris {
+  return raftFamilies.expand(`${backend}://${raftPath}`);
+}
+
+/** The server writes through the family, but ignores the files that the family would refuse. */
+class ServerFiles extends ProcessFiles {
+  override async list(path: string) {
+    return (await super.list(path)).filter((name) => name !== backupName);
+  }
+
+  /** Its only lock is that of {@link RaftDirectory.lock}. */
+  override async lock() {
+    return { release: async () => {} };
+  }
+}
+
+export class RaftDirectory {
+  readonly #disks: Disks;
+  readonly #files: ServerFiles;
+
+  constructor(disks: Disks) {
+    this.#disks = disks;
+    this.#files = new ServerFiles(disks);
+  }
+
+  async isFenced(): Promise<boolean> {
+    return (await this.#files.stat(raftPath))?.kind === 'file';
+  }
+
+  /** Changes when something else takes its path. */
+  async identity(): Promise<bigint | undefined> {
+    return (await this.#files.stat(raftPath))?.inode;
+  }
+
+  /** @returns the process that holds the lock; null if the file is missing or locked */
+  async lock(backend: Backend): Promise<ProcessFiles | null> {
+    const process = new ProcessFiles(this.#disks);
+    const path = `${raftPath}/${lockedFiles[backend]}`;
+    if ((await this.isFenced()) || (await process.stat(path)) === null) return null;
+    return 'holder' in (await process.lock(path, 'exclusive')) ? null : process;
+  }
+
+  /** A new BoltDB, beside whatever else is there. */
+  async create(): Promise<void> {
+    const [files, fresh] = [this.#files, '/old/fresh'];
+    const instance = await raftFamilies.open(raftFamilies.expand(`boltdb://${fresh}`), 'create', {
+      files,
+    });
+    await instance.close();
+    await makeDirectories(files, raftPath);
+    await files.rename(`${fresh}/raft.db`, `${raftPath}/raft.db`);
+    await removeTree(files, fresh);
+  }
+
+  /** @returns the last index before the call */
+  async appendUpTo(backend: Backend, last: bigint): Promise<bigint> {
+    const instance = await raftFamilies.open(urisOf(backend), 'read-write', { files: this.#files });
+    const { lastIndex: after } = instance.state();
+    const list = Array.from({ length: Number(last - after) }, (_, i) =>
+      entryAt(after + BigInt(i + 1)),
+    );
+    if (list.length > 0) await instance.apply({ entries: { after, batches: [batchOf(list)] } });
+    await instance.close();
+    return after;
+  }
+
+  async has(path: string): Promise<boolean> {
+    return (await this.#files.stat(path).catch(() => null)) !== null;
+  }
+
+  put(name: string, bytes: number): Promise<void> {
+    return writeDurably(this.#files, `${raftPath}/${name}`, Buffer.alloc(bytes));
+  }
+
+  remove(path: string): Promise<void> {
+    return removeTree(this.#files, path);
+  }
+}
+
+/** A command of hashicorp/raft that has data, and neither a time nor extensions. */
+function entryAt(index: bigint) {
+  const header = Buffer.alloc(20);
+  header.set([1, 0, 4]);
+  const payload = Buffer.concat([header, Buffer.from(`entry ${index}`)]);
+  return { index, term: 1n, type: EntryType.DATA, payload };
+}

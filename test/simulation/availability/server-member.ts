@@ -1,0 +1,140 @@
+/** A server that opens its Raft directory itself, with hooks like those that `init` writes. */
+import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
+import { agentConfigSchema } from '../../../schemas/agent-config.ts';
+import type { FileHolder } from '../../../storage/binding/fences/open-files.ts';
+import { AgentProcess } from '../machine/agent-process.ts';
+import { Disks } from '../machine/disks.ts';
+import type { ProcessFiles } from '../machine/process-files.ts';
+import { Member, type Surroundings } from './member.ts';
+import { RaftDirectory, raftFamilies, raftPath, urisOf, type Backend } from './raft-directory.ts';
+
+const hook = { exec: ['hook'] };
+const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: hook };
+
+export class ServerMember extends Member {
+  readonly agent: AgentProcess;
+  readonly uris: Member['uris'];
+  readonly directory: RaftDirectory;
+  /** What its configuration names. */
+  backend: Backend = 'boltdb';
+  /** A hook has given it the new storage or program, and that can still be undone. */
+  isOnTarget = false;
+  /** It exits at each start, until it is rolled back. */
+  crashesOnTarget = false;
+  /** An operator has stopped it, and works on its files. */
+  isInRepair = false;
+  readonly #disks: Disks;
+  #process: ProcessFiles | null = null;
+  #acknowledged = 3n;
+  #lastHook: Promise<unknown> = Promise.resolve();
+
+  constructor(member: string, surroundings: Surroundings) {
+    super(member, surroundings);
+    const disks = (this.#disks = new Disks(this.world));
+    const target = urisOf(surroundings.plan.change === 'to wal' ? 'wal' : 'boltdb');
+    this.uris = { source: urisOf('boltdb'), target };
+    this.directory = new RaftDirectory(disks);
+    this.agent = new AgentProcess(surroundings.server, {
+      disks,
+      observer: surroundings.observerOf(this),
+      shell: (run) => this.#queueHook(run),
+      context: {
+        config: agentConfigSchema.parse({
+          host: this.host,
+          stateDir: '/state',
+          roots: ['/old'],
+          hooks,
+        }),
+        families: raftFamilies,
+        findHolders: async (paths) => this.#holders(paths),
+        memberAdapter: () => surroundings.group().adapter(this),
+      },
+    });
+  }
+
+  get hasProcess(): boolean {
+    return this.#process !== null;
+  }
+
+  async install(): Promise<void> {
+    await this.#disks.format();
+    await this.refill();
+    await this.start();
+    this.isSealed = false;
+    this.downUntilMs = 0;
+    this.agent.start();
+  }
+
+  /** What the leader sends to a server that has nothing. */
+  async refill(): Promise<void> {
+    await this.directory.create();
+    await this.directory.appendUpTo('boltdb', this.#acknowledged);
+  }
+
+  async start(): Promise<void> {
+    if (this.hasProcess || this.crashesOnTarget) return;
+    this.#process = await this.directory.lock(this.backend);
+    if (this.#process === null) return this.world.note('node', `${this.member} cannot start`);
+    this.isStopped = false;
+    this.isSealed = this.surroundings.plan.program === 'vault';
+    this.#rejoin();
+    await this.directory.remove(`${raftPath}/peers.json`);
+    const found = await this.directory.appendUpTo(this.backend, 0n);
+    if (found >= this.#acknowledged) return;
+    this.world.violate(
+      'a server starts without its writes',
+      `${this.member} has ${found} of ${this.#acknowledged}`,
+    );
+  }
+
+  unseal(): void {
+    this.isSealed = false;
+    this.#rejoin();
+  }
+
+  kill(): void {
+    this.#process?.kill();
+    this.#process = null;
+    this.isSealed = false;
+  }
+
+  async write(): Promise<void> {
+    if (await this.directory.isFenced()) return;
+    await this.directory.appendUpTo(this.backend, this.#acknowledged + 1n);
+    this.#acknowledged += 1n;
+  }
+
+  #rejoin(): void {
+    this.downUntilMs = this.world.nowMs + this.world.pick([0, 1_000, 8_000]);
+  }
+
+  /** A hook outlives its agent, and the next one waits for it (OPS-7). */
+  #queueHook(run: HookRun): Promise<string | null> {
+    const ended = this.#lastHook.then(async () => {
+      await this.world.sleep(this.world.between(10, 1_500));
+      return run.hook === 'probe' ? this.probe(run) : this.#carryOut(run);
+    });
+    this.#lastHook = ended;
+    return ended;
+  }
+
+  /** Like systemd, it reports a start as done even if the process then exits. */
+  async #carryOut(run: HookRun): Promise<null> {
+    const { hook: name, env } = run;
+    this.surroundings.beforeHook(this, run);
+    if (name === 'stop' || name === 'start') this.isStopped = name === 'stop';
+    if (name === 'stop') this.kill();
+    if (name === 'start') await this.start();
+    if (name === 'repoint') this.backend = env['QUORUMSHIFT_FAMILY'] as Backend;
+    if (name === 'repoint' || name === 'replace') {
+      this.isOnTarget = env['QUORUMSHIFT_DIRECTION'] === 'forward';
+      this.crashesOnTarget &&= this.isOnTarget;
+    }
+    return null;
+  }
+
+  #holders(paths: readonly string[]): FileHolder[] {
+    const held = paths.filter((path) => this.hasProcess && path.startsWith(raftPath));
+    return held.map((path) => ({ pid: 1, command: 'server', what: 'descriptor', path }));
+  }
+}
