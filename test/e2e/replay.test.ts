@@ -8,6 +8,7 @@ import { readdirSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 
 import type { Client } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
@@ -216,6 +217,11 @@ describe('the workflow of today', () => {
     // Whoever adds a workflow records a run of it.
     expect(types).toEqual(new Set(Object.keys(workflows)));
   });
+
+  test('replays the histories that 0.5.0 wrote', async () => {
+    const types = await replay(historiesIn(join(histories, 'c969efc')), await workflowBundle());
+    expect(types.size).toBe(14);
+  });
 });
 
 test(
@@ -228,8 +234,13 @@ test(
 );
 
 function historiesIn(directory: string): string[] {
-  const names = readdirSync(directory).filter((name) => name.endsWith('.json'));
+  const names = readdirSync(directory).filter((name) => /\.json(\.gz)?$/.test(name));
   return names.map((name) => join(directory, name));
+}
+
+async function textOf(file: string): Promise<string> {
+  const bytes = await readFile(file);
+  return (file.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString('utf8');
 }
 
 /** @returns the types of the workflows whose histories these are */
@@ -240,7 +251,7 @@ async function replay(
   const stored = await Promise.all(
     files.map(async (file) => ({
       workflowId: `replica/replayed/${basename(file, '.json')}`,
-      history: JSON.parse(await readFile(file, 'utf8')),
+      history: JSON.parse(await textOf(file)),
     })),
   );
   installRuntime(quiet);
