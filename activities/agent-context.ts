@@ -3,7 +3,8 @@ import { fail } from '../core/errors.ts';
 import { contractVersion, inPlaceContractVersion, parseReplica, replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
-import type { BindingRecord } from '../schemas/binding-record.ts';
+import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
+import { familiesBetween } from '../storage/binding/fences/in-place.ts';
 import type { findHolders } from '../storage/binding/fences/open-files.ts';
 import { requireUnderRoots } from '../storage/binding/locations/allowed-roots.ts';
 import { RecordStore } from '../storage/binding/record/record-store.ts';
@@ -92,10 +93,18 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
       : null,
     primary: { log: record.primary.uris.log, parkedTag: record.primary.parkedTag },
     rollingBack: migration ? migration.rollback !== null : lastEnded?.result === 'rolled-back',
+    ...(migration?.rollback && { rollbackReason: migration.rollback.reason.slice(0, 1000) }),
     lastEnded: lastEnded?.id ?? null,
     ...(migration &&
       isInPlace(migration) && { inPlace: { isOnTarget: isOnTarget(record, migration) } }),
   };
+}
+
+/** In place, the directory that is fenced may enclose those of one side (CUT-15). */
+export function contextOf(agent: AgentContext, migration: MigrationState | null): AgentContext {
+  if (migration === null || !isInPlace(migration)) return agent;
+  const sides = { source: migration.source.uris, target: migration.target.uris };
+  return { ...agent, families: familiesBetween(agent.families, sides) };
 }
 
 export function claimOf(request: StepRequest, attempt: Attempt) {

@@ -262,6 +262,11 @@ export function isNodeDown(mode: MigrationMode, phase: Phase | null): boolean {
   return mode !== 'live' && phase !== null && phases[phase].node === 'down';
 }
 
+/** Whether the node may be running. A start hook that has failed may have started it. */
+export function mayServe(mode: MigrationMode, phase: Phase | null): boolean {
+  return !isNodeDown(mode, phase) || phase === 'start';
+}
+
 export function phaseDescription(phase: Phase, direction: Direction = 'forward'): string {
   const { says, saysBack = says }: PhaseDefinition = phases[phase];
   return direction === 'back' ? saysBack : says;

@@ -79,8 +79,11 @@ export const rolloutPolicySchema = z
      * Outside these windows, no member begins and no cutover starts. If empty, any time is allowed.
      */
     windows: z.array(windowSchema).default([]),
-    /** When a window ends, a member that is not cut over either waits or drops its mirror. */
-    atWindowEnd: z.enum(['hold', 'detach']).default('hold'),
+    /**
+     * When a window ends, a member that is not cut over waits (`hold`) or rolls back (`detach`).
+     * With `restart`, a live member waits and a stopped one rolls back.
+     */
+    atWindowEnd: z.enum(['restart', 'hold', 'detach']).default('restart'),
     /** How long each member runs on its target before it may be finalized. */
     soakSeconds: z.number().int().min(0).max(31_536_000).default(3600),
     /** Who approves the cutovers: nobody, or an operator for each cluster or wave. */
@@ -113,6 +116,12 @@ export const rolloutPolicySchema = z
       })
       .prefault({}),
   })
+  // It has no meaning without windows. Such a policy keeps its digest of earlier releases.
+  .overwrite((policy) =>
+    policy.atWindowEnd === 'restart' && policy.windows.length === 0
+      ? { ...policy, atWindowEnd: 'hold' as const }
+      : policy,
+  )
   .refine(({ shape, compact }) => shape !== 'binary' || compact !== true, {
     path: ['compact'],
     message: 'has no meaning for shape "binary", which moves no storage: remove it',

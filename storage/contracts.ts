@@ -329,6 +329,8 @@ export interface OpenContext {
    * refuse with the same errors.
    */
   readonly readsAll?: boolean;
+  /** Read-only: nothing is copied, so a file that the program ignores too is no obstacle. */
+  readonly skipsStrayFiles?: boolean;
   /** What {@link Family.checkAhead} has found; opaque to everyone but the family. */
   readonly checked?: Map<string, unknown>;
 }
@@ -447,6 +449,8 @@ export interface Family {
    * if programs take no such lock.
    */
   programLock?(uris: InstanceUris): string;
+  /** The file that an operator writes to make the program rewrite its state at the next start. */
+  recoveryFile?(uris: InstanceUris): string;
   /** The file outside the instance in which a program may keep its snapshot. */
   externalSnapshot?(uris: InstanceUris): string;
   /**

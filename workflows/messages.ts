@@ -8,7 +8,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 import type { ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { Signed } from '../core/signed-orders.ts';
-import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
+import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
 import type {
   ClusterStatus,
@@ -63,6 +63,13 @@ export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
 
 /* A replica's migration: `replica/<cluster>/<member>`. */
 
+/** The members of a group and their agents, which a rollout's migration asks before a rollback. */
+export interface GroupRoster {
+  readonly cluster: string;
+  readonly members: readonly Pick<RolloutMember, 'member' | 'host' | 'agentId' | 'raftId'>[];
+  readonly policy: Pick<RolloutPolicy, 'maxLagEntries'>;
+}
+
 export interface MigrateReplicaRequest extends Signed {
   readonly input: MigrationInput;
   readonly inputDigest: string;
@@ -70,6 +77,7 @@ export interface MigrateReplicaRequest extends Signed {
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
+  readonly roster?: GroupRoster;
   /** Whether there is a control store, for its notifications and its lines in the audit log. */
   readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
@@ -103,6 +111,8 @@ export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
 export type MemberOrder = Operation & {
   /** Other migrations of the replica ignore the order. Absent from earlier releases. */
   readonly migrationId?: string;
+  /** Sent with a rollback, because the members may have changed since the start. */
+  readonly roster?: GroupRoster;
 } & OfCancel &
   // A step that has not begun by `notAfterMs` (Unix time; the end of the window) needs a new
   // permission.
@@ -134,12 +144,16 @@ export interface LeaseRequest {
   readonly host: string;
   readonly agentId: string;
   /**
-   * An operator takes responsibility for the group, so the lock is granted at once, beside any
-   * holder.
+   * The lock is granted at once, beside any holder, because an operator takes responsibility for
+   * the group, or because the member is down and must be brought back (AVAIL-2).
    */
   readonly standalone: boolean;
   /** It was granted, perhaps by a run that was lost. */
   readonly isHeld?: boolean;
+  /** The migration needs the lock no longer, but its member keeps it until it serves (AVAIL-1). */
+  readonly isRejoining?: boolean;
+  /** It need not wait for such a member: it does not vote, or its rollout checks every member. */
+  readonly passesRejoining?: boolean;
 }
 
 export const acquireLeaseSignal = defineSignal<[LeaseRequest]>('acquireLease');

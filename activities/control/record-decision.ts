@@ -6,16 +6,20 @@ import {
   decideRollback,
 } from '../../storage/binding/migration/decisions.ts';
 import type { AnyClaim } from '../../storage/binding/migration/step-guard.ts';
+import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import {
   checkAddressee,
   claimOf,
+  contextOf,
   recordStore,
   type AgentContext,
   type Attempt,
 } from '../agent-context.ts';
 import type { AcceptRequest, DecisionRequest, StepAnswer } from '../contract.ts';
 import { answer } from '../step-runner/step-runner.ts';
+import { inspectionOf } from '../steps/checks/copy-findings.ts';
+import { requireRollbackPossible } from '../steps/checks/stop-checks.ts';
 
 export type Decide<Request = DecisionRequest> = (
   context: AgentContext,
@@ -23,7 +27,18 @@ export type Decide<Request = DecisionRequest> = (
   attempt: Attempt,
 ) => Promise<StepAnswer>;
 
-export const decideToRollBack: Decide = activityOf<DecisionRequest>(decideRollback);
+/** @throws `rollback.refused`, `replica.changed-by-hand`, with the record unchanged */
+export const decideToRollBack: Decide = async (context, request, attempt) => {
+  checkAddressee(context, request);
+  const record = await recordStore(context, request).read();
+  if (record?.migration?.id === request.migrationId && record.lease === request.lease) {
+    requireFamilies(context.families, record);
+    const { migration } = record;
+    const inspection = inspectionOf(contextOf(context, migration), migration);
+    await requireRollbackPossible(inspection, request.by);
+  }
+  return activityOf<DecisionRequest>(decideRollback)(context, request, attempt);
+};
 
 export const decideToGoForward: Decide = activityOf<DecisionRequest>(decideForward);
 

@@ -6,9 +6,17 @@ import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
-import { checkAddressee, recordStore, type AgentContext, type Attempt } from '../agent-context.ts';
+import {
+  checkAddressee,
+  contextOf,
+  recordStore,
+  type AgentContext,
+  type Attempt,
+} from '../agent-context.ts';
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
 import { runHookOf } from '../hooks/hook-step.ts';
+import { inspectionOf } from '../steps/checks/copy-findings.ts';
+import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
 
 /**
  * Runs the probe and, for a live replica, compares the append latency with its limit.
@@ -23,6 +31,10 @@ export async function checkSoak(
   checkAddressee(context, request);
   const store = recordStore(context, request);
   const migration = soaking(await store.read(), request);
+  const found = await signOfRepair(inspectionOf(contextOf(context, migration), migration));
+  if (found !== null) {
+    return { failure: changedByHand(context, { ...request, found }).message, isRepair: true };
+  }
   const effect = <T>(launch: () => Promise<T>) =>
     store.locked(({ record }) => {
       soaking(record, request);

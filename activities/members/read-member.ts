@@ -5,7 +5,8 @@ import { isWitnessId } from '../../core/raft/raft-id.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { checkAddressee, presentView, recordStore, type AgentContext } from '../agent-context.ts';
 import type { MemberAnswer, MemberRequest, TransferRequest } from '../contract.ts';
-import { CannotTransfer } from './adapters/member-adapter.ts';
+import { hasNoProcess } from './absence.ts';
+import { CannotTransfer, Sealed } from './adapters/member-adapter.ts';
 
 /** Enough to see why; far below what a workflow's history may hold. */
 const shownCharacters = 500;
@@ -22,10 +23,17 @@ export async function readMember(
   checkMemberAddressee(context, request);
   const [record, asked] = await Promise.all([
     recordStore(context, request).read(),
-    askMember(context, request.replica),
+    askMember(context, request),
   ]);
+  const { replica, storage, withPeers } = request;
+  const uris = record?.primary.uris ?? storage;
+  // The search of all processes is made only where a decision can depend on it.
+  const matters = asked.hasAdapter === true || (withPeers === true && record?.migration != null);
+  const isSilent = asked.raft === null && asked.absence === undefined;
+  const isGone = isSilent && matters && uris && (await hasNoProcess(context, { replica, uris }));
   return {
     ...asked,
+    ...(isGone && { absence: 'no-process' }),
     binding: record && presentView(record),
     sharesProcessWith: sameProcess(context.config, request.replica),
   };
@@ -70,18 +78,20 @@ export async function transferLeadership(
 
 async function askMember(
   { memberAdapter }: AgentContext,
-  replica: ReplicaName,
-): Promise<Pick<MemberAnswer, 'raft' | 'problem'>> {
+  { replica, withPeers }: MemberRequest,
+): Promise<Pick<MemberAnswer, 'raft' | 'problem' | 'absence' | 'hasAdapter'>> {
   const adapter = memberAdapter(replica);
   if (adapter === null) {
     const { cluster } = replica;
     const problem = `its agent has no adapter for cluster ${cluster}: add it to "clusters" in agent.json, then restart the agent`;
-    return { raft: null, problem };
+    return { raft: null, problem, hasAdapter: false };
   }
   try {
-    return { raft: await adapter.view(), problem: null };
+    const raft = await ((withPeers && adapter.viewWithPeers?.()) ?? adapter.view());
+    return { raft, problem: null, hasAdapter: true };
   } catch (error) {
-    return { raft: null, problem: reasonOf(error) };
+    const sealed = error instanceof Sealed && ({ absence: 'sealed' } as const);
+    return { raft: null, problem: reasonOf(error), hasAdapter: true, ...sealed };
   }
 }
 

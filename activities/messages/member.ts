@@ -1,7 +1,8 @@
 /** The messages about a member of a Raft group, as its own agent finds it. */
 import type { ReplicaName } from '../../core/ids.ts';
-import type { RaftView } from '../../core/raft/raft-view.ts';
+import type { Absence, RaftView } from '../../core/raft/raft-view.ts';
 import type { Signed } from '../../core/signed-orders.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
 import type { Addressee, BindingView } from './migration.ts';
 
 /** The state of the member on the agent's own machine. */
@@ -9,6 +10,10 @@ export interface MemberAnswer {
   /** Null if the adapter got no response; `problem` gives the reason. */
   readonly raft: RaftView | null;
   readonly problem: string | null;
+  /** Set if the agent has confirmed that the member does not vote (AVAIL-2). */
+  readonly absence?: Absence;
+  /** Absent from earlier releases. */
+  readonly hasAdapter?: boolean;
   /** The member's binding record, or null if it has none. */
   readonly binding: BindingView | null;
   /** Other replicas that stop when its process does. */
@@ -20,6 +25,10 @@ export interface MemberAnswer {
 /** Includes the agent's uuid if that is pinned. */
 export interface MemberRequest extends Omit<Addressee, 'agentId'> {
   readonly agentId: string | null;
+  /** Asks for the health of its peers too, as far as this machine can find it. */
+  readonly withPeers?: true;
+  /** The member's storage, in case it has no record yet. */
+  readonly storage?: InstanceUris;
   /** Asks for a signed answer. */
   readonly challenge?: string;
 }

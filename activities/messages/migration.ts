@@ -85,6 +85,8 @@ export interface BindingView {
   /** Log URI of the primary, and the tag that it is parked under. */
   readonly primary: { readonly log: string; readonly parkedTag: string | null };
   readonly rollingBack: boolean;
+  /** Why it is rolling back, according to the record. Absent from earlier releases. */
+  readonly rollbackReason?: string;
   /** Present while a migration in place owns the replica. Its URIs may not tell the sides apart. */
   readonly inPlace?: { readonly isOnTarget: boolean };
   /** The migration that ended last; absent in older histories. */
@@ -123,6 +125,8 @@ export interface StepRequest extends Addressee, Signed {
   readonly notAfterMs?: number;
   /** Who approved the cutover, or ended the soak. If absent, the policy did. */
   readonly decidedBy?: string;
+  /** For a stop that the group was not checked for: it is refused if the node votes (AVAIL-2). */
+  readonly onlyIfAbsent?: true;
 }
 
 /** Identifies a replica that is in its soak under this lease. */
@@ -134,6 +138,8 @@ export interface SoakRequest extends Addressee {
 export interface SoakAnswer {
   /** Null if the replica serves correctly. */
   readonly failure: string | null;
+  /** The failure is that somebody has changed the storage by hand (AVAIL-4). */
+  readonly isRepair?: true;
 }
 
 /** A step's result and the record after it. */

@@ -70,6 +70,7 @@ const remedies: Readonly<Record<string, string>> = {
   'state consistent':
     'do not start a node on this state, because it would fail or lose data; restore it from its peers or a backup, or choose a target whose limits allow it',
   'free space': 'free some space, or choose a target on another disk',
+  'room to copy back': 'free some space there',
   'free inodes': 'delete files there, or choose a target on another file system',
 };
 

@@ -5,11 +5,13 @@ import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { isSameInstance } from '../../storage/binding/fences/parking.ts';
+import { rivalInstance } from '../../storage/binding/locations/changed-storage.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { recordStore, type AgentContext } from '../agent-context.ts';
 import type { Addressee } from '../contract.ts';
 import { requireFree } from '../control/take-replica.ts';
+import { changedByHand } from '../steps/checks/repair-checks.ts';
 import type { Check } from './findings.ts';
 
 export interface PreflightRequest extends Addressee {
@@ -35,6 +37,12 @@ export async function checkPrimary(
     .catch(() => null);
   if (record !== null && record.migration !== null) return true;
   const uris = record?.primary.uris ?? source;
+  const rival = record && (await rivalInstance(context, uris));
+  if (rival !== null) {
+    const found = `it is now ${families.familyOf(rival).name}, not ${families.familyOf(uris).name}`;
+    const error = changedByHand(context, { replica, found });
+    return check('replica free', freeLimit, () => Promise.reject(error));
+  }
   const isThere =
     input.policy.compact !== true &&
     (await isSameInstance(context, uris, target)) &&

@@ -14,6 +14,7 @@ import {
   ifSourceIsThere,
   ifSourceIsWhole,
 } from '../steps/checks/source-checks.ts';
+import { afterLooking, ifStillAbsent, unlessRecovering } from '../steps/checks/stop-checks.ts';
 import { ifNothingIsLost, thenRecordState } from '../steps/checks/upgrade-checks.ts';
 import { copy } from '../steps/copy.ts';
 import { digestAgain } from '../steps/digest-again.ts';
@@ -42,13 +43,13 @@ import { validate } from '../steps/validate.ts';
 import type { StepBody } from './step.ts';
 
 const stop = hookStep('stop', 'source');
-const startBack = hookStep('start', 'source');
-const start = hookStep('start', 'target');
+const startBack = unlessRecovering(hookStep('start', 'source'));
+const start = unlessRecovering(hookStep('start', 'target'));
 const probeBack = hookStep('probe', 'source');
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
-  stop: byMode({ stopped: stop, binary: thenRecordState(stop) }),
-  fence,
+  stop: unlessRecovering(ifStillAbsent(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
+  fence: unlessRecovering(fence),
   'stop-again': stop,
   look: lookAtSource,
   mirror: beginMirror,
@@ -64,8 +65,8 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
-  'rollback-stop': hookStep('stop', 'target'),
-  'rollback-fence': fenceTarget,
+  'rollback-stop': unlessRecovering(afterLooking(ifStillAbsent(hookStep('stop', 'target')))),
+  'rollback-fence': unlessRecovering(fenceTarget),
   'rollback-stop-again': hookStep('stop', 'target'),
   'rollback-look': lookAtTarget,
   'rollback-validate': validateWayBack,

@@ -2,7 +2,7 @@
  * The locations that must be present before a step runs (CUT-13), and the markers that identify
  * them from a migration's first step to its last.
  */
-import { fail } from '../../core/errors.ts';
+import { QuorumshiftError } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Loss, Side } from '../../core/migration/losses.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
@@ -90,7 +90,7 @@ export async function requireLocation(inspection: Inspection, side: Side): Promi
   const found = await locationDoubt(inspection, side);
   if (found === null) return;
   const replica = replicaText(inspection.migration.input.replica);
-  throw fail('location.missing', { replica, found });
+  throw new QuorumshiftError('location.missing', { replica, found, side });
 }
 
 /** @throws `migration.needs-choice` unless the location is there, or the operator has decided */
@@ -99,10 +99,20 @@ export async function requireOrAsk(inspection: Inspection, side: Side): Promise<
   const doubt = await locationDoubt(inspection, side);
   if (doubt === null || hasDecidedOn(migration, side)) return;
   const isNew = side === 'target' && (await holdsSomething(inspection, side));
-  const choices: Loss[] = isNew ? ['target-lost', 'target-behind'] : [`${side}-lost`];
+  const choices: Loss[] = [];
+  if (migration.mode === 'live' || side === 'source' || (await mayHaveSource(inspection))) {
+    choices.push(`${side}-lost`);
+  }
+  if (isNew) choices.push('target-behind');
   // The storage host has the files of a live replica.
   const states = migration.mode === 'stopped' ? await bothStates(inspection) : [];
   throw needsChoice({ replica: migration.input.replica, found: [doubt, ...states], choices });
+}
+
+/** Giving up the target helps only if the source is not on a lost disk too. */
+async function mayHaveSource(inspection: Inspection): Promise<boolean> {
+  if ((await locationDoubt(inspection, 'source')) === null) return true;
+  return holdsSomething(inspection, 'source');
 }
 
 async function holdsSomething(inspection: Inspection, side: Side): Promise<boolean> {

@@ -4,7 +4,6 @@
  */
 import { assert, hasCode } from '../../core/errors.ts';
 import { mayBegin, nextPhase, phases, type StepPhase } from '../../core/phases.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
 import { parkedUris } from '../../storage/binding/fences/parking.ts';
 import { removeMarkers } from '../../storage/binding/locations/location-marker.ts';
 import {
@@ -19,6 +18,7 @@ import {
   checkAddressee,
   checkRoots,
   claimOf,
+  contextOf,
   recordStore,
   viewOf,
   type AgentContext,
@@ -31,8 +31,6 @@ import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
-import { familiesBetween } from '../../storage/binding/fences/in-place.ts';
-import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export type { Step, StepBody } from './step.ts';
 
@@ -73,13 +71,6 @@ export async function runStep(
     throw error;
   });
   return answer(store, request, await guard.finish(ending));
-}
-
-/** In place, the directory that is fenced may enclose those of one side (CUT-15). */
-function contextOf(agent: AgentContext, migration: MigrationState | null): AgentContext {
-  if (migration === null || !isInPlace(migration)) return agent;
-  const sides = { source: migration.source.uris, target: migration.target.uris };
-  return { ...agent, families: familiesBetween(agent.families, sides) };
 }
 
 /** Runs `body` if the disks that it needs are there (CUT-13), and the record fits them. */

@@ -62,6 +62,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['audit', 'show who did what through the control plane', () => import('./audit.ts')],
       ['orphans', 'find and resume migrations without a workflow', () => import('./orphans.ts')],
       ['repair-record', 'restore a damaged binding record', operations],
+      ['adopt', 'accept storage that was repaired by hand', () => import('./adopt.ts')],
       ['recover', 'finish an interrupted migration without Temporal', () => import('./recover.ts')],
     ],
   ],

@@ -4,7 +4,7 @@ import pc from 'picocolors';
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { passedText } from '../../core/migration/warnings.ts';
-import { phases } from '../../core/phases.ts';
+import { phaseDescription } from '../../core/phases.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
@@ -62,7 +62,8 @@ function memberLines(
   const { member, host, headline, phase, progress, waiting, reason } = view;
   const own = report.status?.members.find((one) => one.member === member);
   const migration = report.migrations.find(({ replica }) => replica.member === member);
-  const at = phase === null || phase === 'soak' ? '' : `; ${phases[phase].says}`;
+  const at =
+    phase === null || phase === 'soak' ? '' : `; ${phaseDescription(phase, view.direction)}`;
   const how = own?.size == null ? '' : pc.dim(`  ${own.size.mode}, ${bytesText(own.size.bytes)}`);
   const binary = own?.step === 'binary' ? ' (binary)' : '';
   return [

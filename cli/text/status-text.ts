@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText } from '../../core/ids.ts';
+import { isWarning } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { attemptView } from '../../core/view/attempt-view.ts';
 import { progressView } from '../../core/view/progress-view.ts';
@@ -54,6 +55,7 @@ export function reportText(report: MergedReport, { verbose = false }: TextOption
     ...soakLines(view.soakEndsMs),
     ...waitingLines(view.waiting),
     ...refusalLines(status),
+    ...(view.outcome === null ? warningLines(status) : []),
     ...failed,
     ...(status.reason == null || failure !== null ? [] : [`because  ${oneLine(status.reason)}`]),
     ...closingLines(view),
@@ -97,6 +99,10 @@ function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): stri
   const took = startedMs === null || endedMs === null ? '' : durationText(endedMs - startedMs);
   const result = state === 'done' ? (outcome ?? state) : state;
   return `${phase.padEnd(20)}${result.padEnd(12)}${took}`.trimEnd();
+}
+
+function warningLines({ findings }: MigrationStatus): string[] {
+  return findings.filter(isWarning).map(({ measured }) => `${pc.yellow('warning')}  ${measured}`);
 }
 
 function refusalLines({ findings }: MigrationStatus): string[] {

@@ -1,5 +1,6 @@
 /** Adapts a replica's migration for watching. */
 import type { MigrationReport } from '../../client/migrations.ts';
+import { isWarning } from '../../core/migration/warnings.ts';
 import { hasReached, isPhase, phaseNames } from '../../core/phases.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import type { MigrationOutcome, Waiting } from '../../workflows/messages.ts';
@@ -69,6 +70,7 @@ function newsOf(report: MigrationReport, view: ReplicaView): string[] {
     ...(run === 'running' && attempt?.lastFailure
       ? [`${attempt.step} failed: ${oneLine(attempt.lastFailure)}`]
       : []),
+    ...status.findings.filter(isWarning).map(({ measured }) => `warning: ${measured}`),
     ...waitingNews(view),
     ...refused.map(
       ({ check, measured, limit }) => `refused, ${check}: ${measured} (needs ${limit})`,

@@ -47,6 +47,29 @@ export const migrationErrors = {
     remedy:
       'If you can mount the disk or restore the files, do that and resume. Nothing is lost then. Otherwise accept one of the offered losses.',
   },
+  'replica.changed-by-hand': {
+    ...needsOperator,
+    message:
+      'The storage of {replica} is not as Quorumshift left it, and was not touched: {found}. To keep what is there, run {adopt}',
+    remedy:
+      'Finish the repair, and start the node yourself. Then adopt the storage, which ends any migration of it, or resume the migration if the node runs on its target again.',
+  },
+  'replica.cannot-adopt': {
+    ...refused,
+    message: 'Cannot adopt the storage of {replica}: {reason}',
+    remedy:
+      'Nothing was changed. Start the node on its repaired storage first. If that is at another path or of another family, name it with --storage.',
+  },
+  'rollback.refused': {
+    ...needsOperator,
+    message: 'Cannot roll back {replica}, and its node was not stopped: {summary}',
+    remedy: 'Fix that, then resume. To stay on the target instead, run "rollback --cancel".',
+  },
+  'member.serves-again': {
+    ...refused,
+    message: 'The node of {replica} was not stopped, because it may vote again',
+    remedy: 'There is nothing to do. The migration checks the group, and then continues.',
+  },
   'migration.no-copy': {
     ...needsOperator,
     message: 'Cannot start {replica}, because no copy of its state is readable: {found}',

@@ -31,7 +31,7 @@ export const recordErrors = {
     ...refused,
     message: 'Cannot migrate {replica} from {source}: its primary is {primary}',
     remedy:
-      'Use its primary as the source. "quorumshift inventory update" writes the current primaries into an inventory.',
+      'Use its primary as the source. "quorumshift inventory update" writes the current primaries into an inventory. If you have moved the node by hand, run "quorumshift adopt <replica> --storage <uri>" on its machine.',
   },
   'replica.moved-already': {
     ...refused,

@@ -30,7 +30,7 @@ export type RollbackVerdict =
 export function rollbackVerdict(findings: RollbackFindings): RollbackVerdict {
   const { source, target, ranOn, accepted } = findings;
   if (ranOn !== null && !isUsable(findings, ranOn) && !accepted.includes(`${ranOn}-lost`)) {
-    const hasOther = ranOn === 'target' || target.fit !== 'lost';
+    const hasOther = (ranOn === 'target' ? source : target).fit !== 'lost';
     const without: Loss[] = hasOther ? [`${ranOn}-lost`] : [];
     return { do: 'ask', choices: [...without, ...asItIs(findings, ranOn)] };
   }

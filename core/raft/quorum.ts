@@ -5,7 +5,7 @@
  */
 import { withDeclaredViews } from './declared-views.ts';
 import { hasTrait } from './programs.ts';
-import type { RaftView } from './raft-view.ts';
+import type { Absence, RaftView } from './raft-view.ts';
 
 /** A member of the group, as declared and as it answers. */
 export interface SeenMember {
@@ -15,6 +15,7 @@ export interface SeenMember {
   /** Null if the member did not respond; `problem` gives the reason. */
   readonly raft: RaftView | null;
   readonly problem: string | null;
+  readonly absence?: Absence;
   /**
    * The phase in which its record is in transition, or null. Running workflows store this field
    * name.

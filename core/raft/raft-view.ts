@@ -3,6 +3,9 @@ import type { ProgramName } from './programs.ts';
 
 export type RaftRole = 'leader' | 'follower' | 'learner' | 'candidate' | 'unknown';
 
+/** Why a member certainly does not vote. Only its own agent can tell. */
+export type Absence = 'sealed' | 'no-process';
+
 /** Indexes and terms: decimal strings (u64). */
 export interface RaftView {
   /** Set by the adapter of a program whose groups have rules of their own. */

@@ -1,5 +1,5 @@
 /** The view of a cluster's rollout (run-view.ts). */
-import type { Phase } from '../phases.ts';
+import { isNodeDown, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import type { ProgressView } from './progress-view.ts';
@@ -15,6 +15,7 @@ import {
   bareView,
   isOpen,
   openHeadline,
+  shownDown,
   usefulActions,
   waitOf,
   type ReportedRun,
@@ -64,6 +65,8 @@ export interface MemberView {
   readonly from: string | null;
   readonly to: string | null;
   readonly phase: Phase | null;
+  /** Present in a rollback that copies back, where the phases work on the source. */
+  readonly direction?: 'back';
   readonly progress: ProgressView | null;
   /** A wait that the rollout's own does not explain. */
   readonly waiting: Wait | null;
@@ -102,7 +105,7 @@ export function clusterView(report: ClusterReport): ClusterView {
     members,
     moved: countAt(status, 'soaking', 'finalized'),
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
-    ...(isOpen(report) && whileOpen(status)),
+    ...(isOpen(report) && whileOpen(status, downMembers(report))),
   };
 }
 
@@ -110,7 +113,13 @@ function countAt({ members }: ReportedCluster, ...stages: string[]): number {
   return members.filter(({ stage }) => stages.includes(stage)).length;
 }
 
-function whileOpen(status: ReportedCluster) {
+function downMembers({ migrations }: ClusterReport): string[] {
+  return migrations
+    .filter(({ status }) => isNodeDown(status?.view?.mode ?? 'stopped', status?.phase ?? null))
+    .map(({ replica }) => replica.member);
+}
+
+function whileOpen(status: ReportedCluster, down: readonly string[]) {
   const { stage, rollout } = status;
   const waiting = waitOf(status);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
@@ -126,7 +135,8 @@ function whileOpen(status: ReportedCluster) {
   });
   const answer = answerTo(waiting, actions);
   const next = answer && `quorumshift cluster ${answer} ${rollout.cluster}`;
-  return { headline: openHeadline(stage, waiting), waiting, actions, next };
+  const shown = { headline: openHeadline(stage, waiting), waiting };
+  return { ...(down.length === 0 ? shown : shownDown(shown, down)), actions, next };
 }
 
 /** The rollout says these once for all members. */
@@ -157,6 +167,7 @@ function memberView(
     from: spec === undefined ? null : instanceText(spec.source),
     to: spec?.target ? instanceText(spec.target) : null,
     phase: phase === 'ended' ? null : phase,
+    ...(migration?.status?.view?.direction === 'back' && { direction: 'back' }),
     progress: own?.progress ?? null,
     waiting: isSaid ? null : waiting,
     reason: ['failed', 'skipped', 'rolled-back'].includes(stage) ? reason : null,

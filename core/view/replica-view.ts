@@ -1,6 +1,6 @@
 /** The view of one replica's migration (run-view.ts). */
 import { replicaText, type ReplicaName } from '../ids.ts';
-import type { Direction, MigrationMode, Phase } from '../phases.ts';
+import { isNodeDown, type Direction, type MigrationMode, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf } from './headlines.ts';
 import { progressView, type ProgressView, type ReportedProgress } from './progress-view.ts';
@@ -11,6 +11,7 @@ import {
   deletedAtFinalize,
   isOpen,
   openHeadline,
+  shownDown,
   soakSetting,
   usefulActions,
   waitOf,
@@ -118,9 +119,12 @@ function whileOpen({ replica, progress }: ReplicaReport, status: ReplicaStatus) 
     complete: isDecided && waiting?.kind !== 'failed',
   });
   const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
-  return {
+  const shown = {
     headline: isPausing ? headlineOf('pausing') : openHeadline(stage, waiting),
     waiting,
+  };
+  return {
+    ...(isNodeDown(status.view?.mode ?? 'stopped', status.phase) ? shownDown(shown) : shown),
     actions,
     next: nextCommand(replica, status, { waiting, actions }),
     soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,

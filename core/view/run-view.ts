@@ -117,6 +117,26 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);
 }
 
+/** A wait during which a node is stopped says that first (AVAIL-5). @param members in a rollout */
+export function whileDown<Said extends { readonly reason: string }>(
+  waiting: Said,
+  members: readonly string[] = [],
+): Said {
+  const which = members.length === 0 ? '' : ` (${members.join(', ')})`;
+  return { ...waiting, reason: `the node is down${which}: ${waiting.reason}` };
+}
+
+/** The headline and the wait of an open run, whose node is stopped. */
+export function shownDown(
+  { headline, waiting }: Pick<RunView, 'headline' | 'waiting'>,
+  members?: readonly string[],
+): Pick<RunView, 'headline' | 'waiting'> {
+  // A rollout that waits for its member is at work.
+  if (waiting === null || waiting.kind === 'member') return { headline, waiting };
+  const text = `The node is down: ${headline.text.toLowerCase()}`;
+  return { headline: { ...headline, text }, waiting: whileDown(waiting, members) };
+}
+
 /** The request that ends each kind of wait. */
 const answers: Readonly<Record<string, string>> = {
   approval: 'approve',

@@ -130,6 +130,7 @@ const bindingViewSchema = z
     proof: proofNameSchema.nullable(),
     primary: z.object({ log: z.string(), parkedTag: z.string().nullable() }),
     rollingBack: z.boolean(),
+    rollbackReason: z.string().exactOptional(),
     /** Present while a migration in place owns the replica. */
     inPlace: z.object({ isOnTarget: z.boolean() }).exactOptional(),
     /** The migration that ended last; absent in older histories. */

@@ -87,6 +87,7 @@ export const clusterSummarySchema = z
         from: text,
         to: text,
         phase: phase.nullable(),
+        direction: z.literal('back').exactOptional().describe('present while it copies back'),
         progress: progress.nullable(),
         waiting: wait.nullable(),
         reason: text,

@@ -20,6 +20,11 @@ function state({ policy = {}, coordinator, more }: Given): ReplicaState {
   const input = migration({ probeEverySeconds: null, ...policy });
   const request = { input, inputDigest: '', ...(coordinator !== undefined && { coordinator }) };
   const begun = new ReplicaState(request, startMs);
+  // stop-rules.test.ts has the nodes that can be asked.
+  begun.node = {
+    hasAdapter: false,
+    verdict: { refusals: [], isAbsent: false, warning: null, atMs: startMs },
+  };
   more?.(begun);
   return begun;
 }

@@ -1,5 +1,5 @@
 /** The rollout of a cluster: its members in their order, who is next, and why it waits. */
-import { phases } from '../../core/phases.ts';
+import { phaseDescription } from '../../core/phases.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import type { MemberView } from '../../core/view/cluster-view.ts';
 import { clusterProgress } from '../../core/view/run-progress.ts';
@@ -167,7 +167,7 @@ function Member({
           <p class="soft">
             {step === 'binary' && 'Program upgrade: '}
             {soakEndsMs === null ? (
-              capitalized(phases[phase].says)
+              capitalized(phaseDescription(phase, view.direction))
             ) : (
               <SoakLeft endsMs={soakEndsMs} />
             )}

@@ -15,12 +15,17 @@ import {
   type Attempt,
 } from '../../activities/agent-context.ts';
 import type { StepAnswer, StepProgress, StepRequest } from '../../activities/contract.ts';
-import { decideToAccept, decideToRollBack } from '../../activities/control/record-decision.ts';
+import {
+  decideToAccept,
+  decideToGoForward,
+  decideToRollBack,
+} from '../../activities/control/record-decision.ts';
 import { own } from '../../activities/control/take-replica.ts';
 import { loggedStep } from '../../activities/step-runner/step-runner.ts';
 import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import { choicesIn, type Loss } from '../../core/migration/losses.ts';
+import { consequencesOf } from '../../core/migration/failure-consequences.ts';
+import type { Loss } from '../../core/migration/losses.ts';
 import type { StepPhase } from '../../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
 import { noteStandalone } from '../../storage/binding/migration/decisions.ts';
@@ -28,7 +33,13 @@ import { holdRecovery, recoveryClaim } from '../../storage/binding/migration/ope
 import { writeControl } from '../../storage/binding/record/control-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { nextAction, type ReplicaAction } from '../../workflows/replica/next-action.ts';
-import { afterFailure, afterOwn, afterStep, takeView } from '../../workflows/replica/results.ts';
+import {
+  afterFailure,
+  afterOwn,
+  afterRollbackCancelled,
+  afterStep,
+  takeView,
+} from '../../workflows/replica/results.ts';
 import { ReplicaState, isAtRisk, never, offeredLosses } from '../../workflows/replica/state.ts';
 import { nextStepRequest } from '../../workflows/replica/step-request.ts';
 import { recoveryObstacles, type RecoveryOrder } from './recovery-plan.ts';
@@ -111,6 +122,7 @@ class Recovery {
     }
     // Their workflows are gone, so the operator is responsible for the groups.
     this.#state.locks.groups = [];
+    this.#state.node.isVouchedFor = true;
   }
 
   async run(): Promise<void> {
@@ -127,7 +139,7 @@ class Recovery {
       this.#state.machine.found = presentView(record);
     } else if (action.do === 'own') await this.#own();
     else if (action.do === 'change-direction') {
-      await this.#step((request, attempt) => this.#decide(request, attempt));
+      await this.#step((request, attempt) => this.#decide(action.to, request, attempt));
     } else if (action.do === 'step') {
       await this.#step((request, attempt) => this.#runPhase(action.phase, request, attempt));
     } else {
@@ -186,9 +198,17 @@ class Recovery {
     await writeControl(store, { order: { lease, version: 0 }, paused: false, bytesPerSecond });
   }
 
-  #decide(request: StepRequest, attempt: Attempt): Promise<StepAnswer> {
-    const { by, reason } = this.#state.rollback ?? { by: '', reason: '' };
-    return decideToRollBack(this.#given.context, { ...request, by, reason }, attempt);
+  async #decide(
+    to: 'forward' | 'rollback',
+    request: StepRequest,
+    attempt: Attempt,
+  ): Promise<StepAnswer> {
+    const { context } = this.#given;
+    const decided = { ...request, ...(this.#state[to] ?? { by: '', reason: '' }) };
+    if (to === 'rollback') return decideToRollBack(context, decided, attempt);
+    const answer = await decideToGoForward(context, decided, attempt);
+    afterRollbackCancelled(this.#state);
+    return answer;
   }
 
   #runPhase(phase: StepPhase, request: StepRequest, attempt: Attempt): Promise<StepAnswer> {
@@ -214,12 +234,17 @@ class Recovery {
       if (hasCode(error, 'record.superseded') || hasCode(error, 'host.unreachable')) throw error;
       takeView(state, presentView(await presentRecord(store)), Date.now());
       const known = error instanceof QuorumshiftError ? error : null;
-      const [remedy, choices] = [known?.definition.remedy ?? '', choicesIn(known?.details)];
+      const remedy = known?.definition.remedy ?? '';
       const reason = messageOf(error).replaceAll(
         /"quorumshift accept \S+ /g,
         'this command with "--accept ',
       );
-      const failure = { kind: 'other', reason, remedy, choices } as const;
+      const failure = {
+        kind: 'other',
+        reason,
+        remedy,
+        ...consequencesOf(known?.code ?? null, known?.details),
+      } as const;
       afterFailure(state, failure, { isResumed: false, nowMs: Date.now() });
     }
   }

@@ -7,6 +7,7 @@ import { replicaText } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import {
   isInTransition,
+  mayServe,
   nextPhase,
   rollbackPlan,
   rollbackStart,
@@ -88,14 +89,11 @@ function canEndBack({ migration, lastEnded }: BindingRecord): boolean {
   return migration.rollback !== null || rollbackStart(migration) !== null;
 }
 
-/** The phases in which a migrated replica cannot have been started yet. */
-const downIn: readonly Phase[] = ['repoint', 'admit', 'replace'];
-
 /** Whether the step stops a replica that may serve now, or exchanges the storage under it. */
 function endangers({ mode, phase, results }: MigrationState, step: Phase): boolean {
   if (mode === 'live') return step === 'swap' || step === 'rollback-swap';
   if (step !== 'rollback-stop') return step === 'stop';
   // Once a rollback is decided, the decision records the phase that the migration was in.
   const decision = results.findLast(({ next }) => next === 'rollback-stop');
-  return !downIn.includes(phase === 'rollback-stop' ? (decision?.did ?? phase) : phase);
+  return mayServe(mode, phase === 'rollback-stop' ? (decision?.did ?? phase) : phase);
 }

@@ -6,7 +6,7 @@ import type { AnswerActivities } from '../../activities/members/signed-answers.t
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
 import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
-import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
+import type { GroupRoster } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
 
@@ -24,7 +24,7 @@ const answers = proxyLocalActivities<AnswerActivities>({ startToCloseTimeout: 10
 
 /** @param isSigned an answer counts only if its machine has signed it (OPS-9) */
 export async function checkGroup(
-  { cluster, members, policy }: ClusterRollout,
+  { cluster, members, policy }: GroupRoster,
   { isSigned = false } = {},
 ): Promise<GroupCheck> {
   const asked = isSigned ? { cluster, challenge: await answers.newChallenge() } : { cluster };
@@ -33,7 +33,7 @@ export async function checkGroup(
 }
 
 async function checkMember(
-  { member, host, agentId, raftId }: RolloutMember,
+  { member, host, agentId, raftId }: GroupRoster['members'][number],
   { cluster, challenge }: { readonly cluster: string; readonly challenge?: string },
 ): Promise<MemberCheck> {
   const unknown = { member, raftId, isAway: true, raft: null, halfWay: null, binding: null };
@@ -45,10 +45,19 @@ async function checkMember(
       const doubt = await answers.verifyAnswer({ host, replica, challenge, answer });
       if (doubt !== null) return { ...unknown, problem: doubt };
     }
-    const { raft, problem, binding } = answer;
+    const { raft, problem, binding, absence } = answer;
     const phase = binding?.phase ?? null;
     const halfWay = isInTransition(phase) ? phase : null;
-    return { member, raftId, raft, problem, halfWay, binding, isAway: false };
+    return {
+      member,
+      raftId,
+      raft,
+      problem,
+      halfWay,
+      binding,
+      isAway: false,
+      ...(absence && { absence }),
+    };
   } catch (error) {
     const { kind, reason } = failureOf(error);
     const problem = kind === 'agent-away' ? `the agent of machine ${host} does not answer` : reason;

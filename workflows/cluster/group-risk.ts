@@ -3,6 +3,7 @@
  * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
 import { refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
+import { refusalsText, stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
@@ -38,10 +39,10 @@ export function atRisk(
   // If another member has transferred the leadership since the check, this one may lead by now.
   if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
   const candidate = candidateOf(member);
-  // The member's own problems are why it rolls back, so they do not count unless it is the leader.
+  const isLenient = isRollback && rules.rollsBackUnhealthyGroup(state);
   const itself = { ...candidate, staysUp: false, isUnderWay: true };
-  if (isRollback && refusalsOf(group, itself).length === 0) return null;
-  const refusals = refusalsOf(group, candidate);
+  if (isRollback && !isLenient && refusalsOf(group, itself).length === 0) return null;
+  const { refusals } = stopVerdict(group, { ...candidate, isRollback: isLenient });
   if (refusals.length > 0) return untilHealthy(state, refusals, nowMs);
   const moved = state.members.filter(isMoved).map(({ spec }) => spec.member);
   const successor = successorOf(group, { member: name, moved });
@@ -68,9 +69,7 @@ export function untilHealthy(
   refusals: readonly Refusal[],
   nowMs: number,
 ): ClusterAction {
-  const reason = refusals
-    .map(({ member, reason: why }) => (member ? `${member}: ${why}` : why))
-    .join('; ');
+  const reason = refusalsText(refusals);
   const hasChanged = refusals.some(({ kind, member }) => kind === 'not-as-declared' && !member);
   const { cluster, rolloutId } = rolloutOf(state);
   const remedy = hasChanged

@@ -1,5 +1,5 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
-import type { MigrationMode } from '../../core/phases.ts';
+import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
@@ -120,8 +120,29 @@ export function isMoved({ stage, movedAs }: Member): boolean {
   return movedAs !== null && (stage === 'soaking' || stage === 'finalized');
 }
 
+/** Its migration has stopped its node, according to its last report. */
+export function isDown(member: Member): boolean {
+  return !candidateOf(member).staysUp && isNodeDown('stopped', member.report?.phase ?? null);
+}
+
+/** It is stopped, its copy is proven, and it waits for the rollout's permission. */
+export function awaitsCutoverDown(member: Member): boolean {
+  const { phase, waiting } = member.report ?? {};
+  return phase === 'swap' && waiting?.kind === 'approval' && !candidateOf(member).staysUp;
+}
+
+/** An operator has ended its migration on the machine, after a repair by hand. */
+export function isAdopted(report: MemberReport | null): boolean {
+  return report?.outcome === 'abandoned' && report.phase === 'ended';
+}
+
+/** Its migration has ended without moving it, so only a new one can. */
+export function isSpent(report: MemberReport | null): boolean {
+  return report?.outcome === 'rolled-back' || isAdopted(report);
+}
+
 export function canGoBack({ stage, report, back, migrationId, foreign }: Member): boolean {
-  if (back?.next === 'out' || report?.outcome === 'rolled-back') return false;
+  if (back?.next === 'out' || isSpent(report)) return false;
   if (stage === 'pending') return migrationId !== null && foreign === null;
   return ['moving', 'soaking', 'failed'].includes(stage);
 }
@@ -178,7 +199,7 @@ export function retry(member: Member): void {
   if (member.turn === 'cancelled') member.turn = undefined;
   if (member.wantsRetry) return;
   if (isOpen(member)) member.stage = 'moving';
-  else if (member.isRecorded === undefined || member.report?.outcome === 'rolled-back') {
+  else if (member.isRecorded === undefined || isSpent(member.report)) {
     beginAnew(member);
   } else {
     // It may be in transition, so it would never pass the checks for a member that is to begin.
@@ -207,8 +228,8 @@ export function withoutResumedFailure(member: Member, report: MemberReport): Mem
 /** If its last migration was rolled back, the next one is a new migration. */
 export function beginAnew(member: Member): void {
   const { spec, step, attempt, size, migrationId, report } = member;
-  const isSpent = migrationId !== null && report?.outcome === 'rolled-back';
-  Object.assign(member, new Member(spec, step), { attempt: attempt + (isSpent ? 1 : 0), size });
+  const isNext = migrationId !== null && isSpent(report);
+  Object.assign(member, new Member(spec, step), { attempt: attempt + (isNext ? 1 : 0), size });
   member.isOrderedBack = false;
 }
 
@@ -226,6 +247,10 @@ function endMember(member: Member, { outcome, reason }: MemberReport): void {
     return;
   }
   member.movedAs = null;
+  if (outcome === 'abandoned') {
+    Object.assign(member, { stage: 'skipped', reason });
+    return;
+  }
   if (member.back?.next === 'again') return beginAnew(member);
   member.stage = member.back?.next === 'skip' ? 'skipped' : 'rolled-back';
   member.reason ??= reason;
@@ -238,11 +263,12 @@ function failureOf(member: Member, report: MemberReport): string | null {
   const { outcome, waiting, reason, failed, rollingBack } = report;
   const why = reason === null ? '' : `: ${reason}`;
   if (failed) return `its migration failed${why}`;
+  if (isAdopted(report)) return member.back === null ? (reason ?? '') : null;
   if (outcome === 'abandoned' || outcome === 'superseded') return `its migration is ${outcome}`;
   if (outcome === 'rolled-back' && member.back === null) return `it rolled back${why}`;
   if (outcome !== null) return null;
   if (waiting !== null && needsOperator.includes(waiting.kind)) return waiting.reason;
-  if (member.turn === 'cancelled') return 'an operator cancelled its rollback';
+  if (member.turn === 'cancelled') return 'its rollback was cancelled';
   const wantsBack = member.stage === 'soaking' && waiting?.kind === 'lease';
   return (rollingBack || wantsBack) && member.back === null ? `it rolls back${why}` : null;
 }

@@ -9,7 +9,7 @@ import {
 } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
-import { coordinateSignal, memberOrderSignal } from '../messages.ts';
+import { coordinateSignal, memberOrderSignal, type GroupRoster } from '../messages.ts';
 import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { Children } from '../shared/children.ts';
@@ -70,7 +70,15 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       startChild<typeof migrateReplica>('migrateReplica', {
         workflowId,
         args: [
-          { input, inputDigest, coordinator, searchAttributes, notifies: true, ...signedOf(state) },
+          {
+            input,
+            inputDigest,
+            coordinator,
+            roster: rosterOf(state),
+            searchAttributes,
+            notifies: true,
+            ...signedOf(state),
+          },
         ],
         memo: { migrationId, inputDigest },
         typedSearchAttributes: attributePairs(searchAttributes, {
@@ -117,7 +125,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (member === undefined || member.migrationId === null) return;
     const { migrationId, cancelledMs = 0 } = member;
     const signed = signedFor(this.state, order);
-    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs, ...signed };
+    const roster = order.order === 'rollback' && { roster: rosterOf(this.state) };
+    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs, ...signed, ...roster };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), memberOrderSignal, sent);
     if (!isThere) this.#lose(member, migrationId);
   }
@@ -133,4 +142,18 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   #workflowIdOf({ spec }: Member): string {
     return replicaWorkflowId({ cluster: rolloutOf(this.state).cluster, member: spec.member });
   }
+}
+
+function rosterOf(state: ClusterState): GroupRoster {
+  const { cluster, members, policy } = rolloutOf(state);
+  return {
+    cluster,
+    members: members.map(({ member, host, agentId, raftId }) => ({
+      member,
+      host,
+      agentId,
+      raftId,
+    })),
+    policy: { maxLagEntries: policy.maxLagEntries },
+  };
 }

@@ -9,15 +9,25 @@
  * (`toReach`), and rollbacks (rollback-rules.ts). If a member has failed, nothing else begins
  * (`toStop`).
  */
+import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
-import { isBeginning, isGoingBack, isOpen, isWaitingPaused, type Member } from './members.ts';
+import {
+  awaitsCutoverDown,
+  candidateOf,
+  isBeginning,
+  isGoingBack,
+  isOpen,
+  isWaitingPaused,
+  type Member,
+} from './members.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import { rules } from './rules.ts';
 import {
   deadlineMsOf,
+  goingBack,
   haveAllEnded,
   isChecked,
   lacksMembership,
@@ -58,6 +68,7 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
     toReach(state, nowMs) ??
     toFind(state, nowMs) ??
     toEnd(state) ??
+    toBringBack(state, nowMs) ??
     toRollBack(state, nowMs) ??
     toFinalize(state, nowMs) ??
     toCheck(state, nowMs) ??
@@ -126,6 +137,19 @@ function toEnd(state: ClusterState): ClusterAction | null {
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
 }
 
+/** A member that is down and awaits its cutover does not wait for the affairs of others (AVAIL-5). */
+function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
+  const member = membersAt(state, 'moving').find(awaitsCutoverDown);
+  if (member?.back !== null || state.paused || !rules.bringsStoppedMemberBack(state)) return null;
+  const isStopped = membersAt(state, 'failed', 'rolled-back').length + goingBack(state).length > 0;
+  if (!isStopped) return toCutOver(state, member, nowMs);
+  return goBack(
+    member,
+    { next: 'again', reason: 'its rollout has stopped at another member' },
+    nowMs,
+  );
+}
+
 function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
   if (final.length === 0) return null;
@@ -134,7 +158,7 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const standing = untilResumed(state, final);
   if (standing !== null) return standing;
   const names = final.map(({ spec }) => spec.member).join(', ');
-  const reason = `${names}: finalizing`;
+  const reason = `${names}: finalizing${soakProblemsText(final)}`;
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
 }
 
@@ -188,9 +212,24 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const checked = freshCheck(state, nowMs);
   const next = memberNamed(state, state.order[0] ?? '');
   if (checked === null || next?.stage !== 'pending') return { do: 'check-group' };
-  // A program upgrade has no cutover. The member is out as soon as it is stopped.
-  if (next.step === 'binary' && state.approvedBy === null) return untilApproved(state);
+  if (isApprovedAtStop(state, next) && state.approvedBy === null) return untilApproved(state);
   return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
+}
+
+/** A program upgrade has no cutover, and no node stays down to wait for a person (AVAIL-5). */
+function isApprovedAtStop(state: ClusterState, member: Member): boolean {
+  return (
+    member.step === 'binary' || (!candidateOf(member).staysUp && rules.approvesBeforeStop(state))
+  );
+}
+
+/** Whether the end of a window rolls the member in progress back. */
+function endsWithWindow({ atWindowEnd, windows }: RolloutPolicy, member: Member): boolean {
+  if (windows.length === 0 || atWindowEnd === 'hold') return false;
+  if (atWindowEnd === 'detach' || awaitsCutoverDown(member)) return true;
+  const { step, report } = member;
+  const isCopying = step === 'storage' && report?.phase != null && report.proof === null;
+  return isCopying && !candidateOf(member).staysUp;
 }
 
 function untilBegun(state: ClusterState, member: Member, nowMs: number): ClusterAction {
@@ -212,7 +251,7 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   if (nowMs >= deadlineMsOf(state)) {
     return goBack(member, { next: 'skip', reason: 'the rollout’s deadline has passed' }, nowMs);
   }
-  if (policy.atWindowEnd === 'detach' && policy.windows.length > 0) {
+  if (endsWithWindow(policy, member)) {
     const { window } = state;
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
     const reason = 'its maintenance window has ended';
@@ -230,10 +269,12 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
     return memberWait(member, 'has been approved', granted.atMs + sendAgainMs);
   }
   if (state.paused) return paused;
-  const needsApproval = proof !== null || member.step === 'binary';
+  const needsApproval = proof !== null || isApprovedAtStop(state, member);
   if (needsApproval && state.approvedBy === null) return untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
-  return untilOpen(state, nowMs) ?? atRisk(state, member, { nowMs }) ?? permit;
+  // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
+  const isWayBack = awaitsCutoverDown(member) && rules.bringsStoppedMemberBack(state);
+  return untilOpen(state, nowMs) ?? (isWayBack ? null : atRisk(state, member, { nowMs })) ?? permit;
 }
 
 function toSoak(state: ClusterState): ClusterAction {
@@ -250,11 +291,16 @@ function toSoak(state: ClusterState): ClusterAction {
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;
   if (finalize !== 'manual' && !byFleet && unwell.length === 0) return { do: 'end-soak' };
-  const but = unwell.map(
-    ({ spec, report }) => `; but ${spec.member}: ${report?.soakProblem ?? ''}`,
-  );
-  const reason = `all members have soaked; the sources are kept until finalize${but.join('')}`;
+  const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
+}
+
+function soakProblemsText(members: readonly Member[]): string {
+  return members
+    .map(({ spec, report }) =>
+      report?.soakProblem ? `; but ${spec.member}: ${report.soakProblem}` : '',
+    )
+    .join('');
 }
 
 /** A paused migration neither ends its soak nor is finalized. */

@@ -5,7 +5,8 @@ import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
-import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
+import { orderOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
+import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -46,12 +47,30 @@ export async function planCluster(
   const left = members.filter(({ findings }) => !isMovedAlready(findings));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
-  const warnings = warningsOf(group.members, members);
+  const warnings = [...warningsOf(group.members, members), ...heldDown(rollout, left)];
   if (order.length === 0) return { order, refusals: [], members, warnings };
   const [first = ''] = order;
   const mode = members.find(({ member }) => member === first)?.size?.mode ?? 'stopped';
   const candidate = { member: first, staysUp: mode === 'live', isUnderWay: false };
-  return { order, refusals: refusalsOf(group, candidate), members, warnings };
+  return {
+    order,
+    refusals: stopVerdict(group, { ...candidate, isRollback: false }).refusals,
+    members,
+    warnings,
+  };
+}
+
+/** The operator has asked for a wait during which a node is down (AVAIL-5). */
+export function heldDown(
+  { policy }: ClusterRollout,
+  plans: readonly Pick<MemberPlan, 'member' | 'size'>[],
+): NonNullable<ClusterPlan['warnings']> {
+  if (policy.atWindowEnd !== 'hold' || policy.windows.length === 0) return [];
+  const reason =
+    'if a window ends before its cutover, the node is down until the next one: remove "atWindowEnd: hold" to restart it on its source instead';
+  return plans
+    .filter(({ size }) => size?.mode === 'stopped')
+    .map(({ member }) => ({ member, reason }));
 }
 
 /** The warnings about the members' adapters, then those of their preflights. */

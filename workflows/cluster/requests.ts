@@ -26,6 +26,7 @@ import {
   canGoBack,
   isBeginning,
   isOpen,
+  isSpent,
   isWaitingPaused,
   retry,
   type Member,
@@ -76,7 +77,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         // Its machine may have refused to finalize, and would refuse the same order again.
         if (state.signed !== undefined && member.report?.phase === 'soak') member.final = null;
-        const isLeftOpen = member.isRecorded === 'yes' && member.report?.outcome !== 'rolled-back';
+        const isLeftOpen = member.isRecorded === 'yes' && !isSpent(member.report);
         const isInTheWay = isLeftOpen && !isOpen(member);
         if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
         if (member.back?.next === 'out' && member.stage === 'failed') {

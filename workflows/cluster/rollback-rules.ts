@@ -1,9 +1,18 @@
 /** The rules of next-action.ts for members that roll back to their sources. Pure. */
 import { isInTransition } from '../../core/phases.ts';
+import { refusalsOf } from '../../core/raft/quorum.ts';
+import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
-import { atRisk } from './group-risk.ts';
-import { isGoingBack, isOpen, needsOperator, type Member, type Rollback } from './members.ts';
+import { atRisk, checkAgainMs, freshCheck } from './group-risk.ts';
+import {
+  candidateOf,
+  isGoingBack,
+  isOpen,
+  needsOperator,
+  type Member,
+  type Rollback,
+} from './members.ts';
 import { rules } from './rules.ts';
 import { goingBack, membersAt, type ClusterState } from './state.ts';
 
@@ -11,11 +20,61 @@ import { goingBack, membersAt, type ClusterState } from './state.ts';
  * One at a time, the newest first. A member in progress rolls back before a member that is serving.
  */
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
-  const [member] = goingBack(state);
+  const queue = goingBack(state);
+  if (!rules.rollsBackUnhealthyGroup(state)) return inTurn(state, queue[0], nowMs);
+  const begun = queue.filter(({ back }) => back?.sentMs !== null);
+  const first = queue.find((one) => one.stage !== 'soaking' || begun.includes(one)) ?? queue[0];
+  const action = inTurn(state, first, nowMs);
+  if (action?.do !== 'wait' || action === paused) return action;
+  // An order that crossed with a report is sent again, whoever's turn it is.
+  const others = begun.filter((one) => one !== first).map((one) => inTurn(state, one, nowMs));
+  return others.find((one) => one?.do !== 'wait') ?? outOfTurn(state, action, nowMs);
+}
+
+/**
+ * The member whose turn it is may wait for health that only the rollback of another one restores
+ * (AVAIL-2). A member that does not vote therefore goes at once, and one that the group can spare
+ * goes if nothing else moves. Its migration checks that again, under the group's lock.
+ */
+function outOfTurn(
+  state: ClusterState,
+  wait: ClusterAction & { readonly do: 'wait' },
+  nowMs: number,
+): ClusterAction {
+  const waiting = goingBack(state).filter(
+    (one) => one.back?.sentMs === null && !isPaused(state, one),
+  );
+  if (waiting.length === 0) return wait;
+  const group = freshCheck(state, nowMs);
+  if (group === null) return { do: 'check-group' };
+  const isStalled = state.members.filter(isOpen).every(({ report, back }) => {
+    const isBusy = isInTransition(report?.phase ?? null) || back?.sentMs != null;
+    return !isBusy || report?.waiting?.kind === 'lease';
+  });
+  const next = waiting.find((one) => {
+    const question = { ...candidateOf(one), isRollback: true, isLocked: true };
+    const { isAbsent, refusals } = stopVerdict(group, question);
+    const isUnwell = refusalsOf(group, candidateOf(one)).some(
+      ({ member }) => member === one.spec.member,
+    );
+    return isAbsent || (isStalled && isUnwell && refusals.length === 0);
+  });
+  if (next?.back != null) return goBack(next, next.back, nowMs);
+  const untilMs = Math.min(wait.untilMs ?? Infinity, checkAgainMs(state, wait.waiting, nowMs));
+  return { ...wait, untilMs };
+}
+
+function isPaused(state: ClusterState, { back }: Member): boolean {
+  return state.paused && state.pauses > (back?.pauses ?? 0) && rules.pausesRollback(state);
+}
+
+function inTurn(
+  state: ClusterState,
+  member: Member | undefined,
+  nowMs: number,
+): ClusterAction | null {
   if (member?.back == null) return null;
-  const isHeld =
-    state.paused && state.pauses > (member.back.pauses ?? 0) && rules.pausesRollback(state);
-  if (isHeld && member.back.sentMs === null) return paused;
+  if (isPaused(state, member) && member.back.sentMs === null) return paused;
   const other = membersAt(state, 'moving').find((one) => one !== member);
   if (member.stage === 'soaking' && other !== undefined) {
     return goBack(other, { next: 'again', reason: 'another member is rolling back' }, nowMs);
@@ -71,6 +130,8 @@ export function goBack(
   if (!isSent) {
     return { do: 'roll-back', member: member.spec.member, back: { next, reason, by } };
   }
-  const says = next === 'out' ? 'is rolling back' : `is rolling back: ${reason}`;
+  const { waiting } = member.report ?? {};
+  const but = waiting?.kind === 'lease' ? `, but waits: ${waiting.reason}` : '';
+  const says = `is rolling back${next === 'out' ? '' : `: ${reason}`}${but}`;
   return memberWait(member, says, isGoingBack(member) ? Infinity : againMs);
 }

@@ -11,11 +11,13 @@ export class ReplayedRules {
   hasOldRules = false;
   hasSecondRules = false;
   hasThirdRules = false;
+  hasFourthRules = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
 const third = (state: ReplayedRules): boolean => !state.hasSecondRules;
 const fourth = (state: ReplayedRules): boolean => !state.hasThirdRules;
+const fifth = (state: ReplayedRules): boolean => !state.hasFourthRules;
 
 export const rules = {
   resumesAfterRollbackOrder: second,
@@ -40,6 +42,11 @@ export const rules = {
   dropsRetryAtRollback: fourth,
   receivesCancel: fourth,
 
+  approvesBeforeStop: fifth,
+  bringsStoppedMemberBack: fifth,
+  rollsBackUnhealthyGroup: fifth,
+  keepsOwnRollback: fifth,
+
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
   notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
@@ -56,6 +63,7 @@ export const rules = {
 export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('cluster-rules-2');
   chooseReportRules(state);
+  state.hasFourthRules = !patched('cluster-rules-5');
 }
 
 /** The same for the rules that apply to a member's report. */

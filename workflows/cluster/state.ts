@@ -21,7 +21,9 @@ import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
   canGoBack,
+  isAdopted,
   isBeginning,
+  isGoingBack,
   isMoved,
   isOpen,
   isRetrying,
@@ -283,15 +285,21 @@ export function rollBack(state: ClusterState, name: string | null, { by, reason 
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
     if (isMeant && rules.dropsRetryAtRollback(state)) member.wantsRetry = false;
-    if (isMeant) rollBackMember(member, back);
+    if (isMeant) rollBackMember(member, ownRollback(state, member, back));
     else if (name !== null) continue;
     else if (member.stage === 'pending') {
       const changes = { stage: 'skipped', migrationId: null, foreign: null };
       Object.assign(member, changes, { reason: `rolled back: ${reason}` });
     } else if (member.stage === 'failed' && member.report?.outcome === 'rolled-back') {
       member.stage = 'rolled-back';
-    }
+    } else if (isAdopted(member.report)) member.stage = 'skipped';
   }
+}
+
+/** A member that is rolling back by itself does not do so for the requester, or for that reason. */
+function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollback {
+  const reason = member.back === null && isGoingBack(member) ? member.report?.reason : null;
+  return reason && rules.keepsOwnRollback(state) ? { ...back, by: 'quorumshift', reason } : back;
 }
 
 /** A member that never began, or has nothing left on its machine, counts as rolled back at once. */

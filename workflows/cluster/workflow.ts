@@ -5,6 +5,7 @@
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
+import { whileDown } from '../../core/view/run-view.ts';
 import {
   type MigrateClusterRequest,
   type MigrateClusterResult,
@@ -20,7 +21,7 @@ import { takeSigned } from '../shared/signed-orders.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
-import { isOpen } from './members.ts';
+import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
@@ -103,7 +104,10 @@ const ownWaits = ['approval', 'health', 'host-unreachable'];
 function notifyAbout(state: ClusterState): () => boolean {
   if (!rules.notifies()) return () => true;
   const event = (): NoticeEvent | null => {
-    const { outcome, reason, fleet, waiting } = state;
+    const { outcome, reason, fleet } = state;
+    const down = state.members.filter(isDown).map(({ spec }) => spec.member);
+    const waiting =
+      state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
     if (fleet.coordinator !== null && fleet.isUnfollowed !== true) {
       const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
       return isOwn ? waitEvent(waiting) : null;

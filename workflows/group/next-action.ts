@@ -54,7 +54,7 @@ export function nextAction(state: GroupState, nowMs: number): GroupAction {
   const { holders, queue, sureAtMs, check, idleSinceMs } = state;
   const request = queue.find((one) => mayHold(state, one, nowMs));
   if (request !== undefined) return { do: 'grant', request };
-  if (queue.length === 0) {
+  if (queue.length === 0 && !holders.some(({ isRejoining }) => isRejoining)) {
     const isIdle = holders.length === 0 && nowMs >= sureAtMs && idleSinceMs !== null;
     if (!isIdle) return { do: 'wait', untilMs: sureAtMs > nowMs ? sureAtMs : Infinity };
     const endsMs = Math.max(idleSinceMs, sureAtMs) + idleMs;
@@ -83,11 +83,12 @@ function isAnswered(
  */
 function mayHold(
   { holders, sureAtMs }: GroupState,
-  { standalone, isHeld, holder }: LeaseRequest,
+  { standalone, isHeld, holder, passesRejoining }: LeaseRequest,
   nowMs: number,
 ): boolean {
   if (standalone || isHeld === true) return true;
-  return nowMs >= sureAtMs && holders.every((other) => other.holder === holder);
+  const others = holders.filter((other) => other.holder !== holder);
+  return nowMs >= sureAtMs && others.every(({ isRejoining }) => isRejoining && passesRejoining);
 }
 
 /** If one migration sends two requests, the newer counts. */
@@ -97,6 +98,15 @@ export function takeRequest(state: GroupState, request: LeaseRequest): void {
   const others = state.queue.filter((one) => one.holder !== holder);
   const answered = state.answered.filter((one) => one.requestId !== requestId);
   Object.assign(state, { queue: [...others, request], answered, idleSinceMs: null });
+  checkAtOnce(state);
+}
+
+/** The member takes the place of its migration at once, so that nobody gets in between. */
+export function takeRejoining(state: GroupState, request: LeaseRequest, nowMs: number): void {
+  const isOther = ({ holder }: LeaseRequest) => holder !== request.holder;
+  state.holders = [...state.holders.filter(isOther), { ...request, sinceMs: nowMs }];
+  state.queue = state.queue.filter(isOther);
+  state.idleSinceMs = null;
   checkAtOnce(state);
 }
 

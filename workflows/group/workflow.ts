@@ -7,6 +7,7 @@ import { continueAsNew, setHandler, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion, replicaText } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
+import { whyNotServing } from '../../core/raft/stop-verdict.ts';
 import {
   acquireLeaseSignal,
   leaseAnswerSignal,
@@ -19,20 +20,29 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import {
-  GroupState,
   grant,
+  GroupState,
   nextAction,
+  takeRejoining,
   takeRelease,
   takeRequest,
   type GroupAction,
   type Holder,
 } from './next-action.ts';
+import { rules } from './rules.ts';
 
 /** Holders are checked when another requests the lock, then again after this, doubled each time. */
 const firstCheckMs = 15_000;
 
 /** A holder gets a signal with each check: a hundred over a day of copying. */
 const longestCheckMs = 15 * 60_000;
+
+/** A member that has not rejoined is checked after a delay that grows by this step. */
+const rejoinCheckStepMs = 500;
+const longestRejoinCheckMs = 60_000;
+
+/** After this time it may have left the group. The next migration's own check then decides. */
+const longestRejoinMs = 24 * 60 * 60_000;
 
 export async function groupLease(
   request: GroupLeaseRequest | { readonly state: GroupState },
@@ -42,7 +52,11 @@ export async function groupLease(
     const { holders, queue, reason } = state;
     return { holders, queue, reason };
   });
-  setHandler(acquireLeaseSignal, (asked) => takeRequest(state, asked));
+  setHandler(acquireLeaseSignal, (asked) => {
+    if (asked.isRejoining !== true) takeRequest(state, asked);
+    else if (rules.awaitsRejoining()) takeRejoining(state, asked, Date.now());
+    else takeRequest(state, { ...asked, isRejoining: false });
+  });
   setHandler(releaseLeaseSignal, (released) => {
     takeRelease(state, released, Date.now());
   });
@@ -78,8 +92,9 @@ async function checkHolders(state: GroupState): Promise<void> {
   const seen = state.news;
   const reasons: string[] = [];
   for (const holder of state.holders) {
-    const reason = await whyHeld(state, holder);
+    const reason = await (holder.isRejoining ? whyRejoining(holder) : whyHeld(state, holder));
     if (reason !== null) reasons.push(reason);
+    else if (holder.isRejoining) takeRelease(state, holder, Date.now());
     else state.holders = state.holders.filter((one) => one !== holder);
   }
   const nowMs = Date.now();
@@ -91,8 +106,22 @@ async function checkHolders(state: GroupState): Promise<void> {
   }
   state.reason = reasons.join('; ');
   if (state.news !== seen) return;
-  const afterMs = Math.min(longestCheckMs, Math.max(firstCheckMs, 2 * state.check.afterMs));
+  const afterMs = state.holders.some(({ isRejoining }) => isRejoining)
+    ? Math.min(longestRejoinCheckMs, state.check.afterMs + rejoinCheckStepMs)
+    : Math.min(longestCheckMs, Math.max(firstCheckMs, 2 * state.check.afterMs));
   state.check = { atMs: nowMs + afterMs, afterMs };
+}
+
+/** Null once the member serves in its group again. */
+async function whyRejoining({ host, agentId, replica, sinceMs }: Holder): Promise<string | null> {
+  if (Date.now() >= sinceMs + longestRejoinMs) return null;
+  const why = await agentCalls(host)
+    .ask.readMember({ contractVersion, agentId, replica })
+    .then(
+      (member) => (member.hasAdapter === false ? null : whyNotServing(member)),
+      () => `machine ${host} does not answer`,
+    );
+  return why && `${replicaText(replica)} was restarted and does not serve yet: ${why}`;
 }
 
 /** Null when its workflow is gone and nothing is at risk on its machine. */

@@ -10,18 +10,21 @@ import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
+import { checkStop, readNode } from './node-checks.ts';
 import {
+  afterEnd,
   afterFailure,
   afterOwn,
   afterProbe,
+  afterRepairFound,
+  afterRollbackCancelled,
   afterSilence,
   afterStep,
-  afterRollbackCancelled,
   takeView,
 } from './results.ts';
 import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
-import { phaseOf, requestedDirection, type ReplicaState } from './state.ts';
+import { isSoaking, phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 import { noteBeginning, noteEnd } from './timeline.ts';
 
@@ -52,6 +55,7 @@ export async function attempt(
     const failure = failureOf(error);
     if (failure.kind === 'cancelled' || afterSilence(state, failure, Date.now())) return null;
     if (failure.kind === 'other-computer') afterOtherComputer(state);
+    else if (failure.kind === 'serves-again') delete state.node.verdict;
     else if (failure.kind === 'superseded') {
       // The record decides who owns the replica: it is read again.
       delete machine.found;
@@ -77,13 +81,16 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
   if (action.do === 'change-direction') state[action.to] = null;
   else if (action.do === 'accept') delete state.acceptance;
   else Object.assign(state, { approval: null, complete: null });
-  state.problem = { kind: 'failed', reason: failure.reason, remedy: failure.remedy };
+  const refusal = { kind: 'failed', reason: failure.reason, remedy: failure.remedy } as const;
+  state.problem = state.suspended?.problem ?? refusal;
+  delete state.suspended;
 }
 
 /** The other direction was requested while the step ran: its failure needs no operator. */
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
-  return isRequested && rules.turnsAfterFailure();
+  const isSuspended = state.hasTurned === true && isSoaking(state);
+  return isRequested && !isSuspended && rules.turnsAfterFailure();
 }
 
 const actions: ActionTable<ReplicaRun, ReplicaActions> = {
@@ -129,6 +136,22 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.isChecked = true;
   },
 
+  'check-stop': checkStop,
+  'read-node': (run) => readNode(run),
+
+  async 'find-adoption'({ state, calls }) {
+    const found = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
+    state.recordReadMs = Date.now();
+    if (found?.lastEnded !== state.input.migrationId) return;
+    Object.assign(state.machine, { found, ownership: 'contested' });
+    state.problem = null;
+  },
+
+  'withdraw-rollback': ({ state }) => {
+    const { startedMs } = state.soak;
+    cancelRollback(state);
+    state.soak.startedMs = startedMs;
+  },
   'find-groups': findGroups,
   'request-lock': requestLock,
   'release-locks': releaseLocks,
@@ -147,7 +170,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       expectedLease: machine.found?.lease ?? 0,
       ...signedOf(state),
     });
-    if (answer.kind === 'ended') state.outcome = answer.result;
+    if (answer.kind === 'ended') afterEnd(state, answer.result);
     else afterOwn(state, answer, Date.now());
   },
 
@@ -159,9 +182,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       return;
     }
     const answer = await calls.change.decideForward(request);
-    afterRollbackCancelled(state);
-    const isMember = state.rollout.coordinator !== null;
-    if (isMember && rules.reportsCancel()) state.rollout.cancelledMs = Date.now();
+    cancelRollback(state);
     afterStep(state, answer, Date.now());
   },
 
@@ -177,7 +198,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
     const signed = phase === 'swap' || phase === 'finalize' ? signedOf(state) : {};
-    const request = { ...nextStepRequest(state), ...decidedBy(state, phase), ...signed };
+    const { verdict, hasAdapter } = state.node;
+    const isUnchecked = hasAdapter === true || state.locks.held.some((lock) => lock.isForAbsent);
+    const absent = verdict?.isAbsent === true && isUnchecked && ({ onlyIfAbsent: true } as const);
+    const request = { ...nextStepRequest(state), ...decidedBy(state, phase), ...signed, ...absent };
+    // A step may change the node, so earlier answers about it no longer count.
+    delete state.node.verdict;
+    delete state.node.readMs;
     noteBeginning(state, phase, Date.now());
     const scope = new CancellationScope();
     const running = scope.run(() => calls.step(phase)(request));
@@ -203,7 +230,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     soak.probedMs = Date.now();
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
-      afterProbe(state, (await calls.probe.checkSoak(request)).failure);
+      const { failure, isRepair } = await calls.probe.checkSoak(request);
+      if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
+      else afterProbe(state, failure);
     } catch (error) {
       if (isCancellation(error)) throw error;
       const { kind, reason } = failureOf(error);
@@ -217,6 +246,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     }
   },
 };
+
+function cancelRollback(state: ReplicaState): void {
+  afterRollbackCancelled(state);
+  const isMember = state.rollout.coordinator !== null;
+  if (isMember && rules.reportsCancel()) state.rollout.cancelledMs = Date.now();
+}
 
 /** The operator who allowed the step, if it needs one. The machine's journal records this. */
 function decidedBy(

@@ -2,12 +2,16 @@
 import { condition, ParentClosePolicy, startChild, workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion, groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import { whyNotServing } from '../../core/raft/stop-verdict.ts';
 import { heldAgainMs } from '../group/next-action.ts';
 import type { groupLease } from '../group/workflow.ts';
 import { acquireLeaseSignal, releaseLeaseSignal, type LeaseRequest } from '../messages.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
 import { signalTo, type Outbox } from '../shared/outbox.ts';
+import type { ReplicaActions } from './action.ts';
+import { readNode } from './node-checks.ts';
 import type { ReplicaState } from './state.ts';
+import { mayBeAsked } from './stop-rules.ts';
 
 /** A lock's workflow that ends between the signal and the start is started by the next try. */
 const tries = 10;
@@ -28,22 +32,33 @@ export async function findGroups({ state, calls }: LockRun): Promise<void> {
     return;
   }
   const request = { contractVersion, agentId: machine.agentId, replica };
-  const { sharesProcessWith } = await calls.ask.readMember(request);
+  const { sharesProcessWith, hasAdapter } = await calls.ask.readMember(request);
+  if (hasAdapter !== undefined) state.node.hasAdapter = hasAdapter;
   const others = sharesProcessWith.map(({ cluster }) => cluster);
   locks.groups = [...new Set([replica.cluster, ...others])].toSorted();
 }
 
 export async function requestLock(
   run: LockRun,
-  { group }: { readonly group: string },
+  { group, isForAbsent }: ReplicaActions['request-lock'],
 ): Promise<void> {
-  const { locks } = run.state;
+  const { locks, input, rollout, view, machine } = run.state;
   const known = locks.held.find((lock) => lock.group === group);
   locks.requests += known === undefined ? 1 : 0;
   const requestId = known?.requestId ?? `${workflowInfo().runId}/${locks.requests}`;
   const asked = { group, requestId, requestedMs: Date.now(), isGranted: false, reason: null };
-  locks.held = [...locks.held.filter((lock) => lock !== known), asked];
-  await ask(run, group, { requestId });
+  locks.held = [
+    ...locks.held.filter((lock) => lock !== known),
+    { ...asked, ...(isForAbsent && { isForAbsent }) },
+  ];
+  const phase = (view ?? machine.found)?.phase ?? 'ended';
+  const isBeginning = (phase === 'ended' || phase === 'stop') && run.state.rollback === null;
+  const isChecked = rollout.coordinator !== null && group === input.replica.cluster;
+  await ask(run, group, {
+    requestId,
+    ...(isBeginning && (isForAbsent || isChecked) && { passesRejoining: true }),
+    ...(!isBeginning && isForAbsent && { standalone: true }),
+  });
 }
 
 /** Periodically confirms the locks that it holds, until the workflow ends. */
@@ -61,8 +76,16 @@ export async function keepLocks(run: LockRun): Promise<never> {
   }
 }
 
-export async function releaseLocks({ state, outbox }: LockRun): Promise<void> {
-  const { locks, input } = state;
+/** A node that does not serve yet keeps the locks, even after this workflow has ended (AVAIL-1). */
+export async function releaseLocks(run: LockRun): Promise<void> {
+  const { state, outbox } = run;
+  const { locks, input, view } = state;
+  const granted = [...locks.held.filter(({ isGranted }) => isGranted), ...locks.stale];
+  if (granted.length > 0 && view !== null && mayBeAsked(state) && !(await serves(run))) {
+    for (const { group, requestId } of granted) {
+      await ask(run, group, { requestId: `${requestId}/node`, isHeld: true, isRejoining: true });
+    }
+  }
   const holder = replicaWorkflowId(input.replica);
   const released = [...locks.held, ...locks.stale];
   Object.assign(locks, { held: [], stale: [], groups: null });
@@ -71,22 +94,27 @@ export async function releaseLocks({ state, outbox }: LockRun): Promise<void> {
   }
 }
 
+async function serves(run: LockRun): Promise<boolean> {
+  const sight = await readNode(run).catch(() => null);
+  return sight !== null && (!sight.hasAdapter || whyNotServing(sight) === null);
+}
+
 /** Sent in order, so that no release is overtaken by an earlier request. */
 function ask(
   { state, outbox }: LockRun,
   group: string,
-  of: Pick<LeaseRequest, 'requestId' | 'isHeld'>,
+  of: Pick<LeaseRequest, 'requestId'> & Partial<LeaseRequest>,
 ): Promise<void> {
   const { input, machine } = state;
   const { migrationId, replica, host, standalone } = input;
   const request: LeaseRequest = {
-    ...of,
     holder: replicaWorkflowId(replica),
     migrationId,
     replica,
     host,
     agentId: machine.agentId ?? '',
     standalone: standalone !== null,
+    ...of,
   };
   return outbox.inTurn(groupLeaseWorkflowId(group), async () => {
     for (let i = 0; i < tries; i += 1) {

@@ -7,74 +7,67 @@
  * 2. `toMove`: the machine takes one step after another, as `core/phases.ts` orders them.
  * 3. `toSoak`: the replica runs on the target. It is probed until it is finalized, or rolled back.
  *
- * It may wait for its machine, for the groups' locks, for its rollout, for the end of the soak, and
- * for an operator: to approve, to resume, to finalize, or to repair what has failed.
+ * It may wait for its machine, for its group (stop-rules.ts), for its rollout, for the end of the
+ * soak, and for an operator: to approve, to resume, to finalize, or to repair what has failed.
  */
 import type { BindingView } from '../../activities/contract.ts';
-import type { MigrationMode, StepPhase } from '../../core/phases.ts';
+import { decisionIn } from '../../core/migration/step-facts.ts';
 import { durationText } from '../../core/text/amount-text.ts';
-import { isInTransition, isStepPhase } from '../../core/phases.ts';
-import type { MigrationOutcome } from '../messages.ts';
-import { waitFor, type ActionOf } from '../shared/actions.ts';
+import {
+  isInTransition,
+  isNodeDown,
+  isStepPhase,
+  mayServe,
+  rollbackStart,
+  type MigrationMode,
+  type Phase,
+  type StepPhase,
+} from '../../core/phases.ts';
+import { waitFor, waitingSince } from '../shared/actions.ts';
+import type { ReplicaAction } from './action.ts';
+import { rules } from './rules.ts';
 import {
   isApproved,
   isAtRisk,
   isSoaking,
+  modeOf,
+  phaseOf,
   positionOf,
   requestedDirection,
-  type Acceptance,
+  soakProblemOf,
   type Problem,
   type ReplicaState,
 } from './state.ts';
+import { askAgainMs, sealCheckMs, untilLocked, untilSpared, untilUnsealed } from './stop-rules.ts';
 
-/** A lock whose workflow was terminated has forgotten who waits. */
-const requestAgainMs = 15 * 60_000;
+export type { ReplicaAction, ReplicaActions } from './action.ts';
 
 /** How often the workflow checks whether an operator's recovery has ended. */
 const recoveryEveryMs = 10_000;
-
-/** A wait for a lock that is granted within this time is not reported. */
-const atOnceMs = 5_000;
-
-/** See actions.ts. */
-export interface ReplicaActions {
-  /** Waits for a request, a report or the given time. */
-  wait: { readonly waiting: Problem | null; readonly untilMs?: number };
-  'wait-for-agent': { readonly waiting: Problem };
-  /** An operator is recovering the replica. Its record is read again at that time. */
-  'wait-for-recovery': { readonly waiting: Problem; readonly untilMs: number };
-  /** Finds out whether one agent answers for the machine, or two. */
-  'roll-call': object;
-  'read-record': object;
-  preflight: object;
-  'find-groups': object;
-  'request-lock': { readonly group: string };
-  'release-locks': object;
-  /** Takes the replica: its record names this migration from then on. */
-  own: object;
-  'change-direction': { readonly to: 'forward' | 'rollback' };
-  /** Writes the loss that an operator has accepted into the record. */
-  accept: { readonly acceptance: Acceptance };
-  step: { readonly phase: StepPhase };
-  probe: object;
-}
-
-export type ReplicaAction =
-  | ActionOf<ReplicaActions>
-  | { readonly do: 'end'; readonly outcome: MigrationOutcome; readonly reason?: string };
 
 export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.outcome !== null) return { do: 'end', outcome: state.outcome };
   const { view, machine, problem } = state;
   const hasEnded = view !== null && positionOf(view).phase === 'ended';
   if (state.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
-  if (problem !== null) return waitFor(problem);
+  if (problem !== null) return untilRepaired(state, problem, nowMs);
   const isOwned = view !== null && machine.ownership === 'owned';
   return (
     whileAway(state, nowMs) ??
     whileInDoubt(state, nowMs) ??
     (isOwned ? toMove(state, view, nowMs) : toOwn(state, nowMs))
   );
+}
+
+function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): ReplicaAction {
+  if (!rules.yieldsToRepair(state)) return waitFor(problem);
+  const { locks, waiting, recordReadMs = 0 } = state;
+  // A refused rollback has not touched the node, so other members need not wait for an operator.
+  const isUntouched = isSoaking(state) || phaseOf(state) === 'rollback-stop';
+  if (isUntouched && locks.held.length > 0) return { do: 'release-locks' };
+  const sinceMs = waitingSince(waiting, problem, nowMs);
+  const againMs = askAgainMs(Math.max(sinceMs, recordReadMs), sinceMs);
+  return nowMs >= againMs ? { do: 'find-adoption' } : waitFor(problem, againMs);
 }
 
 function whileAway({ machine, input }: ReplicaState, nowMs: number): ReplicaAction | null {
@@ -111,10 +104,20 @@ function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
       : { do: 'own' };
   }
   const isOurs = found?.migrationId === input.migrationId;
-  if (isOurs) return (isInTransition(found.phase) && nextLockAction(state, nowMs)) || { do: 'own' };
+  if (isOurs) {
+    // A node that may serve is asked first, once the replica is taken.
+    const locksFirst = rules.checksBeforeStop(state)
+      ? isNodeDown(machine.mode, found.phase)
+      : isInTransition(found.phase);
+    return (locksFirst && untilLocked(state, nowMs)) || { do: 'own' };
+  }
   if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
-  return nextLockAction(state, nowMs) ?? untilAllowed(state, machine.mode, nowMs) ?? { do: 'own' };
+  const locking =
+    machine.mode === 'live'
+      ? untilLocked(state, nowMs)
+      : untilSpared(state, { nowMs, isRollback: false });
+  return locking ?? untilAllowed(state, machine.mode, nowMs) ?? { do: 'own' };
 }
 
 /** After an operator's recovery, the migration continues from the record. */
@@ -126,29 +129,6 @@ function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction
     remedy: 'wait until that command has ended',
   } as const;
   return { do: 'wait-for-recovery', waiting, untilMs: nowMs + recoveryEveryMs };
-}
-
-/**
- * Locks the groups that lose a voter while this member is at risk; null once all are locked. In the
- * order of their names, so that no two migrations wait for each other.
- */
-function nextLockAction({ locks }: ReplicaState, nowMs: number): ReplicaAction | null {
-  if (locks.groups === null) return { do: 'find-groups' };
-  for (const group of locks.groups) {
-    const lock = locks.held.find((one) => one.group === group);
-    if (lock?.isGranted === true) continue;
-    const againMs = (lock?.requestedMs ?? 0) + requestAgainMs;
-    if (lock === undefined || nowMs >= againMs) return { do: 'request-lock', group };
-    const shownMs = lock.requestedMs + atOnceMs;
-    if (lock.reason === null && nowMs < shownMs) return waitFor(null, shownMs);
-    const reason =
-      lock.reason === null
-        ? `requesting the lock of group ${group}`
-        : `another voter is at risk: ${lock.reason}`;
-    const remedy = 'wait until that voter is soaking; see its status';
-    return waitFor({ kind: 'lease', reason, remedy }, againMs);
-  }
-  return null;
 }
 
 /**
@@ -184,7 +164,7 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (holdsLocks && !isAtRisk(state)) return { do: 'release-locks' };
   if (state.acceptance !== undefined) return { do: 'accept', acceptance: state.acceptance };
   const to = requestedDirection(state);
-  if (to !== null) return nextLockAction(state, nowMs) ?? { do: 'change-direction', to };
+  if (to !== null) return toTurn(state, to, nowMs);
   if (state.paused) {
     return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
   }
@@ -193,8 +173,37 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   return (
     (phase === 'stop' && untilAllowed(state, view.mode ?? 'stopped', nowMs)) ||
     (phase === 'swap' && untilApproved(state, nowMs)) ||
-    (isInTransition(phase) && nextLockAction(state, nowMs)) || { do: 'step', phase }
+    (isInTransition(phase) && untilSafe(state, phase, nowMs)) || { do: 'step', phase }
   );
+}
+
+function toTurn(state: ReplicaState, to: 'forward' | 'rollback', nowMs: number): ReplicaAction {
+  const isWithdrawn = to === 'rollback' && state.forward !== null && rules.withdrawsRollback(state);
+  if (isWithdrawn) return { do: 'withdraw-rollback' };
+  const stops = to === 'rollback' && rollbackMayStop(state, phaseOf(state));
+  const locking = stops
+    ? untilSpared(state, { nowMs, isRollback: true })
+    : untilLocked(state, nowMs);
+  return locking ?? { do: 'change-direction', to };
+}
+
+/** Whether a rollback that begins in this phase stops a node that may serve. */
+function rollbackMayStop(state: ReplicaState, phase: Phase | null): boolean {
+  const mode = modeOf(state);
+  if (phase === null) return true;
+  if (!mayServe(mode, phase)) return false;
+  return rollbackStart({ phase, mode, direction: 'forward' }) !== 'discard';
+}
+
+/** A step may run long after its decision, so the group is checked for the step itself. */
+function untilSafe(state: ReplicaState, phase: StepPhase, nowMs: number): ReplicaAction | null {
+  const isRollback = state.view?.rollingBack === true;
+  const decided = state.results.findLast((result) => decisionIn(result)?.decision === 'rollback');
+  const isRisky =
+    phase === 'stop' ||
+    (phase === 'rollback-stop' && rollbackMayStop(state, decided?.did ?? null)) ||
+    (phase === 'swap' && modeOf(state) === 'live' && !isRollback);
+  return isRisky ? untilSpared(state, { nowMs, isRollback }) : untilLocked(state, nowMs);
 }
 
 function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null {
@@ -217,7 +226,9 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const reason = 'the workflow was cancelled after the cutover: nothing was undone';
     return waitFor({ kind: 'cancelled', reason, remedy: 'finalize or roll back' });
   }
-  if (state.complete !== null) return { do: 'step', phase: 'finalize' };
+  const finalize = untilUnsealed(state, nowMs) ?? { do: 'step', phase: 'finalize' };
+  if (state.complete !== null) return finalize;
+  if (nowMs >= sealCheckMs(state)) return { do: 'read-node' };
   const startedMs = soak.startedMs ?? nowMs;
   const isLive = state.view?.mode === 'live';
   const validateMs = isLive
@@ -228,16 +239,22 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const endsMs = dueMs(startedMs, policy.soakSeconds);
   // A probe that takes as long as its interval is always due, so one after the soak's end is
   // enough.
-  const isWell = policy.finalize === 'auto' && soak.failures === 0;
+  const isWell = policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
   const isProbed = isWell && nowMs >= endsMs && (soak.probedMs ?? 0) >= endsMs;
   if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
-  const untilMs = Math.min(validateMs, probeMs, nowMs < endsMs ? endsMs : Infinity);
-  const but = soak.problem === null ? '' : `; but: ${soak.problem}`;
+  const untilMs = Math.min(
+    validateMs,
+    probeMs,
+    sealCheckMs(state),
+    nowMs < endsMs ? endsMs : Infinity,
+  );
+  const problem = soakProblemOf(state);
+  const but = problem === null ? '' : `; but: ${problem}`;
   if (nowMs < endsMs) {
     const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
-  if (policy.finalize === 'auto' && soak.failures === 0) return { do: 'step', phase: 'finalize' };
+  if (isWell) return finalize;
   const reason = `the soak has ended; the source is kept until finalize${but}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }

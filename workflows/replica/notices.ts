@@ -3,10 +3,11 @@ import { condition } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
-import { isNodeStopped } from '../../core/phases.ts';
+import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
+import { whileDown } from '../../core/view/run-view.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { rules } from './rules.ts';
-import { phaseOf, type ReplicaState } from './state.ts';
+import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 /** A store that is away does not keep the replica from its next migration for longer. */
 const lastNoticeMs = 30_000;
@@ -24,10 +25,18 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
 function runEvent(state: ReplicaState): NoticeEvent | null {
   const { stage, outcome, reason, input, rollout } = state;
   if (rollout.coordinator !== null && !(rollout.isGone && rules.notifiesAsOrphan())) return null;
-  if (stage !== 'ended') return waitEvent(state.waiting);
+  if (stage !== 'ended') return waitEvent(notifiedWait(state));
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
   const text = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;
   return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
+}
+
+function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
+  const { waiting } = state;
+  if (waiting === null) return null;
+  const isForHealth = waiting.kind === 'lease' || (waiting.kind === 'soak' && state.node.seal);
+  if (isForHealth && rules.notifiesOfGroupWait(state)) return { ...waiting, kind: 'health' };
+  return isNodeDown(modeOf(state), phaseOf(state)) ? whileDown(waiting) : waiting;
 }
 
 function downtimeEvent(state: ReplicaState): NoticeEvent | null {

@@ -2,8 +2,11 @@
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
+import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
+import { groupFinding, sightOf } from './node-checks.ts';
+import { rules } from './rules.ts';
 
 export interface PlanAnswer {
   readonly agentId: string;
@@ -15,6 +18,14 @@ export interface PlanAnswer {
   readonly steps: readonly Phase[];
 }
 
+const downForApproval: Finding = {
+  check: 'no wait while stopped',
+  ok: true,
+  measured: 'the node is down until an operator has approved the proof',
+  limit: 'no approval between the stop and the start',
+  remedy: 'be ready to approve, or use "--approval none"',
+};
+
 export async function planReplica(
   input: MigrationInput,
   scope: PreflightScope = {},
@@ -22,6 +33,18 @@ export async function planReplica(
   const calls = agentCalls(input.host);
   const { agentId } = await calls.ask.ping();
   const request = { ...scope, contractVersion, agentId, replica: input.replica, input };
-  const { findings, entries, bytes, mode } = await calls.measure.preflight(request);
+  const { findings: found, entries, bytes, mode } = await calls.measure.preflight(request);
+  const findings = [...found];
+  if (mode === 'stopped' && input.policy.approval === 'manual') findings.push(downForApproval);
+  if (input.standalone === null && rules.plansGroup()) {
+    const { replica, source: storage } = input;
+    const asked = { contractVersion, agentId, replica, storage, withPeers: true } as const;
+    // The preflight has reported a record that cannot be read.
+    const sight = await calls.ask.readMember(asked).then(sightOf, (error: unknown) => {
+      if (found.every(({ ok }) => ok)) throw error;
+    });
+    const question = { ...replica, staysUp: mode === 'live', isUnderWay: false, isRollback: false };
+    if (sight?.hasAdapter) findings.push(groupFinding(stopVerdict(sight, question)));
+  }
   return { agentId, findings, entries, bytes, mode, steps: stepsFrom(firstPhase[mode], mode) };
 }

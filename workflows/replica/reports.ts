@@ -2,7 +2,7 @@
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
-import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
+import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
 
 /**
@@ -56,7 +56,7 @@ function isPassing(state: ReplicaState, sent: string | null): boolean {
 }
 
 function nextReport(state: ReplicaState): SentMemberReport {
-  const { input, view, waiting, outcome, rollout, soak, hasFailed } = state;
+  const { input, view, waiting, outcome, rollout, hasFailed } = state;
   rollout.reports += 1;
   return {
     member: input.replica.member,
@@ -66,9 +66,9 @@ function nextReport(state: ReplicaState): SentMemberReport {
     rollingBack: view?.rollingBack ?? false,
     waiting,
     proof: view?.proof ?? null,
-    soakProblem: soak.problem,
+    soakProblem: soakProblemOf(state),
     outcome,
-    reason: state.reason ?? state.rollback?.reason ?? null,
+    reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };

@@ -31,6 +31,7 @@ import {
   canGoForward,
   canRollBack,
   isPresentProof,
+  isRollbackHeld,
   isSoaking,
   never,
   offeredLosses,
@@ -106,7 +107,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     check: (state) => {
       const isOpen = state.stage === 'running' && state.rollback === null && canRollBack(state);
       const required = 'it must have started, and be neither finalized nor already rolling back';
-      require(state, isOpen, 'roll back', required);
+      const isRefused = state.problem !== null && isRollbackHeld(state);
+      require(state, isOpen || isRefused, 'roll back', required);
     },
     apply: (state, given) => {
       state.rollback = decisionOf(given);
@@ -115,7 +117,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
   cancelRollback: {
     check: (state) => {
-      const isOpen = state.forward === null && canGoForward(state);
+      const isOpen = state.forward === null && (canGoForward(state) || isRollbackHeld(state));
       const required = 'a stopped replica must be rolling back, with the target still its primary';
       require(state, isOpen, 'cancel the rollback of', required);
     },
@@ -143,6 +145,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   complete: {
     check: (state) => require(state, isSoaking(state), 'finalize', 'it must be soaking'),
     apply: (state, { by }) => {
+      if (isRollbackHeld(state) && rules.withdrawsRollback(state)) state.rollback = null;
       state.complete = { by, reason: '' };
       goOn(state);
       state.cancelled = false;
@@ -208,6 +211,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
   takeSigned(state, order);
   state.rollout.asked += 1;
+  if (order.roster !== undefined) state.node.roster = order.roster;
   // Before it owns the replica it is not known what is possible.
   const isOpen = state.view === null;
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
@@ -223,7 +227,9 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     const isPossible = !isOutdated && (isOpen || canRollBack(state));
     if (isPossible && state.rollback === null) replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
-    if (isOpen || isSoaking(state)) replicaRequests.complete.apply(state, order);
+    // Only an operator's own request takes the place of a rollback.
+    const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
+    if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
   } else replicaRequests[order.order].apply(state, order);
 }
 
@@ -232,6 +238,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
  * wait.
  */
 function goOn(state: ReplicaState): void {
+  if (state.problem !== null) delete state.hasTurned;
   state.problem = null;
   const { waiting } = state;
   if (waiting !== null && endedByResume.includes(waiting.kind)) state.waiting = null;
@@ -252,10 +259,13 @@ function approve(
   state.expired = null;
 }
 
-function takeLockAnswer({ locks }: ReplicaState, answer: LeaseAnswer): void {
+function takeLockAnswer({ locks, node }: ReplicaState, answer: LeaseAnswer): void {
   const { group, requestId, granted, reason } = answer;
   const isKnown = locks.held.some((one) => one.requestId === requestId);
   if (isKnown) {
+    // The previous holder has changed the group since it was checked.
+    if (granted && locks.held.some((one) => !one.isGranted && one.reason !== null))
+      delete node.verdict;
     locks.held = locks.held.map((lock) =>
       lock.requestId === requestId ? { ...lock, isGranted: granted, reason } : lock,
     );

@@ -1,14 +1,19 @@
 /** Applies a machine's responses to a migration's state. Pure. */
 import type { BindingView, RequestedControl, StepAnswer } from '../../activities/contract.ts';
+import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaText } from '../../core/ids.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
-import type { Phase } from '../../core/phases.ts';
+import { mayServe, type Phase } from '../../core/phases.ts';
+import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
+import { rules } from './rules.ts';
 import {
+  canGoForward,
   canRollBack,
   isSoaking,
-  SoakState,
+  modeOf,
   phaseOf,
+  SoakState,
   type Problem,
   type ReplicaState,
 } from './state.ts';
@@ -42,6 +47,13 @@ export function takeView(state: ReplicaState, view: BindingView, nowMs: number):
   const mode = view.phase === 'ended' ? state.view?.mode : undefined;
   state.view = mode === undefined ? view : { ...view, mode };
   state.machine.step = Math.max(state.machine.step, view.step);
+  if (view.phase !== 'ended') state.recordedReason = view.rollbackReason;
+  if (isSoaking(state) && state.suspended !== undefined) {
+    const { rollback, problem } = state.suspended;
+    const reason = `the rollback failed, so the node runs on the target again: ${problem.reason}`;
+    Object.assign(state, { rollback, problem: { ...problem, reason } });
+    delete state.suspended;
+  }
   if (!isSoaking(state) || state.soak.startedMs !== null) return;
   state.soak.startedMs = nowMs;
   noteBeginning(state, 'soak', nowMs);
@@ -65,6 +77,15 @@ export function afterOwn(
   if (!isRequested.pause) state.paused = control.paused;
   if (!isRequested.limit) state.bytesPerSecond = control.bytesPerSecond;
   state.isRequested = { pause: true, limit: true };
+}
+
+/** The machine says that the migration has ended. Only an adoption ends one as abandoned. */
+export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
+  const { view, machine } = state;
+  state.outcome = outcome;
+  if (outcome !== 'abandoned' || !machine.found || !rules.yieldsToRepair(state)) return;
+  state.view = { ...machine.found, phase: 'ended', mode: view?.mode ?? machine.mode };
+  state.reason = 'an operator adopted the storage on its machine; the journal says who and why';
 }
 
 export function afterStep(state: ReplicaState, { result, view }: StepAnswer, nowMs: number): void {
@@ -133,6 +154,14 @@ export function afterRollbackCancelled(state: ReplicaState): void {
   Object.assign(state, { forward: null, rollback: null, complete: null, soak: new SoakState() });
 }
 
+/** Neither probes nor a rollback follow before the operator says so (AVAIL-4). */
+export function afterRepairFound(state: ReplicaState, reason: string): void {
+  const { remedy } = errorRegistry['replica.changed-by-hand'];
+  state.soak.failures = 0;
+  state.choices = [];
+  state.problem = { kind: 'failed', reason, remedy };
+}
+
 /** @param failure null if the replica serves correctly */
 export function afterProbe(state: ReplicaState, failure: string | null): void {
   const { soak, input } = state;
@@ -167,9 +196,10 @@ export function afterSilence(
  */
 export function afterFailure(
   state: ReplicaState,
-  { kind, reason, remedy, choices = [] }: Failure,
+  failure: Failure,
   { isResumed, nowMs }: { readonly isResumed: boolean; readonly nowMs: number },
 ): void {
+  const { kind, reason, remedy, choices = [] } = failure;
   const phase = phaseOf(state);
   if (kind === 'too-late') {
     const isAhead = (state.approval?.untilMs ?? 0) - nowMs > clockSlackMs;
@@ -177,13 +207,45 @@ export function afterFailure(
     state.approval = null;
   } else if (phase === 'soak-validate') afterComparison(state, reason, nowMs);
   else if (isResumed) return;
-  else if (phase === 'fence' && state.rollback === null && canRollBack(state)) {
-    // Nothing irreversible has been moved, so the replica need not stay down.
-    state.rollback = { by: 'quorumshift', reason };
-  } else {
-    state.problem = { kind: 'failed', reason, remedy: orRollBack(state, remedy) };
+  else if (!turnToRestart(state, failure)) {
+    const isYielding = failure.forbidsStart && isSoaking(state) && rules.yieldsToRepair(state);
+    // The probes failed because of the repair, so a resume must not lead to their rollback.
+    if (isYielding && state.rollback?.by === 'quorumshift') {
+      state.rollback = null;
+      state.soak.failures = 0;
+    }
+    const before = state.suspended && `${state.suspended.problem.reason}. Its restart failed too: `;
+    if (before !== undefined) state.forward = null;
+    delete state.suspended;
+    state.problem = {
+      kind: 'failed',
+      reason: (before ?? '') + reason,
+      remedy: orRollBack(state, remedy),
+    };
     state.choices = choices;
   }
+}
+
+/**
+ * A refused step must not leave the node down (AVAIL-3). A migration then rolls back, and a
+ * rollback is suspended, because the steps of both ways check the copy before they start a node.
+ * @returns whether it has changed the direction
+ */
+function turnToRestart(state: ReplicaState, { reason, remedy, forbidsStart }: Failure): boolean {
+  const phase = phaseOf(state);
+  // After a failed start, the failure policy or an operator decides.
+  const isDown = !mayServe(modeOf(state), phase);
+  const mayTurn = isDown && forbidsStart !== true && state.hasTurned !== true;
+  if (!(rules.restartsAfterRefusal(state) ? mayTurn : phase === 'fence')) return false;
+  const decision = { by: 'quorumshift', reason };
+  if (state.rollback === null && canRollBack(state)) state.rollback = decision;
+  else if (state.forward === null && canGoForward(state)) {
+    const rollback = state.rollback ?? { ...decision, reason: state.recordedReason ?? reason };
+    state.suspended = { rollback, problem: { kind: 'failed', reason, remedy } };
+    state.forward = decision;
+  } else return false;
+  state.hasTurned = true;
+  return true;
 }
 
 /** Adds the alternatives for a replica that stays down until an operator decides. */

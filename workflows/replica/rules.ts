@@ -4,7 +4,22 @@
  */
 import { patched } from '@temporalio/workflow';
 
+/** Part of the stored state. True in a history from before the rules of availability. */
+export class ReplayedRules {
+  hasOldRules = false;
+}
+
+const second = (state: ReplayedRules): boolean => !state.hasOldRules;
+
 export const rules = {
+  checksBeforeStop: second,
+  awaitsRejoining: second,
+  restartsAfterRefusal: second,
+  withdrawsRollback: second,
+  yieldsToRepair: second,
+  notifiesOfGroupWait: second,
+
+  plansGroup: (): boolean => patched('plan-checks-group'),
   dropsRefusedOrder: (): boolean => patched('signed-orders'),
   turnsAfterFailure: (): boolean => patched('turn-after-failure'),
   reportsCancel: (): boolean => patched('cancel-is-reported'),
@@ -13,3 +28,8 @@ export const rules = {
   writesAuditLog: (): boolean => patched('replica-audit'),
   listsPause: (): boolean => patched('pause-is-listed'),
 };
+
+/** Call this before a decision, because a replay may have ended since the last one. */
+export function chooseRules(state: ReplayedRules): void {
+  state.hasOldRules = !patched('availability');
+}

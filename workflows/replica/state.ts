@@ -13,24 +13,27 @@ import {
   type Phase,
   type Position,
 } from '../../core/phases.ts';
+import type { StopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { TimedStep } from '../../core/view/replica-steps.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
+  Decision,
+  GroupRoster,
   MigrateReplicaRequest,
   MigrationOutcome,
   MigrationStatus,
   Waiting,
-  Decision,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
+import { ReplayedRules } from './rules.ts';
 
 /** Later than any time: unlike Infinity it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
-export class ReplicaState {
+export class ReplicaState extends ReplayedRules {
   /** Raised by any change that a running workflow could not read. */
   readonly version = 1;
   readonly input: MigrationInput;
@@ -61,6 +64,14 @@ export class ReplicaState {
   problem: Problem | null = null;
   /** The losses that an operator may accept to end `problem`. */
   choices?: readonly Loss[];
+  /** When the record was last read during `problem`, which an adoption on the machine ends. */
+  recordReadMs?: number;
+  /** It has changed direction by itself after a refusal, which it does once for each request. */
+  hasTurned?: boolean;
+  /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
+  suspended?: { readonly rollback: Decision; readonly problem: Problem };
+  /** Why it rolls back, according to the record. The machine may have decided before a request. */
+  recordedReason?: string | undefined;
 
   operationIds: readonly string[] = [];
   /** To be passed on (shared/signed-orders.ts). */
@@ -91,6 +102,7 @@ export class ReplicaState {
   /** Only if the migration writes to the audit log (audit-lines.ts). */
   log?: LogState<never>;
 
+  node: NodeState = {};
   soak = new SoakState();
   locks = new LockState();
   rollout: RolloutLink;
@@ -100,6 +112,7 @@ export class ReplicaState {
    *   lower
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
+    super();
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;
     this.inputDigest = inputDigest;
@@ -107,6 +120,7 @@ export class ReplicaState {
     this.machine.agentId = input.agentId;
     this.bytesPerSecond = input.policy.bytesPerSecond;
     this.rollback = rollback;
+    if (request.roster !== undefined) this.node.roster = request.roster;
     if (request.notifies === true) this.notified = {};
     this.rollout = new RolloutLink(coordinator, nowMs);
   }
@@ -143,6 +157,21 @@ export class MachineState {
   plannedStopSeconds?: number | undefined;
   /** Number of the newest step. */
   step = 0;
+}
+
+/** What the migration knows of its node and of the node's group (stop-rules.ts). */
+export interface NodeState {
+  roster?: GroupRoster;
+  /** An operator answers for the group, because the migration runs without Temporal. */
+  isVouchedFor?: true;
+  hasAdapter?: boolean;
+  /** The most voters that the group was seen to have. */
+  voters?: number;
+  /** When the node was last asked. */
+  readMs?: number;
+  /** It was found sealed, and has not served since. */
+  seal?: { readonly reason: string; readonly sinceMs: number };
+  verdict?: StopVerdict & { readonly atMs: number };
 }
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy'>;
@@ -185,6 +214,8 @@ export interface GroupLock {
   readonly group: string;
   readonly requestId: string;
   readonly requestedMs: number;
+  /** It was requested for a node that does not vote, and may have been granted beside others. */
+  readonly isForAbsent?: true;
   readonly isGranted: boolean;
   /** Why the lock is not granted yet; null if there is no response so far. */
   readonly reason: string | null;
@@ -243,6 +274,25 @@ export function canGoForward({ view, input }: ReplicaState): boolean {
   if (view === null) return false;
   const isOnTarget = view.inPlace?.isOnTarget ?? view.primary.log === input.target.log;
   return forwardStart(positionOf(view), isOnTarget) !== null;
+}
+
+/** Whether a requested rollback is refused or waits for the group, with nothing recorded yet. */
+export function isRollbackHeld(state: ReplicaState): boolean {
+  const isHeld = state.problem !== null || state.waiting?.kind === 'lease';
+  return isHeld && state.rollback !== null && canRollBack(state);
+}
+
+export function modeOf({ view, machine }: ReplicaState): MigrationMode {
+  return view?.mode ?? machine.mode;
+}
+
+/** The problem that keeps the soak from ending well; null if there is none. */
+export function soakProblemOf({ soak, node }: ReplicaState): string | null {
+  return soak.problem ?? node.seal?.reason ?? null;
+}
+
+export function rollbackReasonOf({ recordedReason, rollback }: ReplicaState): string | null {
+  return recordedReason ?? rollback?.reason ?? null;
 }
 
 /** The losses that an operator may accept now. */

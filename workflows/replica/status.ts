@@ -4,11 +4,13 @@ import type { MigrationStatus, Waiting } from '../messages.ts';
 import {
   canGoForward,
   canRollBack,
+  isRollbackHeld,
   isSoaking,
   offeredLosses,
   phaseOf,
   positionOf,
   requestedDirection,
+  rollbackReasonOf,
   type ReplicaState,
 } from './state.ts';
 
@@ -35,7 +37,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     compensations: view && phase ? [...rollbackPlan(positionOf(view))] : [],
     actions: actionsOf(state),
     outcome,
-    reason: state.reason ?? state.rollback?.reason ?? null,
+    reason: state.reason ?? rollbackReasonOf(state),
     requested: requestedOf(state),
     timeline: [...(state.timeline ?? [])],
   };
@@ -61,7 +63,9 @@ function actionsOf(state: ReplicaState): string[] {
     ...(paused || isToStop || stands || state.machine.doubt?.waiting ? ['resume'] : []),
     ...(asks && !isToStop ? ['approve'] : []),
     ...(canBegin ? ['rollback'] : []),
-    ...(state.forward === null && canGoForward(state) ? ['rollback --cancel'] : []),
+    ...(state.forward === null && (canGoForward(state) || isRollbackHeld(state))
+      ? ['rollback --cancel']
+      : []),
     ...offeredLosses(state).map((loss) => `accept ${loss}`),
     ...(isSoaking(state) ? ['complete'] : []),
     'throttle',

@@ -22,13 +22,16 @@ import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
-import { rules } from './rules.ts';
-import { ReplicaState, phaseOf } from './state.ts';
+import { chooseRules, rules } from './rules.ts';
+import { phaseOf, ReplicaState, rollbackReasonOf } from './state.ts';
 
 export async function migrateReplica(
   request: MigrateReplicaRequest | { readonly state: ReplicaState },
 ): Promise<MigrateReplicaResult> {
   const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
+  // The state of an earlier release has none.
+  state.node ??= {};
+  chooseRules(state);
   if ('input' in request) takeSigned(state, request);
   const isSingle = 'input' in request && request.coordinator === undefined;
   const isAudited = isSingle && request.notifies === true && rules.writesAuditLog();
@@ -52,6 +55,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
 
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {
+    chooseRules(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
     log.decided(action);
@@ -76,11 +80,21 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   return { outcome: state.outcome, reason: state.reason };
 }
 
+const queries: readonly ReplicaAction['do'][] = [
+  'probe',
+  'request-lock',
+  'read-record',
+  'roll-call',
+  'check-stop',
+  'read-node',
+  'find-adoption',
+];
+
 /** Sets the status that is shown while `action` is carried out. */
 function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
   if (!('waiting' in action)) {
     // A machine that is down has not responded yet, and periodic queries are part of the wait.
-    const isPart = ['probe', 'request-lock', 'read-record', 'roll-call'].includes(action.do);
+    const isPart = queries.includes(action.do);
     if (!isPart && state.machine.away === null) state.waiting = null;
     return;
   }
@@ -103,7 +117,13 @@ function listedState({ waiting, paused, stage }: ReplicaState): string {
 }
 
 /** Why it ended as it did: a request, or where the instances differed. */
-function reasonOf({ abandon, rollback, results }: ReplicaState): string | null {
+function reasonOf(state: ReplicaState): string | null {
+  const { abandon, results } = state;
   const difference = results.findLast(({ outcome }) => outcome === 'different');
-  return (abandon ?? rollback)?.reason ?? (difference && commonFactsOf(difference).reason) ?? null;
+  return (
+    abandon?.reason ??
+    rollbackReasonOf(state) ??
+    (difference && commonFactsOf(difference).reason) ??
+    null
+  );
 }

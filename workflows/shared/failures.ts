@@ -9,7 +9,8 @@ import {
 import type { Finding } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { type ErrorCode, messageOf } from '../../core/errors.ts';
-import { choicesIn, type Loss } from '../../core/migration/losses.ts';
+import { consequencesOf } from '../../core/migration/failure-consequences.ts';
+import type { Loss } from '../../core/migration/losses.ts';
 
 export interface Failure {
   readonly kind:
@@ -24,11 +25,15 @@ export interface Failure {
     | 'superseded'
     /** The window that the cutover was approved for has ended; nothing has changed. */
     | 'too-late'
+    /** The node was to be stopped only while it does not vote; nothing has changed. */
+    | 'serves-again'
     | 'other';
   readonly reason: string;
   readonly remedy: string;
   /** The losses that the machine offers an operator to accept; absent if none. */
   readonly choices?: readonly Loss[];
+  /** No node may be started before an operator has acted, in either direction (AVAIL-3). */
+  readonly forbidsStart?: true;
 }
 
 const kinds: Partial<Record<ErrorCode, Failure['kind']>> = {
@@ -36,6 +41,7 @@ const kinds: Partial<Record<ErrorCode, Failure['kind']>> = {
   'host.unreachable': 'host-away',
   'record.superseded': 'superseded',
   'cutover.too-late': 'too-late',
+  'member.serves-again': 'serves-again',
 };
 
 export function failureOf(error: unknown): Failure {
@@ -44,8 +50,8 @@ export function failureOf(error: unknown): Failure {
   const code = type != null && isCode(type) ? type : null;
   const remedy = code === null ? 'see the agent’s log' : errorRegistry[code].remedy;
   const details: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : null;
-  const choices = code === 'migration.needs-choice' && { choices: choicesIn(details) };
-  return { kind: kindOf(error, cause, code), reason: messageOf(cause), remedy, ...choices };
+  const reason = messageOf(cause);
+  return { kind: kindOf(error, cause, code), reason, remedy, ...consequencesOf(code, details) };
 }
 
 /** Whether an activity has failed with one of these errors. */

@@ -12,6 +12,7 @@ import { Obstacle, type Warning } from '../../preflight/findings.ts';
 import { StatusError } from './http-call.ts';
 import { CannotTransfer, type MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
+import { withPeerHealth } from './peer-health.ts';
 import { ServerApi } from './server-api.ts';
 import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
 
@@ -81,6 +82,10 @@ const configurationSchema = z.object({
       Voter: z.boolean(),
     }),
   ),
+});
+
+const healthSchema = z.object({
+  Servers: z.array(z.object({ ID: z.string(), Healthy: z.boolean() })).nullable(),
 });
 
 /** True if the list names an address. */
@@ -172,6 +177,7 @@ export function consulNomadProgram(program: Program): ServerProgram {
 export function consulNomadAdapter(program: Program, access: ServerAccess): MemberAdapter {
   return {
     view: async () => viewOf(program, await askServer(program, new ServerApi(access))),
+    viewWithPeers: () => viewWithPeers(program, new ServerApi(access)),
     transferLeadership: async (to) => {
       const { method, path } = dialects[program].transfer;
       try {
@@ -210,6 +216,22 @@ function viewOf(
     // `latest_configuration_index` is always 0. The group's check compares the servers instead.
     changePending: false,
   });
+}
+
+async function viewWithPeers(program: Program, api: ServerApi): Promise<RaftView> {
+  const server = await askServer(program, api);
+  const view = viewOf(program, server);
+  // Only the leader rates the servers.
+  if (view.leader === null || view.members.length === 1) return view;
+  const { Servers } = await api.getHealth('operator/autopilot/health', healthSchema);
+  const peers = server.servers.map(({ ID: raftId, Address: address }) => {
+    return {
+      raftId,
+      address,
+      healthy: (Servers ?? []).some(({ ID, Healthy }) => ID === raftId && Healthy),
+    };
+  });
+  return withPeerHealth(view, peers);
 }
 
 async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster> {

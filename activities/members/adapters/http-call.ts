@@ -12,6 +12,8 @@ export interface Call {
   readonly url: URL;
   /** The request's body. */
   readonly json?: object;
+  /** Another status whose body is returned. */
+  readonly alsoAccepts?: number;
   readonly timeoutMs: number;
   /** For a time limit that began before this request. */
   readonly signal?: AbortSignal;
@@ -37,7 +39,8 @@ export async function callMember(call: Call): Promise<string> {
     const response = await answerOf(call, signal);
     const text = await textOf(response);
     const { statusCode: status = 0 } = response;
-    if (status === 200 || (status === 204 && method === 'PUT')) return text;
+    if (status === 200 || status === call.alsoAccepts || (status === 204 && method === 'PUT'))
+      return text;
     const safe = secret === undefined ? text : text.replaceAll(secret.value, '<token>');
     const shown = safe.trim().slice(0, shownCharacters);
     throw new StatusError(status, `it responded with status ${status}: ${shown}`);

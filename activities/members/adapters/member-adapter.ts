@@ -6,6 +6,11 @@ import type { RaftView } from '../../../core/raft/raft-view.ts';
 export interface MemberAdapter {
   /** @throws Error whose message says why there is no answer: "it did not answer within 4 s" */
   view(): Promise<RaftView>;
+  /**
+   * The view with `healthy` for each member, for a migration that can ask no other agent. Absent
+   * if the adapter can tell no more than {@link view} does.
+   */
+  viewWithPeers?(): Promise<RaftView>;
   /** Null if this member cannot transfer its leadership on request. */
   readonly transferLeadership: TransferLeadership | null;
 }
@@ -19,6 +24,9 @@ export type TransferLeadership = (to: string) => Promise<void>;
 
 /** The member's program has no way to transfer its leadership. */
 export class CannotTransfer extends Error {}
+
+/** Thrown instead of a view: the member runs no Raft until an operator unseals it. */
+export class Sealed extends Error {}
 
 /** Returns null if no adapter is configured for the member. */
 export type MemberAdapters = (replica: ReplicaName) => MemberAdapter | null;

@@ -30,7 +30,15 @@ export class ServerApi {
    * @throws Error that says why there is no such response
    */
   async get<Shape>(path: string, schema: z.ZodType<Shape>, question?: object): Promise<Shape> {
-    const text = await this.send(question ? 'POST' : 'GET', path, question);
+    return this.#parse(path, schema, await this.send(question ? 'POST' : 'GET', path, question));
+  }
+
+  /** As {@link get}, for a report that comes with status 429 if a server is unhealthy. */
+  async getHealth<Shape>(path: string, schema: z.ZodType<Shape>): Promise<Shape> {
+    return this.#parse(path, schema, await this.#call(path, { method: 'GET', alsoAccepts: 429 }));
+  }
+
+  #parse<Shape>(path: string, schema: z.ZodType<Shape>, text: string): Shape {
     const parsed = schema.safeParse(jsonOrNull(text));
     if (parsed.success) return parsed.data;
     const field = parsed.error.issues[0]?.path.join('.') ?? '';
@@ -42,16 +50,19 @@ export class ServerApi {
 
   /** @returns the response's body @throws StatusError for a refusal, else Error */
   async send(method: Call['method'], path: string, json?: object): Promise<string> {
+    return this.#call(path, { method, ...(json && { json }) });
+  }
+
+  async #call(path: string, call: Pick<Call, 'method' | 'json' | 'alsoAccepts'>): Promise<string> {
     const { kind, url, timeoutSeconds } = this.#access;
     const [token, tls] = await Promise.all([this.#token(), this.#tls()]);
     try {
       return await callMember({
-        method,
+        ...call,
         url: new URL(`${url.replace(/\/+$/, '')}/v1/${path}`),
         timeoutMs: timeoutSeconds * 1000,
         signal: this.#signal,
         tls,
-        ...(json && { json }),
         ...(token !== null && { secret: { header: programs[kind].tokenHeader, value: token } }),
       });
     } catch (error) {

@@ -13,8 +13,9 @@ import type { RaftView } from '../../../core/raft/raft-view.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { Obstacle, type Warning } from '../../preflight/findings.ts';
 import { StatusError } from './http-call.ts';
-import type { MemberAdapter } from './member-adapter.ts';
+import { Sealed, type MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
+import { withPeerHealth } from './peer-health.ts';
 import { ServerApi } from './server-api.ts';
 import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
 
@@ -75,6 +76,7 @@ export const vaultProgram: ServerProgram = {
 export function vaultAdapter(access: ServerAccess): MemberAdapter {
   return {
     view: () => viewOf(new ServerApi(access)),
+    viewWithPeers: () => viewOf(new ServerApi(access), { withPeers: true }),
     // Vault chooses the successor itself.
     transferLeadership: async () => {
       const api = new ServerApi(access);
@@ -90,7 +92,7 @@ export async function askVault(api: ServerApi) {
   const health = await healthOf(api);
   if (health.removed_from_cluster === true) throw new Error('it was removed from its cluster');
   if (!health.initialized) throw new Error('it is not initialized');
-  if (health.sealed) throw new Error('it is sealed: unseal it with "vault operator unseal"');
+  if (health.sealed) throw new Sealed('it is sealed: unseal it with "vault operator unseal"');
   const leader = await api.get('sys/leader', leaderSchema);
   const { data } = await api.get('sys/storage/raft/configuration', configurationSchema);
   return { version: health.version, leader, servers: data.config.servers };
@@ -101,14 +103,15 @@ export function raftAddressOf(clusterAddress: string): string {
   return clusterAddress.replace(/^https?:\/\//, '').replace(/\/$/, '');
 }
 
-async function viewOf(api: ServerApi): Promise<RaftView> {
+async function viewOf(api: ServerApi, { withPeers = false } = {}): Promise<RaftView> {
   const { leader, servers } = await askVault(api);
   const leaderAddress = raftAddressOf(leader.leader_cluster_address);
   const leaderId = servers.find(({ address }) => address === leaderAddress)?.node_id ?? null;
-  const rated = leader.is_self
-    ? (await api.get('sys/storage/raft/autopilot/state', autopilotSchema)).data.servers
-    : null;
-  return checkView({
+  const rated =
+    leader.is_self || withPeers
+      ? (await api.get('sys/storage/raft/autopilot/state', autopilotSchema)).data.servers
+      : null;
+  const view = checkView({
     program: 'vault',
     ...(leader.is_self && leaderId !== null && { raftId: leaderId }),
     role: leader.is_self ? 'leader' : 'follower',
@@ -124,6 +127,11 @@ async function viewOf(api: ServerApi): Promise<RaftView> {
     })),
     changePending: false,
   });
+  if (!withPeers) return view;
+  const peers = servers.map(({ node_id: raftId, address }) => {
+    return { raftId, address, healthy: rated?.[raftId]?.healthy === true };
+  });
+  return withPeerHealth(view, peers);
 }
 
 async function clusterOf(api: ServerApi): Promise<FoundCluster> {

@@ -19,8 +19,12 @@ import {
   type Inspection,
 } from './copy-findings.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import { changedByHand, signOfRepair } from './repair-checks.ts';
 
-/** @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice` */
+/**
+ * @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice`,
+ *   `replica.changed-by-hand`
+ */
 export async function requireFinalizable(
   context: AgentContext,
   migration: MigrationState,
@@ -32,6 +36,9 @@ export async function requireFinalizable(
   const needsTarget = migration.phase !== 'finalize' || migration.input.policy.deleteSource;
   if (needsTarget) await requireTarget(inspection);
   await requireOrAsk(inspection, 'source');
+  if (migration.phase === 'finalize' || hasAccepted(migration, 'target-behind')) return;
+  const found = await signOfRepair(inspection);
+  if (found !== null) throw changedByHand(context, { replica: migration.input.replica, found });
 }
 
 async function requireTarget(inspection: Inspection): Promise<void> {

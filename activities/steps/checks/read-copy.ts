@@ -44,7 +44,7 @@ export async function readOutline(
   context: AgentContext,
   copy: TaggedCopy,
 ): Promise<Reading<Outlined>> {
-  return withCopy(context, copy, async (instance) => {
+  return withCopy(context, { ...copy, skipsStrayFiles: true }, async (instance) => {
     const { problems } = StateJudge.of(instance);
     if (problems.length > 0) return { damage: problems.join('; ') };
     return { outline: await outlineOf(instance) };
@@ -83,7 +83,12 @@ export function asDamage(thrown: unknown): Damaged {
 /** A step that was interrupted may have left some directories parked, and others at their paths. */
 async function withCopy<T>(
   { files, families }: AgentContext,
-  { uris, tag, migration }: TaggedCopy,
+  {
+    uris,
+    tag,
+    migration,
+    skipsStrayFiles = false,
+  }: TaggedCopy & { readonly skipsStrayFiles?: boolean },
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
   const found = new Map<string, string>();
@@ -94,7 +99,11 @@ async function withCopy<T>(
     found.set(path, isThere ? path : parked);
   }
   const now = movedUris(families, uris, (path) => found.get(path) ?? path);
-  const instance = await families.open(now, 'read-only', { files, readsAll: true });
+  const instance = await families.open(now, 'read-only', {
+    files,
+    readsAll: true,
+    skipsStrayFiles,
+  });
   try {
     return await use(instance);
   } finally {

@@ -14,6 +14,7 @@ import { RaftOpening, requireStore } from './opening.ts';
 import { RaftDirectory } from './raft-directory.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { parseRaftUri } from './raft-uri.ts';
+import { recoveryName } from './side-files.ts';
 import { vaultDbPath } from './vault-index.ts';
 import { walFormat } from './wal/store.ts';
 
@@ -22,8 +23,9 @@ export const walFamily: Family = raftFamily(walFormat());
 
 export function raftFamily(format: StoreFormat): Family {
   const { name } = format;
-  const placeOf = (uris: InstanceUris, { files }: OpenContext) => ({
+  const placeOf = (uris: InstanceUris, { files, skipsStrayFiles = false }: OpenContext) => ({
     files,
+    skipsStrayFiles,
     format,
     uri: parseRaftUri(uris),
   });
@@ -62,6 +64,7 @@ export function raftFamily(format: StoreFormat): Family {
     stage: async (uris, context) => new RaftOpening(placeOf(uris, context), uris).stage(),
     occupied: async (uris, { files }) => occupiedDirectory(files, parseRaftUri(uris).directory),
     programLock: (uris) => join(parseRaftUri(uris).directory, format.lockedFile),
+    recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>

@@ -20,6 +20,7 @@ import { vaultIndex } from './vault-index.ts';
 
 export interface RaftPlace extends MetaPlace {
   readonly files: FileLayer;
+  readonly skipsStrayFiles?: boolean;
 }
 
 export class RaftDirectory {

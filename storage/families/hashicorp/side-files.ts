@@ -22,7 +22,7 @@ const maxFiles = 100;
 const ownName = /^\.?quorumshift/;
 const temporaryName = 'quorumshift-side-file.tmp';
 /** A pending recovery, which makes the program rewrite its state at the next start. */
-const recoveryName = 'peers.json';
+export const recoveryName = 'peers.json';
 
 /** Why a directory cannot have these files; null if it can. */
 export function sideFileProblem(sideFiles: SideFiles): string | null {
@@ -41,7 +41,11 @@ export function sideFileProblem(sideFiles: SideFiles): string | null {
 /** @throws `instance.stray-file` for anything else that is there, which a migration would lose */
 export async function readSideFiles(
   files: FileLayer,
-  { uri, format }: { readonly uri: RaftUri; readonly format: StoreFormat },
+  {
+    uri,
+    format,
+    skipsStrayFiles,
+  }: { readonly uri: RaftUri; readonly format: StoreFormat; readonly skipsStrayFiles?: boolean },
 ): Promise<SideFiles> {
   const sideFiles = new Map<string, Buffer>();
   for (const name of (await files.list(uri.directory)).toSorted()) {
@@ -54,6 +58,7 @@ export async function readSideFiles(
       continue;
     if (name === format.rivalName && (await isGuard(files, path))) continue;
     if (name === format.rivalName) throw stray(`is a second log, beside ${format.ownName}`);
+    if (skipsStrayFiles === true) continue;
     if (name === recoveryName) throw stray('is a recovery that the node performs when it starts');
     const isSmall = stat.kind === 'file' && stat.bytes <= maxFileBytes;
     const bytes = isSmall ? await readWhole(files, path, maxFileBytes) : null;

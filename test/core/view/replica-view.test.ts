@@ -84,7 +84,10 @@ describe('the view of a migration', () => {
 
   test('of a paused copy is headed as paused, and predicts no end', () => {
     const shown = seen(at('copy', { paused: true }), { progress: { ...copying, paused: true } });
-    expect(shown).toMatchObject({ headline: { text: 'Paused' }, progress: { leftMs: null } });
+    expect(shown).toMatchObject({
+      headline: { text: 'The node is down: paused' },
+      progress: { leftMs: null },
+    });
   });
 
   test('of a terminated run offers nothing, whatever its last status was', () => {

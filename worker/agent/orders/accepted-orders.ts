@@ -24,6 +24,8 @@ const acceptedSchema = z.object({
   decisions: z.record(z.string(), z.string()),
   /** The last probe of the soak has failed, which allows a rollback without an order. */
   hasFailedProbe: z.boolean(),
+  /** The last step that failed. If it is the newest, its rollback may be suspended (AVAIL-3). */
+  failedStep: z.int().exactOptional(),
 });
 
 export type AcceptedOrders = z.infer<typeof acceptedSchema>;

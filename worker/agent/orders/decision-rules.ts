@@ -10,6 +10,7 @@
 import type { AgentContext } from '../../../activities/agent-context.ts';
 import type { AcceptRequest, StepRequest } from '../../../activities/contract.ts';
 import { fail } from '../../../core/errors.ts';
+import { decisionIn } from '../../../core/migration/step-facts.ts';
 import { isInTransition, mayBegin } from '../../../core/phases.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
 import type { DecisionOrder } from '../../../schemas/order.ts';
@@ -80,7 +81,7 @@ const rules = {
     const { check, migration, accepted, grants, sinceMs } = open;
     const policies = grants.flatMap(({ rollout }) => rollout?.policy ?? []);
     const isTimed = policies.some(
-      ({ deadlineSeconds, atWindowEnd }) => deadlineSeconds !== null || atWindowEnd === 'detach',
+      ({ deadlineSeconds, atWindowEnd }) => deadlineSeconds !== null || atWindowEnd !== 'hold',
     );
     return {
       action: 'roll back',
@@ -94,10 +95,15 @@ const rules = {
     };
   },
 
-  decideForward: ({ sinceMs }) => ({
+  decideForward: ({ sinceMs, accepted, migration }) => ({
     action: 'cancel the rollback of',
     kind: 'cancel-rollback',
     sinceMs: sinceMs(({ event }) => event === 'decide-rollback'),
+    // A repeated request finds its own decision as the last result.
+    isGranted:
+      (accepted.failedStep ?? -1) >
+      (migration.results.findLast((result) => decisionIn(result)?.decision !== 'forward-again')
+        ?.step ?? 0),
   }),
 
   decideAccept: ({ sinceMs }, { loss }) => ({

@@ -3,6 +3,7 @@
  * request is not trusted. Each request that can change something is parsed, because its fields end
  * up in the binding record, and then needs its order. `recover` calls the steps directly.
  */
+import { ApplicationFailure, CancelledFailure } from '@temporalio/common';
 import { z } from 'zod';
 
 import { recordStore, type AgentContext } from '../../../activities/agent-context.ts';
@@ -30,6 +31,7 @@ import {
 } from '../../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../../control/signing/signatures.ts';
 import { fail, hasCode } from '../../../core/errors.ts';
+import { mayServe } from '../../../core/phases.ts';
 import { migrationInputSchema, replicaNameSchema } from '../../../schemas/migration.ts';
 import { changeAccepted } from './accepted-orders.ts';
 import { allowDecision, isDecidable } from './decision-rules.ts';
@@ -92,7 +94,11 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
   // An activity that is added later is guarded as a step until it gets a rule of its own.
   const guardedSteps = Object.entries<Activity>({ ...plain }).map(([name, run]) => [
     name,
-    guarded(context, (request: StepRequest) => allowStep(context, name, request), run),
+    guarded(
+      context,
+      (request: StepRequest) => allowStep(context, name, request),
+      notingFailure(context, run),
+    ),
   ]);
   return {
     ...(Object.fromEntries(guardedSteps) as HostActivities),
@@ -191,6 +197,31 @@ function guarded<Request, Answer>(
     }),
   );
   return async (request) => run((await allowed(request)) as never);
+}
+
+/** Keeps the number of a step that began and then failed, while its node was stopped. */
+function notingFailure(
+  context: AgentContext,
+  run: Activity,
+): (request: StepRequest) => Promise<unknown> {
+  const note = async (request: StepRequest) => {
+    const store = recordStore(context, request);
+    const { migration, token } = (await store.read()) ?? {};
+    if (token?.step !== request.step || !migration || mayServe(migration.mode, migration.phase))
+      return;
+    await changeAccepted(
+      store,
+      migration.id,
+      (kept) => kept && { ...kept, failedStep: token.step },
+    );
+  };
+  return (request) =>
+    run(request as never).catch(async (error: unknown) => {
+      const isLate = error instanceof ApplicationFailure && error.type === 'record.superseded';
+      // Without the note an operator decides, who must then see the step's own error.
+      if (!isLate && !(error instanceof CancelledFailure)) await note(request).catch(() => {});
+      throw error;
+    });
 }
 
 /** The journal names the person who has signed a decision, whoever the request names. */

@@ -1,0 +1,86 @@
+/**
+ * Finds what would stop a rollback halfway, while the node still runs (AVAIL-3). It runs before the
+ * record says that the migration rolls back, and again before the stop, which may be days later.
+ */
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
+import { existingParent } from '../../storage/binding/locations/access-checks.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import { locationDoubt, type Inspection } from '../steps/checks/copy-findings.ts';
+import { replacedTarget } from '../steps/checks/repair-checks.ts';
+import { gatherFindings, type Check } from './findings.ts';
+import { requireFreeBytes } from './free-space.ts';
+import { checkHooks, hooksOfMode, runHookChecks } from './hook-checks.ts';
+import { fileBytes } from './state-size.ts';
+
+/**
+ * Lost disks and replaced storage are left to the steps, which offer choices.
+ * @throws `rollback.refused`
+ */
+export async function requireWayBack(inspection: Inspection): Promise<void> {
+  const { context, migration } = inspection;
+  const { input, mode } = migration;
+  const { findings, check } = gatherFindings();
+  await checkHooks(context, { replica: input.replica, mode }, check);
+  await runHookChecks(context, { ...input, direction: 'back', hooks: hooksOfMode[mode] }, check);
+  if (mode === 'stopped' && (await areBothThere(inspection))) {
+    await checkStrayFiles(inspection, check);
+    await checkRoom(inspection, check);
+  }
+  const failed = findings.filter(({ ok }) => !ok);
+  if (failed.length === 0) return;
+  const summary = failed.map(({ measured, remedy }) => `${measured} (${remedy})`).join('; ');
+  const replica = replicaText(input.replica);
+  throw fail('rollback.refused', { replica, summary: summary.slice(0, 900) });
+}
+
+async function areBothThere(inspection: Inspection): Promise<boolean> {
+  const doubt =
+    (await locationDoubt(inspection, 'source')) ??
+    (await locationDoubt(inspection, 'target')) ??
+    (await replacedTarget(inspection));
+  return doubt === null;
+}
+
+async function checkStrayFiles(
+  { files, families, migration }: Inspection,
+  check: Check,
+): Promise<void> {
+  for (const ref of [migration.target, migration.source]) {
+    const uris = urisNow(families, ref);
+    await check('no stray files', 'only files that a copy carries', async () => {
+      await families
+        .familyOf(uris)
+        .peek?.(uris, { files })
+        .catch((error: unknown) => {
+          // A rollback is the way out of any other damage.
+          if (hasCode(error, 'instance.stray-file')) throw error;
+        });
+      return 'none';
+    });
+  }
+}
+
+/** The target is copied back if the node has written to it, which a node that has soaked has. */
+async function checkRoom({ files, families, migration }: Inspection, check: Check): Promise<void> {
+  if (resultsOf(migration, 'probe').length === 0) return;
+  const { uris } = migration.target;
+  const compacted = await families
+    .familyOf(uris)
+    .compactedBytes?.(uris, { files })
+    .catch(() => null);
+  const bytes =
+    compacted ?? (await unlessFailing(() => fileBytes(files, ownPaths(families, uris))));
+  if (bytes === null) return;
+  const paths = ownPaths(families, migration.source.uris);
+  await check('room to copy back', bytesText(bytes), async () => {
+    const parents = await Promise.all(paths.map((path) => existingParent(files, path)));
+    return requireFreeBytes(parents, bytes).catch((cause: unknown) => {
+      const needs = `the copy back needs ${bytesText(bytes)} in ${parents[0] ?? ''}`;
+      throw new Error(`${needs}, which has ${messageOf(cause)}`, { cause });
+    });
+  });
+}

@@ -1,0 +1,68 @@
+/**
+ * Recognises that somebody is repairing a node by hand, or has done so (AVAIL-4). It only looks at
+ * names and stamps, so it works whether the node runs or not.
+ */
+import { fail, type QuorumshiftError } from '../../../core/errors.ts';
+import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import { quoted } from '../../../core/text/shell-word.ts';
+import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { isFile, pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
+import { readMarking, unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
+import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import { locationDoubt, stampDoubt, type Inspection } from './copy-findings.ts';
+
+export function changedByHand(
+  context: AgentContext,
+  { replica, found }: { readonly replica: ReplicaName; readonly found: string },
+): QuorumshiftError {
+  const adopt = adoptCommand(context, replica);
+  return fail('replica.changed-by-hand', { replica: replicaText(replica), found, adopt });
+}
+
+export function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
+  return `"quorumshift adopt ${replicaText(replica)} --state-dir ${quoted(config.stateDir)}" on machine ${config.host}`;
+}
+
+/** Any sign of a repair of the replica, which should be running on its target; null if none. */
+export async function signOfRepair(inspection: Inspection): Promise<string | null> {
+  if (inspection.migration.mode === 'live') return null;
+  return (
+    (await pendingRecovery(inspection, inspection.migration.target.uris)) ??
+    (await replacedTarget(inspection)) ??
+    (await revivedSource(inspection))
+  );
+}
+
+/** Says why the storage at the target's paths is not the copy that was admitted there. */
+export async function replacedTarget(inspection: Inspection): Promise<string | null> {
+  if (!isAdmitted(inspection)) return null;
+  const { files, families, migration } = inspection;
+  const { uris } = migration.target;
+  const family = families.familyOf(uris);
+  return unlessFailing(async () => {
+    const isEmpty = (await family.occupied(uris, { files })) === null;
+    // That is a missing disk, which CUT-13 covers.
+    if (isEmpty && (await locationDoubt(inspection, 'target')) !== null) return null;
+    const unstamped = await stampDoubt(inspection, 'target');
+    if (unstamped !== null || (await readMarking(inspection))?.hadState !== true) return unstamped;
+    const log = family.programLock?.(uris);
+    const isGone = log === undefined ? isEmpty : !(await isFile(inspection, log));
+    return isGone ? `The files of the target at ${uris.log} were removed` : null;
+  });
+}
+
+async function revivedSource(inspection: Inspection): Promise<string | null> {
+  const { context, families, migration } = inspection;
+  if (!isAdmitted(inspection) || isInPlace(migration)) return null;
+  const { uris } = migration.source;
+  const paths = ownPaths(families, uris);
+  const found = await unlessFailing(() => Promise.all(paths.map((it) => context.files.stat(it))));
+  if (found?.some((stat) => stat?.kind === 'directory') !== true) return null;
+  const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
+  return holders.length === 0 ? null : `A process runs on ${uris.log}, whose fence was removed`;
+}
+
+function isAdmitted({ migration: { mode, direction, target } }: Inspection): boolean {
+  return mode === 'stopped' && direction === 'forward' && target.parkedTag === null;
+}

@@ -1,0 +1,79 @@
+/** What the agent itself checks just before it stops, fences or starts a node (AVAIL-2 to 4). */
+import { fail } from '../../../core/errors.ts';
+import { replicaText } from '../../../core/ids.ts';
+import { decisionIn } from '../../../core/migration/step-facts.ts';
+import { isNodeDown, rollbackStart } from '../../../core/phases.ts';
+import { pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
+import { hasDecidedOn } from '../../../storage/binding/migration/migration-history.ts';
+import { readMember } from '../../members/read-member.ts';
+import { requireWayBack } from '../../preflight/rollback-preflight.ts';
+import { inspect } from '../../step-runner/step-locations.ts';
+import type { StepBody } from '../../step-runner/step.ts';
+import { bothStates, copyOf, type Inspection } from './copy-findings.ts';
+import { readOutline } from './read-copy.ts';
+import { adoptCommand, changedByHand, replacedTarget, signOfRepair } from './repair-checks.ts';
+
+/** @throws `member.serves-again` */
+export function ifStillAbsent(stop: StepBody): StepBody {
+  return async (step) => {
+    const { context, request } = step;
+    if (request.onlyIfAbsent !== true) return stop(step);
+    const { absence } = await readMember(context, { ...request, withPeers: true });
+    if (absence !== undefined) return stop(step);
+    throw fail('member.serves-again', { replica: replicaText(request.replica) });
+  };
+}
+
+/** @throws `replica.changed-by-hand` while an operator's recovery of the primary is pending */
+export function unlessRecovering(body: StepBody): StepBody {
+  return async (step) => {
+    const { replica, primary } = step.guard.record;
+    const found = await pendingRecovery(step.context, primary.uris);
+    if (found === null) return body(step);
+    throw changedByHand(step.context, { replica, found });
+  };
+}
+
+/**
+ * Runs before a rollback is recorded. One that nobody has requested yields to any sign of a repair.
+ * @throws `replica.changed-by-hand`, `rollback.refused`
+ */
+export async function requireRollbackPossible(inspection: Inspection, by: string): Promise<void> {
+  const { context, migration } = inspection;
+  if (rollbackStart(migration) !== 'rollback-stop') return;
+  const found = await (by === 'quorumshift'
+    ? signOfRepair(inspection)
+    : pendingRecovery(inspection, migration.target.uris));
+  if (found !== null) throw changedByHand(context, { replica: migration.input.replica, found });
+  if (!isNodeDown(migration.mode, migration.phase)) await requireWayBack(inspection);
+}
+
+/** For the first stop of a rollback. @throws `rollback.refused`, `migration.needs-choice` */
+export function afterLooking(stop: StepBody): StepBody {
+  return async (step) => {
+    const { mode, results } = step.guard.migration;
+    const decided = results.findLast((result) => decisionIn(result)?.decision === 'rollback');
+    if (!isNodeDown(mode, decided?.did ?? null)) {
+      await askIfReplaced(inspect(step));
+      await requireWayBack(inspect(step));
+    }
+    return stop(step);
+  };
+}
+
+/** `rollback-digest` would ask the same, but only after the node has been stopped and fenced. */
+async function askIfReplaced(inspection: Inspection): Promise<void> {
+  const { context, migration } = inspection;
+  const doubt = hasDecidedOn(migration, 'target') ? null : await replacedTarget(inspection);
+  if (doubt === null) return;
+  const { replica } = migration.input;
+  const reading = await readOutline(context, copyOf(migration, 'target'));
+  const isUsable = 'outline' in reading || reading.isInUse === true;
+  const adopt = `If you have repaired the node by hand, run ${adoptCommand(context, replica)}`;
+  throw needsChoice({
+    replica,
+    found: [doubt, ...(await bothStates(inspection)), adopt],
+    choices: isUsable ? ['target-lost', 'target-behind'] : ['target-lost'],
+  });
+}

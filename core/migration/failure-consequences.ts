@@ -1,0 +1,23 @@
+/** What a step's error means for the way on, in a workflow and in `recover` alike. Pure. */
+import type { ErrorCode } from '../errors.ts';
+import { choicesIn, type Loss } from './losses.ts';
+
+/** The state, the record or the files' owner is in doubt, or an operator is at work. */
+const forbiddingStart: readonly (ErrorCode | null)[] = [
+  'migration.no-copy',
+  'replica.changed-by-hand',
+  'record.stamp-newer',
+  'record.conflict',
+  'record.corrupt',
+  'hook.still-running',
+];
+
+export function consequencesOf(
+  code: ErrorCode | null,
+  details: unknown,
+): { readonly choices?: readonly Loss[]; readonly forbidsStart?: true } {
+  if (code === 'migration.needs-choice') return { choices: choicesIn(details), forbidsStart: true };
+  const side = typeof details === 'object' && details !== null && 'side' in details && details.side;
+  const lacksSource = code === 'location.missing' && side !== 'target';
+  return lacksSource || forbiddingStart.includes(code) ? { forbidsStart: true } : {};
+}

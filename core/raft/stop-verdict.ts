@@ -1,0 +1,139 @@
+/**
+ * May this member be stopped now? Rollouts, single migrations, program upgrades, rollbacks and
+ * `plan` all ask here (AVAIL-1, AVAIL-2). Pure.
+ */
+import { hasTrait } from './programs.ts';
+import { refusalsOf, type Candidate, type GroupHealth, type Refusal } from './quorum.ts';
+import { isSameRaftId } from './raft-id.ts';
+import type { Absence, RaftView } from './raft-view.ts';
+
+/** The group as one member sees it. A single migration knows no other agent. */
+export interface OwnSight {
+  readonly raft: RaftView | null;
+  readonly problem: string | null;
+  readonly absence?: Absence;
+  readonly hasAdapter: boolean;
+  /** The most voters that the migration has seen in the group, if it has seen any. */
+  readonly voters?: number | undefined;
+}
+
+export interface StopQuestion extends Candidate {
+  readonly isRollback: boolean;
+  /**
+   * The group's lock keeps other migrations out, so the records of other members need not. Two
+   * members in transition would otherwise wait for each other.
+   */
+  readonly isLocked?: boolean;
+}
+
+export interface StopVerdict {
+  /** Empty if it may be stopped. */
+  readonly refusals: readonly Refusal[];
+  /** Its own agent has confirmed that it does not vote, so a stop takes nothing from the group. */
+  readonly isAbsent: boolean;
+  /** What the operator should know although it may be stopped. */
+  readonly warning: string | null;
+}
+
+const allowed: StopVerdict = { refusals: [], isAbsent: false, warning: null };
+const absent: StopVerdict = { ...allowed, isAbsent: true };
+
+export function stopVerdict(seen: GroupHealth | OwnSight, question: StopQuestion): StopVerdict {
+  if (!('members' in seen)) return byOwnSight(seen, question);
+  if (!question.isRollback) return { ...allowed, refusals: refusalsOf(seen, question) };
+  const own = seen.members.find(({ member }) => member === question.member);
+  if (own?.absence !== undefined) return absent;
+  return { ...allowed, refusals: againstRollback(seen, question) };
+}
+
+/**
+ * A rollback needs a healthy majority of the others, but not a flawless group, because the flaws
+ * may be what the rollbacks repair.
+ */
+function againstRollback(given: GroupHealth, question: StopQuestion): readonly Refusal[] {
+  const members = given.members.map((seen) =>
+    question.isLocked || seen.member === question.member ? { ...seen, halfWay: null } : seen,
+  );
+  const group = { ...given, members };
+  const isBlocking = ({ kind, member }: Refusal) =>
+    kind === 'no-quorum' || kind === 'at-risk' || (kind === 'no-leader' && member === null);
+  // Its own answer is needed only if it is the leader.
+  const ofOthers = refusalsOf(group, { ...question, staysUp: false, isUnderWay: true });
+  const ofAll = refusalsOf(group, { ...question, isUnderWay: false });
+  return ofOthers.some(isBlocking) && ofAll.some(isBlocking) ? ofAll : [];
+}
+
+function byOwnSight(sight: OwnSight, { member, staysUp }: StopQuestion): StopVerdict {
+  const { raft, problem, absence, hasAdapter } = sight;
+  if (absence !== undefined) return absent;
+  if (!hasAdapter) return allowed;
+  const size = Math.max(sight.voters ?? 0, raft === null ? 0 : groupSize(raft));
+  if (size === 1 || size === 2) {
+    const warning = `the group has ${size === 1 ? 'one voter' : 'two voters'}, and accepts no writes while a voter is stopped`;
+    return staysUp ? allowed : { ...allowed, warning };
+  }
+  if (raft === null) {
+    const reason = `it may still vote, but does not report its group: ${problem ?? ''}`;
+    return refused({ kind: 'unreachable', member, reason });
+  }
+  if (raft.role === 'learner') return allowed;
+  if (raft.leader === null)
+    return refused({ kind: 'no-leader', member, reason: 'it knows no leader' });
+  if (raft.changePending) {
+    const reason = 'a change of the group’s configuration is not committed yet';
+    return refused({ kind: 'change-pending', member, reason });
+  }
+  return byPeers(raft, member);
+}
+
+function byPeers({ raftId, members }: RaftView, member: string): StopVerdict {
+  const voters = members.filter(({ voter }) => voter);
+  const own = voters.find((peer) => isSameRaftId(peer.raftId, raftId ?? member));
+  const others = voters.filter((peer) => peer !== own);
+  const healthy = others.filter((peer) => peer.healthy !== false);
+  // A member that does not know its id is taken for one of the healthy ones.
+  const rest = Math.max(0, healthy.length - (own === undefined ? 1 : 0));
+  const majority = Math.floor(voters.length / 2) + 1;
+  if (rest < majority) {
+    const unwell = others.filter((peer) => peer.healthy === false);
+    const names = unwell.map((peer) => `; ${peer.raftId} is not healthy`).join('');
+    const reason = `without ${member} there are ${rest} healthy voters of ${voters.length}, and ${majority} are needed${names}`;
+    return refused({ kind: 'no-quorum', member: null, reason });
+  }
+  if (healthy.every((peer) => peer.witness === true)) {
+    const reason = `without ${member} only witnesses are healthy, and they keep no data`;
+    return refused({ kind: 'no-quorum', member: null, reason });
+  }
+  if (others.every((peer) => peer.healthy !== undefined)) return allowed;
+  const warning =
+    'the other voters were not checked, because the adapter does not report "healthy"';
+  return { ...allowed, warning };
+}
+
+function refused(refusal: Refusal): StopVerdict {
+  return { ...allowed, refusals: [refusal] };
+}
+
+/** The voters, and the servers that autopilot is about to make voters again. */
+export function groupSize(raft: RaftView): number {
+  return raft.members.filter(({ voter }) => voter || hasTrait(raft, 'removesStopped')).length;
+}
+
+/** Why a member that was restarted is still at risk; null once it serves in its group again. */
+export function whyNotServing({
+  raft,
+  problem,
+}: Pick<OwnSight, 'raft' | 'problem'>): string | null {
+  if (raft === null) return problem ?? 'it does not answer';
+  if (raft.leader === null) return 'it knows no leader';
+  if (raft.role === 'learner') {
+    return hasTrait(raft, 'removesStopped') ? 'autopilot has not made it a voter again' : null;
+  }
+  return raft.role === 'leader' || raft.role === 'follower' ? null : `its role is ${raft.role}`;
+}
+
+export function refusalsText(refusals: readonly Refusal[]): string {
+  return refusals
+    .map(({ member, reason }) => (member ? `${member}: ${reason}` : reason))
+    .join('; ');
+}

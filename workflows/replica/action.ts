@@ -1,0 +1,39 @@
+/** The actions of a migration. next-action.ts chooses one, and actions.ts carries it out. */
+import type { StepPhase } from '../../core/phases.ts';
+import type { MigrationOutcome } from '../messages.ts';
+import type { ActionOf } from '../shared/actions.ts';
+import type { Acceptance, Problem } from './state.ts';
+
+export interface ReplicaActions {
+  /** Waits for a request, a report or the given time. */
+  wait: { readonly waiting: Problem | null; readonly untilMs?: number };
+  'wait-for-agent': { readonly waiting: Problem };
+  /** An operator is recovering the replica. Its record is read again at that time. */
+  'wait-for-recovery': { readonly waiting: Problem; readonly untilMs: number };
+  /** Finds out whether one agent answers for the machine, or two. */
+  'roll-call': object;
+  'read-record': object;
+  preflight: object;
+  'find-groups': object;
+  /** Asks whether the node may be stopped now. */
+  'check-stop': { readonly isRollback: boolean };
+  /** Asks whether the node serves. */
+  'read-node': object;
+  /** Finds out whether an operator has adopted the storage, and so ended the migration. */
+  'find-adoption': object;
+  /** Drops a request to roll back that the record does not have. */
+  'withdraw-rollback': object;
+  'request-lock': { readonly group: string; readonly isForAbsent?: true };
+  'release-locks': object;
+  /** Takes the replica: its record names this migration from then on. */
+  own: object;
+  'change-direction': { readonly to: 'forward' | 'rollback' };
+  /** Writes the loss that an operator has accepted into the record. */
+  accept: { readonly acceptance: Acceptance };
+  step: { readonly phase: StepPhase };
+  probe: object;
+}
+
+export type ReplicaAction =
+  | ActionOf<ReplicaActions>
+  | { readonly do: 'end'; readonly outcome: MigrationOutcome; readonly reason?: string };

@@ -1,0 +1,76 @@
+/** Asks about a migration's node and its group, for the decisions of stop-rules.ts. */
+import type { Finding, MemberAnswer, MemberRequest } from '../../activities/contract.ts';
+import {
+  groupSize,
+  refusalsText,
+  stopVerdict,
+  whyNotServing,
+  type OwnSight,
+  type StopVerdict,
+} from '../../core/raft/stop-verdict.ts';
+import { checkGroup } from '../cluster/check-group.ts';
+import type { AgentCalls } from '../shared/agent-calls.ts';
+import { modeOf, type ReplicaState } from './state.ts';
+import { addresseeOf } from './step-request.ts';
+
+interface Asking {
+  readonly state: ReplicaState;
+  readonly calls: AgentCalls;
+}
+
+const checkName = 'group can spare it';
+
+export async function checkStop(
+  run: Asking,
+  { isRollback }: { readonly isRollback: boolean },
+): Promise<void> {
+  const { state } = run;
+  const { node, input } = state;
+  const staysUp = modeOf(state) === 'live';
+  const own = await readNode(run, { withPeers: true, storage: input.source });
+  // A rollback of a live replica stops nothing. It only has to know whether it needs the lock.
+  const stops = !(staysUp && isRollback);
+  const seen =
+    node.roster !== undefined && own.absence === undefined && stops
+      ? await checkGroup(node.roster, { isSigned: state.signed !== undefined })
+      : { ...own, voters: node.voters };
+  const { member } = input.replica;
+  const question = { member, staysUp, isUnderWay: false, isRollback, isLocked: true };
+  const verdict = stopVerdict(seen, question);
+  node.verdict = { ...verdict, ...(!stops && { refusals: [] }), atMs: Date.now() };
+  const others = state.findings.filter(({ check }) => check !== checkName);
+  state.findings = verdict.warning === null ? others : [...others, groupFinding(verdict)];
+}
+
+export async function readNode(
+  { state, calls }: Asking,
+  more: Pick<MemberRequest, 'withPeers' | 'storage'> = {},
+): Promise<OwnSight> {
+  const { node } = state;
+  const sight = sightOf(await calls.ask.readMember({ ...addresseeOf(state), ...more }));
+  node.readMs = Date.now();
+  node.hasAdapter = sight.hasAdapter;
+  if (sight.raft !== null) node.voters = Math.max(node.voters ?? 0, groupSize(sight.raft));
+  const reason = sight.hasAdapter ? whyNotServing(sight) : null;
+  if (reason === null) delete node.seal;
+  else if (sight.absence === 'sealed' || node.seal !== undefined) {
+    node.seal = { reason, sinceMs: node.seal?.sinceMs ?? node.readMs };
+  }
+  return sight;
+}
+
+/** An agent of an earlier release shows its adapter only by an answer. */
+export function sightOf(answer: MemberAnswer): OwnSight {
+  return { ...answer, hasAdapter: answer.hasAdapter ?? answer.raft !== null };
+}
+
+export function groupFinding({ refusals, isAbsent, warning }: StopVerdict): Finding {
+  const check = { check: checkName, limit: 'a healthy majority of the other voters' };
+  if (refusals.length > 0) {
+    const remedy = 'repair or unseal the other voters, or use --standalone';
+    return { ...check, ok: false, measured: refusalsText(refusals).slice(0, 500), remedy };
+  }
+  const measured = warning ?? (isAbsent ? 'it does not vote now' : 'the others are a majority');
+  const remedy = warning === null ? '' : 'make sure that the group’s clients can bear the stop';
+  return { ...check, ok: true, measured, remedy };
+}
