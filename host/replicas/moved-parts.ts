@@ -1,6 +1,6 @@
 /**
  * braft keeps its metadata and its snapshots in directories of their own, which an operator can
- * move without the log. Decides whether such a directory holds the replica's current state (CUT-14).
+ * move without the log. Decides whether such a directory holds the current state (CUT-14).
  */
 import { relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';

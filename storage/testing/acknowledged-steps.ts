@@ -130,5 +130,9 @@ async function reopened(
   check: (instance: Instance) => Promise<void>,
 ): Promise<void> {
   const instance = await family.open(uris, 'read-write', context);
-  await check(instance).finally(() => instance.close());
+  try {
+    await check(instance);
+  } finally {
+    await instance.close();
+  }
 }

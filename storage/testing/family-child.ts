@@ -21,7 +21,11 @@ async function answer({ uris, killAfter }: ChildRequest): Promise<ChildOutcome> 
     process.kill(process.pid, 'SIGKILL');
   }
   const instance = await family.open(uris, 'read-only', { files });
-  return { kind: 'read', state: await dumpState(instance).finally(() => instance.close()) };
+  try {
+    return { kind: 'read', state: await dumpState(instance) };
+  } finally {
+    await instance.close();
+  }
 }
 
 process.on('message', (request: ChildRequest) => {

@@ -119,7 +119,11 @@ async function flipsBelow(directory: string): Promise<Flip[]> {
     if (!about.isFile()) continue;
     const bytes = Buffer.alloc(Math.min(about.size, searchedBytes));
     const handle = await open(join(directory, file));
-    await handle.read(bytes, 0, bytes.length, 0).finally(() => handle.close());
+    try {
+      await handle.read(bytes, 0, bytes.length, 0);
+    } finally {
+      await handle.close();
+    }
     const used: number[] = [];
     bytes.forEach((byte, offset) => byte !== 0 && used.push(offset));
     const count = Math.min(mostFlipsPerFile, Math.ceil(Math.sqrt(used.length) / 2));
@@ -133,7 +137,11 @@ async function flipsBelow(directory: string): Promise<Flip[]> {
 
 async function damage(directory: string, { file, offset, value }: Flip): Promise<void> {
   const handle = await open(join(directory, file), 'r+');
-  await handle.write(Buffer.of(value), 0, 1, offset).finally(() => handle.close());
+  try {
+    await handle.write(Buffer.of(value), 0, 1, offset);
+  } finally {
+    await handle.close();
+  }
 }
 
 function placeAt(family: Family, directory: string): StepPlace {

@@ -13,7 +13,7 @@ import { called, openReplica, replica } from '../support/host-session.ts';
 import { Operator, started } from '../support/hosts-of-a-test.ts';
 import { families } from '../support/own-storage-process.ts';
 
-/** Files of braft in term 2, whose log needs its snapshot, and a storage host that is new to them. */
+/** Files of braft in term 2, whose log needs its snapshot, and a new storage host. */
 async function existingNode() {
   const place = await makeHostPlace({}, (directory) => ({ roots: [`${directory}/data`] }));
   const host = await started(place);
@@ -43,7 +43,11 @@ async function existingNode() {
     called<RegisterResponse>((answer) => host.client.register(request(changed), answer));
   const write = async (mutation: ModelMutation) => {
     const open = await families.open(uris, 'read-write', { files });
-    await applyToInstance(open, mutation).finally(() => open.close());
+    try {
+      await applyToInstance(open, mutation);
+    } finally {
+      await open.close();
+    }
   };
   const copy = (name: string) => cp(at('n1'), at(name), { recursive: true });
   const partsIn = (name: string) => ({

@@ -140,7 +140,11 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
       const opened = open();
       await expect.poll(() => driver.lines.join()).toMatch(reason);
       host = await started(place);
-      return opened.finally(() => driver.end());
+      try {
+        return await opened;
+      } finally {
+        await driver.end();
+      }
     };
     expect(await startWithoutHost(/its snapshot is registered at \S+new now/)).toBe('process 1');
     await mirror(place);
