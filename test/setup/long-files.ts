@@ -69,6 +69,7 @@ export const gateAndAll: readonly string[] = [
   'web/steering.test.ts',
   // The integrations.
   'e2e/hashicorp/compaction.test.ts',
+  'e2e/hashicorp/outages.test.ts',
   'e2e/hashicorp/vault.test.ts',
   'integrations/cpp/mutations.test.ts',
   'integrations/cpp/own-storage.test.ts',

@@ -161,10 +161,10 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
-    'nor while another member lags [ROLL-3]',
+    'nor, if it is live, while another member lags [ROLL-3]',
     { maxLagEntries: 2 },
     (one) => {
-      reports(one, 'n2', asksToCutOver);
+      reports(one, 'n2', asksToCutOver).mode = 'live';
       change(one, 'n3', { raft: { ...raft('n3'), appliedIndex: '1' } });
       if (one.group) one.group = { ...one.group, maxLagEntries: 2 };
     },

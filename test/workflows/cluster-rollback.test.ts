@@ -89,17 +89,17 @@ const goingBack: readonly Row[] = [
     'a rollback that an operator has cancelled stops the rollout, whatever its policy',
     { onFailure: 'rollback-cluster' },
     cancelled,
-    waits('stopped', 'n3: an operator cancelled its rollback'),
+    waits('stopped', 'n3: its rollback was cancelled'),
   ],
   [
     'ordered again, it waits for a sound group',
     {},
     (one) => {
       cancelled(one);
-      change(one, 'n2', { raft: null, problem: 'no answer' });
+      change(one, 'n1', { raft: null, problem: 'no answer' });
       rollBack(one, null, asked);
     },
-    waits('health', 'n2: no answer'),
+    waits('health', 'n1: no answer'),
   ],
   [
     'a later pause holds the next member',

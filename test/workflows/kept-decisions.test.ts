@@ -65,6 +65,7 @@ describe('a replica', () => {
     const state = owned('soak', { soakSeconds: 60, probeEverySeconds: 5, finalize: 'auto' });
     // The last probe began 5 s ago, and has just answered that all is well.
     Object.assign(state.soak, { startedMs: nowMs - 3_600_000, probedMs: nowMs - 5_000 });
+    state.node.readMs = nowMs;
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'step', phase: 'finalize' });
   });
 

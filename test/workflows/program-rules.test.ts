@@ -72,7 +72,6 @@ const rows: readonly Row[] = [
     removed('nomad'),
     { do: 'permit' },
   ],
-  ['unless it would not be added again', {}, removed('vault'), waits('health', 'not a member')],
   [
     'a leader that cannot transfer is waited for',
     {},

@@ -105,6 +105,14 @@ export class ServerCluster {
     if (this.program === 'vault') await this.#script('unseal');
   }
 
+  async systemctl(command: 'start' | 'stop', member: string): Promise<void> {
+    await this.#script('systemctl', command, member);
+  }
+
+  async pidOf(member: string): Promise<number> {
+    return Number(await readFile(join(this.dir, member, 'pid'), 'utf8'));
+  }
+
   logs(): Promise<string[]> {
     return Promise.all(members.map((member) => readFile(join(this.dir, member, 'log'), 'utf8')));
   }
@@ -112,7 +120,7 @@ export class ServerCluster {
   /** For each server, the BoltDB file that its process has open in its Raft directory. */
   async openStores(): Promise<string[]> {
     const stores = members.map(async (member) => {
-      const fds = `/proc/${(await readFile(join(this.dir, member, 'pid'), 'utf8')).trim()}/fd`;
+      const fds = `/proc/${await this.pidOf(member)}/fd`;
       const links = (await readdir(fds)).map((fd) => readlink(join(fds, fd)).catch(() => '/'));
       const paths = (await Promise.all(links)).map((path) => relative(this.raftDir(member), path));
       return paths.filter((path) => /^[^.].*\.db$/.test(path)).join(' ');

@@ -5,10 +5,11 @@ import { join } from 'node:path';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
+import { MigrationClient } from '../../../client/temporal/migration-client.ts';
 import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import { isInTransition } from '../../../core/phases.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
-import type { ClusterStatus } from '../../../workflows/messages.ts';
+import type { ClusterStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { eventually } from '../support/eventually.ts';
@@ -83,6 +84,24 @@ export class ServerEnvironment extends ProductEnvironment {
 
   until(what: string, holds: (status: ClusterStatus) => boolean): Promise<ClusterStatus> {
     return this.statusOnce(() => this.#client.status(this.servers.program), what, holds);
+  }
+
+  /** A command about the migration of one member, which must succeed. */
+  async commandFor(member: string, command: string, ...options: string[]): Promise<void> {
+    await this.#succeed([command, `${this.servers.program}/${member}`, ...options]);
+  }
+
+  untilMember(
+    member: string,
+    what: string,
+    holds: (status: MigrationStatus) => boolean,
+  ): Promise<MigrationStatus> {
+    const client = new MigrationClient({ client: this.temporal, identity: 'test' });
+    return this.statusOnce(
+      () => client.status({ cluster: this.servers.program, member }),
+      what,
+      holds,
+    );
   }
 
   /** kill -9 of the agent whose server is being migrated, and a new start. */
