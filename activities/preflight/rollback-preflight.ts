@@ -79,6 +79,8 @@ async function checkRoom({ files, families, migration }: Inspection, check: Chec
   await check('room to copy back', bytesText(bytes), async () => {
     const parents = await Promise.all(paths.map((path) => existingParent(files, path)));
     return requireFreeBytes(parents, bytes).catch((cause: unknown) => {
+      // The rollback may be the way off a failing disk, so only a measurement refuses it.
+      if (cause instanceof Error && 'errno' in cause) return 'unknown';
       const needs = `the copy back needs ${bytesText(bytes)} in ${parents[0] ?? ''}`;
       throw new Error(`${needs}, which has ${messageOf(cause)}`, { cause });
     });

@@ -60,6 +60,7 @@ describe('a member', () => {
     expect(await readMember(context, request())).toEqual({
       raft: view,
       problem: null,
+      hasAdapter: true,
       binding: null,
       sharesProcessWith: [],
     });

@@ -32,7 +32,7 @@ describe.skipIf(missing('temporal') || missing('openssl'))(
           stringify({ ...parse(text), replica }),
         );
         const broken = environment.path('broken');
-        await edit(environment.path('rollout/machines/n2/hooks.sh'), (text) =>
+        await edit(environment.path('rollout/machines/n2/vault-hooks'), (text) =>
           text.replace(
             '\n',
             `\n[ "$QUORUMSHIFT_PHASE" != soak ] || [ ! -e ${broken} ] || exit 1\n`,

@@ -120,7 +120,7 @@ class WalStore implements RaftStore {
         );
       }
     }
-    if (this.#options.mode !== 'peek') for (const name of names) await this.#judgeUnlisted(name);
+    for (const name of names) await this.#judgeUnlisted(name);
     return this;
   }
 
@@ -151,6 +151,8 @@ class WalStore implements RaftStore {
       const { instance } = this.#options;
       throw fail('instance.stray-file', { instance, path, reason: 'is not a file of raft-wal' });
     }
+    // A running program may have begun a segment since the list was read.
+    if (this.#options.mode === 'peek') return;
     if (id >= this.#log.list.nextId && (await this.#options.files.stat(path))?.bytes !== 0) {
       this.hazards.push(`${path} is newer than ${metaName}, and a node would delete it`);
     }
