@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { findCondaProgram, installCondaProgram, isCondaProgram } from './conda-programs.ts';
+import { machineRoot } from './machine-root.ts';
 import { findPostgres } from './postgres-server.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
@@ -73,6 +74,7 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
     return there(findCondaProgram(toolchain, env));
   }
   if (toolchain === 'postgres') return there(findPostgres());
+  if (toolchain === 'machines') return machineRoot(env, install);
   if (toolchain === 'braft') return findBraft();
   if (toolchain === 'cpp') return findCppTools();
   return there(isOnPath(toolchain) ? toolchain : null);

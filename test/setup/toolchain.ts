@@ -16,6 +16,8 @@ export const toolchains = {
   vault: 'QUORUMSHIFT_TEST_VAULT',
   prometheus: 'QUORUMSHIFT_TEST_PROMETHEUS',
   postgres: 'QUORUMSHIFT_TEST_POSTGRES',
+  // A root to boot in namespaces, which only a privileged user may make.
+  machines: 'QUORUMSHIFT_TEST_MACHINES',
   go: null,
   python3: null,
   cc: null,
@@ -27,9 +29,9 @@ export const toolchains = {
 
 export type Toolchain = keyof typeof toolchains;
 
-/** Nothing can install it: its suites are skipped in CI too. */
+/** It cannot be had everywhere, so its suites are skipped in CI too. */
 export function mayBeMissing(toolchain: Toolchain): boolean {
-  return toolchain === 'braft';
+  return toolchain === 'braft' || toolchain === 'machines';
 }
 
 /**
