@@ -144,7 +144,7 @@ function askAfter(
 /** @param reason null: both instances are equal */
 function afterComparison({ soak }: ReplicaState, reason: string | null, nowMs: number): void {
   soak.validatedMs = nowMs;
-  soak.problem = reason === null ? null : `during the rollback: ${reason}`;
+  soak.problem = reason === null ? null : `the comparison with the source failed: ${reason}`;
 }
 
 /**

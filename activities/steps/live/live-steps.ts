@@ -131,7 +131,9 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
       return { outcome: 'done', info: { ...info, pauseMs } satisfies StepFacts['swap'] };
     } catch (error) {
       if (hasCode(error, 'proof.stale')) return stale;
-      throw error;
+      // The next validation finds out which side is damaged, and how to continue without it.
+      if (!hasCode(error, 'snapshot.file-missing') && !hasCode(error, 'data.corrupt')) throw error;
+      return { outcome: 'stale', info: { reason: messageOf(error) } };
     }
   });
 }

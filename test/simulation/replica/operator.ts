@@ -106,7 +106,7 @@ export class Operator {
     if (resumes < resumesFirst) return this.request('resume');
     const losses = actions.filter((action) => action.startsWith('accept'));
     if (losses.length > 0) return this.request(this.#world.pick(losses));
-    if (remedy.includes('"quorumshift rollback')) return this.request('rollback');
+    if (/"quorumshift rollback|^roll back/.test(remedy)) return this.request('rollback');
     // What is left takes repairs by hand, or a new member.
     if (await this.#model.hasSoundCopy()) {
       return this.#world.violate('the remedy does not help', `${reason}; ${remedy}`);
