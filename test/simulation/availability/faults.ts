@@ -4,12 +4,14 @@ import type { Server } from '../temporal/server.ts';
 import type { Member } from './member.ts';
 import type { Model } from './model.ts';
 import type { ClusterOperator } from './operator.ts';
-import type { Fault, FaultKind } from './plan.ts';
+import type { Fault, FaultKind, Plan } from './plan.ts';
 import { backupName, raftPath } from './raft-directory.ts';
 import { ServerMember } from './server-member.ts';
+import { rolloutWorkflowId } from './starts.ts';
 
 interface Targets {
   readonly server: Server;
+  readonly plan: Plan;
   readonly group: RaftGroup;
   readonly members: readonly Member[];
   readonly model: Model;
@@ -40,9 +42,15 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   },
   'probe fails': ({ server, member, forMs }) =>
     (member.probeFailsUntilMs = server.world.nowMs + forMs),
+  'member votes but does not answer': ({ server, member, forMs }) =>
+    (member.probeFailsUntilMs = member.silentUntilMs = server.world.nowMs + forMs),
+  'target cannot be configured': ({ server, member, forMs }) => {
+    if (member instanceof ServerMember) member.refusesTargetUntilMs = server.world.nowMs + forMs;
+  },
   'agent is down': ({ member, forMs }) => member.agent.kill(forMs),
   'leader changes': ({ group }) => group.elect(),
   'migration is terminated': ({ server, member }) => server.terminate(member.workflowId),
+  'rollout is terminated': ({ server }) => server.terminate(rolloutWorkflowId),
   'backup file is left': async ({ server, member, model }) => {
     if (!(member instanceof ServerMember) || !member.hasProcess) return;
     if (model.of(member).backupSinceMs < Infinity || (await member.directory.isFenced())) return;
@@ -60,6 +68,8 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'operator rolls back the member': ({ operator, member, choice }) =>
     operator.rollBack(member, { isDirect: choice % 5 < 2 }),
   'operator rolls back everything': ({ operator }) => operator.requestOfAll('rollback'),
+  'operator cancels a rollback': ({ operator, member }) =>
+    operator.request(member.workflowId, 'rollback --cancel'),
   'operator finalizes': ({ operator }) => operator.requestOfAll('complete'),
   'operator pauses': ({ operator, members, model }) => {
     for (const member of members) model.of(member).isPaused = true;
@@ -90,7 +100,7 @@ async function repair(
 }
 
 /** The vendor's way back to BoltDB: remove the files, and let the leader send everything again. */
-async function revert(member: ServerMember, { server, model, choice, forMs }: Strike) {
+async function revert(member: ServerMember, { server, plan, model, choice, forMs }: Strike) {
   const isWhole = member.backend === 'boltdb' || choice % 2 === 0;
   await member.directory.remove(isWhole ? raftPath : `${raftPath}/wal`);
   if (isWhole) model.of(member).backupSinceMs = Infinity;
@@ -98,6 +108,8 @@ async function revert(member: ServerMember, { server, model, choice, forMs }: St
   member.isOnTarget = false;
   await server.world.sleep(forMs);
   await member.refill();
+  // An upgrade has left no storage of its own, so any complete one will do.
+  if (plan.change === 'upgrade') model.of(member).isAltered = false;
 }
 
 export class Faults {

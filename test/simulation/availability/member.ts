@@ -1,5 +1,6 @@
 /** A voter on a machine of its own: its process, its supervisor and its agent. */
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
+import { Sealed } from '../../../activities/members/adapters/member-adapter.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import type { AgentObserver, AgentProcess } from '../machine/agent-process.ts';
 import { RaftNode, type RaftGroup } from '../rollout/raft-group.ts';
@@ -64,7 +65,7 @@ export abstract class Member extends RaftNode {
   }
 
   override silence(): Error {
-    return this.isSealed ? new Error('it is sealed') : super.silence();
+    return this.isSealed ? new Sealed('it is sealed') : super.silence();
   }
 
   /** @returns how it fails; null if the member is sealed or knows a leader */

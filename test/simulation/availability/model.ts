@@ -8,6 +8,7 @@
  * 4. Yield to an operator who repairs by hand.
  * 5. No server stays down to wait for a person or a clock.
  */
+import type { Notice } from '../../../activities/contract.ts';
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 import type { Change } from '../machine/process-files.ts';
@@ -108,7 +109,7 @@ export class Model {
     }
   }
 
-  /** Makes a change of the agent. Rules 1 and 4. */
+  /** Makes a change of the agent. Rule 4. */
   async around(member: Member, { call, path }: Change, make: () => Promise<void>): Promise<void> {
     if (!this.of(member).isAltered || !(member instanceof ServerMember) || call === 'sync')
       return make();
@@ -130,6 +131,14 @@ export class Model {
     ) {
       this.#world.violate('the source of a sealed server is given up', member.member);
     }
+  }
+
+  /** Rule 4: a migration that has yielded tells somebody, itself or through its rollout. */
+  checkNotified({ member }: Member, wait: Wait | null, sent: readonly Notice[]): void {
+    if (wait?.reason.includes('quorumshift adopt') !== true) return;
+    if (this.#world.nowMs < (wait.sinceMs ?? Infinity) + idleMs) return;
+    if (sent.some(({ kind }) => kind === 'failed')) return;
+    this.#world.violate('nobody is notified of a repair', member);
   }
 
   /** Rule 3. */

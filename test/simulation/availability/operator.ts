@@ -29,7 +29,6 @@ export class ClusterOperator extends Operator {
   readonly #server: Server;
   readonly #world: World;
   readonly #parts: Parts;
-  readonly #isRollout: boolean;
   /** The runs that have not reached an outcome. */
   readonly #open: Set<StartOptions>;
   /** By subject: what the operator has noticed there, and when. */
@@ -41,9 +40,8 @@ export class ClusterOperator extends Operator {
     this.#server = server;
     this.#world = server.world;
     this.#parts = parts;
-    this.#isRollout = plan.by === 'rollout';
     this.#open = new Set(
-      this.#isRollout
+      plan.by === 'rollout'
         ? [rolloutStart(plan, members)]
         : members.map((one) => migrationStart(plan, one)),
     );
@@ -53,11 +51,29 @@ export class ClusterOperator extends Operator {
     return this.#open.size === 0;
   }
 
+  /** Its members get no orders until it is started again. */
+  get isRolloutLost(): boolean {
+    return this.#endingOf(rolloutWorkflowId) === 'terminated';
+  }
+
   /** Single migrations are started without regard for each other. */
   async start(): Promise<void> {
     for (const start of [...this.#open]) {
       void this.#server.start(start);
       await this.#world.sleep(this.#world.pick([0, 20_000, 100_000]));
+    }
+  }
+
+  /** Once all runs have ended: a server that was reverted by hand must be accepted again. */
+  migrateRevertedAgain(): void {
+    const { plan, members, model } = this.#parts;
+    for (const member of members.filter((one) => model.of(one).isAltered)) {
+      const policy = { ...plan.policy, approval: 'none' } as const;
+      const start = migrationStart({ ...plan, policy }, member, `m${this.#world.elapsedMs}`);
+      this.#world.note('operator', `migrates ${member.member} again`);
+      model.of(member).isAltered = false;
+      this.#open.add(start);
+      void this.#server.start(start);
     }
   }
 
@@ -76,7 +92,7 @@ export class ClusterOperator extends Operator {
 
   /** @param isDirect past its rollout */
   rollBack({ member, workflowId }: Member, { isDirect = false } = {}): Promise<boolean> {
-    return this.#isRollout && !isDirect
+    return this.#server.isRunning(rolloutWorkflowId) && !isDirect
       ? this.request(rolloutWorkflowId, 'rollback', { member })
       : this.request(workflowId, 'rollback');
   }
@@ -130,6 +146,7 @@ export class ClusterOperator extends Operator {
     );
     const [backup] = /\/old\/[^\s"]*\.bak/.exec(text) ?? [];
     for (const member of named.filter((one) => one instanceof ServerMember)) {
+      if (text.includes(`quorumshift adopt ${member.name}`)) await this.#adopt(member);
       if (backup === undefined || model.of(member).backupSinceMs === Infinity) continue;
       if (!(await member.directory.has(backup))) continue;
       this.#world.note('operator', `${member.member}: removes ${backup}`);
@@ -138,11 +155,25 @@ export class ClusterOperator extends Operator {
     }
   }
 
+  /** After a recovery by peers.json, a resume would do too. */
+  async #adopt(member: ServerMember): Promise<void> {
+    const seen = this.#parts.model.of(member);
+    if (!member.hasProcess || (!seen.isAltered && this.#world.oneIn(2))) return;
+    this.#world.note('operator', `adopts the storage of ${member.member}`);
+    this.#world.reached.add('storage is adopted');
+    await member
+      .adopt()
+      .catch((error: unknown) =>
+        this.#world.violate('an offered adoption is refused', messageOf(error)),
+      );
+    seen.isAltered = false;
+  }
+
   async #restartUnlessEnded(start: StartOptions): Promise<void> {
     const { workflowId } = start;
     const ending = this.#endingOf(workflowId);
     if (ending === null) return;
-    const isOutcome = ['finalized', 'rolled-back', 'partly'].includes(ending);
+    const isOutcome = ['finalized', 'rolled-back', 'partly', 'abandoned'].includes(ending);
     if (!isOutcome && !this.#isDue(workflowId, ending)) return;
     this.#world.note('status', `${workflowId} has ended: ${ending}`);
     if (isOutcome) {

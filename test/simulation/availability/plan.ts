@@ -8,14 +8,18 @@ const weights = {
   'members die together': 3,
   'members die on their targets': 4,
   'probe fails': 5,
+  'member votes but does not answer': 2,
+  'target cannot be configured': 2,
   'agent is down': 2,
   'leader changes': 1,
   'migration is terminated': 1,
+  'rollout is terminated': 1,
   'backup file is left': 4,
   'operator writes peers.json': 3,
   'operator reverts by hand': 3,
   'operator rolls back the member': 4,
   'operator rolls back everything': 3,
+  'operator cancels a rollback': 1,
   'operator finalizes': 2,
   'operator pauses': 2,
 } as const;
@@ -60,6 +64,8 @@ export const reachable = [
   ...['approval', 'health', 'window'].map((kind) => `cluster waits: ${kind}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
   'a server is unsealed',
+  'a server stays down on request',
+  'storage is adopted',
   'the quorum is lost',
 ];
 
@@ -78,7 +84,7 @@ export function planOf(seed: number): Plan {
   const live = program === 'other' ? world.between(1, Math.min(3, voters)) : 0;
   const isUpgrade = live === 0 && world.oneIn(6);
   const faults: Fault[] = [];
-  for (let left = world.between(0, 4); left > 0; left -= 1) {
+  for (let left = world.between(1, 6); left > 0; left -= 1) {
     const fault = faultOf(world, { voters, isFirst: faults.length === 0 });
     faults.push(fault);
     // A file does no harm until something reads its directory.
@@ -105,7 +111,7 @@ function faultOf(world: World, { voters, isFirst }: { voters: number; isFirst: b
   const moments: Fault['at'][] = ['soak', 'soak', 'soak', 'step', 'step'];
   if (!isFirst) moments.push('rollback step');
   if (kind === 'operator reverts by hand') moments.push('finalize', 'finalize');
-  const at = world.pick(moments);
+  const at = kind === 'operator cancels a rollback' ? 'rollback step' : world.pick(moments);
   const skip = world.random.below(
     { step: 12 * voters, 'rollback step': 8, soak: voters, finalize: voters }[at],
   );

@@ -2,9 +2,11 @@
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import type { FileHolder } from '../../../storage/binding/fences/open-files.ts';
+import { adoptStorage } from '../../../storage/binding/migration/adoption.ts';
+import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { AgentProcess } from '../machine/agent-process.ts';
 import { Disks } from '../machine/disks.ts';
-import type { ProcessFiles } from '../machine/process-files.ts';
+import { ProcessFiles } from '../machine/process-files.ts';
 import { Member, type Surroundings } from './member.ts';
 import { RaftDirectory, raftFamilies, raftPath, urisOf, type Backend } from './raft-directory.ts';
 
@@ -21,6 +23,8 @@ export class ServerMember extends Member {
   isOnTarget = false;
   /** It exits at each start, until it is rolled back. */
   crashesOnTarget = false;
+  /** Until then, the hooks fail that would move it from its source to its target. */
+  refusesTargetUntilMs = 0;
   /** An operator has stopped it, and works on its files. */
   isInRepair = false;
   readonly #disks: Disks;
@@ -87,6 +91,20 @@ export class ServerMember extends Member {
     );
   }
 
+  /** `quorumshift adopt` on its machine. */
+  async adopt(): Promise<void> {
+    const site = { files: new ProcessFiles(this.#disks), stateDir: '/state' };
+    const replica = { cluster: this.cluster, member: this.member };
+    const store = new RecordStore({ ...site, replica, now: () => new Date() });
+    await adoptStorage(store, {
+      ...site,
+      families: raftFamilies,
+      by: 'operator',
+      reason: 'repaired',
+    });
+    this.isOnTarget = false;
+  }
+
   unseal(): void {
     this.isSealed = false;
     this.#rejoin();
@@ -119,15 +137,19 @@ export class ServerMember extends Member {
   }
 
   /** Like systemd, it reports a start as done even if the process then exits. */
-  async #carryOut(run: HookRun): Promise<null> {
+  async #carryOut(run: HookRun): Promise<string | null> {
     const { hook: name, env } = run;
     this.surroundings.beforeHook(this, run);
+    const isForward = env['QUORUMSHIFT_DIRECTION'] === 'forward';
+    const configures = name === 'repoint' || name === 'replace';
+    const isRefused = isForward && !this.isOnTarget && this.world.nowMs < this.refusesTargetUntilMs;
+    if (configures && isRefused) return 'exit code 1';
     if (name === 'stop' || name === 'start') this.isStopped = name === 'stop';
     if (name === 'stop') this.kill();
     if (name === 'start') await this.start();
     if (name === 'repoint') this.backend = env['QUORUMSHIFT_FAMILY'] as Backend;
-    if (name === 'repoint' || name === 'replace') {
-      this.isOnTarget = env['QUORUMSHIFT_DIRECTION'] === 'forward';
+    if (configures) {
+      this.isOnTarget = isForward;
       this.crashesOnTarget &&= this.isOnTarget;
     }
     return null;

@@ -30,7 +30,7 @@ export async function simulateAvailability(world: World, plan: Plan): Promise<vo
 class ClusterSimulation implements Surroundings {
   readonly server: Server;
   readonly plan: Plan;
-  readonly control: ControlPlane;
+  readonly #control: ControlPlane;
   readonly #world: World;
   readonly #members: readonly Member[];
   readonly #group: RaftGroup;
@@ -42,7 +42,7 @@ class ClusterSimulation implements Surroundings {
     const server = (this.server = new Server(world));
     this.#world = world;
     this.plan = plan;
-    this.control = new ControlPlane(server, []);
+    this.#control = new ControlPlane(server, []);
     const members = (this.#members = Array.from(
       { length: plan.voters },
       (_, i) => new (i < plan.live ? LiveMember : ServerMember)(`n${i + 1}`, this),
@@ -51,7 +51,7 @@ class ClusterSimulation implements Surroundings {
     const group = (this.#group = new RaftGroup(world, members, program));
     const model = (this.#model = new Model(world, plan, members));
     const operator = (this.#operator = new ClusterOperator(server, { plan, members, model }));
-    this.#faults = new Faults({ server, group, members, model, operator }, plan.faults);
+    this.#faults = new Faults({ server, plan, group, members, model, operator }, plan.faults);
   }
 
   async run(): Promise<void> {
@@ -73,7 +73,9 @@ class ClusterSimulation implements Surroundings {
       );
     });
     const isOver = () =>
-      this.#operator.isDone && this.#faults.isCalm && members.every((one) => this.#group.isUp(one));
+      this.#operator.isDone &&
+      this.#faults.isCalm &&
+      members.every((one) => this.#group.isUp(one) && !this.#model.of(one).isAltered);
     await world.run(isOver, () => this.#model.afterEvent());
   }
 
@@ -125,10 +127,15 @@ class ClusterSimulation implements Surroundings {
     if (this.#group.leader === null) this.#world.reached.add('the quorum is lost');
     for (const member of this.#members.filter(({ isStopped }) => isStopped)) {
       const waits = this.#operator.viewsOf(member).map(({ waiting }) => waiting);
-      if (waits.length > 0) this.#model.checkWait(member, waits);
+      if (waits.length > 0 && !this.#operator.isRolloutLost) this.#model.checkWait(member, waits);
       else this.#model.of(member).progressMs = this.#world.nowMs;
     }
+    for (const member of this.#members.filter((one) => this.#model.of(one).isAltered)) {
+      const [own] = this.#operator.viewsOf(member);
+      this.#model.checkNotified(member, own?.waiting ?? null, this.#control.notifications);
+    }
     await this.#operator.work();
+    if (this.#operator.isDone && this.#faults.isCalm) this.#operator.migrateRevertedAgain();
   }
 
   async #write(): Promise<void> {

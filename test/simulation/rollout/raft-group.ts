@@ -15,6 +15,8 @@ export class RaftNode {
   downUntilMs = 0;
   /** It has been started, and lags until then. */
   lagsUntilMs = 0;
+  /** Until then it may vote, but does not answer its adapter. */
+  silentUntilMs = 0;
 
   constructor({ cluster, member, host }: Pick<RaftNode, 'cluster' | 'member' | 'host'>) {
     this.cluster = cluster;
@@ -77,9 +79,17 @@ export class RaftGroup {
   }
 
   adapter(node: RaftNode): MemberAdapter {
-    return {
+    const adapter: MemberAdapter = {
+      viewWithPeers: async () => ({
+        ...(await adapter.view()),
+        members: this.nodes.map((one) => ({
+          raftId: one.member,
+          voter: true,
+          healthy: this.isUp(one),
+        })),
+      }),
       view: async () => {
-        if (!this.isUp(node)) throw node.silence();
+        if (!this.isUp(node) || this.#world.nowMs < node.silentUntilMs) throw node.silence();
         const { leader } = this;
         // A Vault standby forwards the request for the configuration.
         if (leader === null && this.#program === 'vault') throw new Error('no server is active');
@@ -103,5 +113,6 @@ export class RaftGroup {
         this.#term += 1;
       },
     };
+    return adapter;
   }
 }
