@@ -112,7 +112,7 @@ export const postgresSchema = z.strictObject({
     })
     .refine(isPostgresUrl, 'must be like postgres://user@host:5432/database')
     .describe(
-      'postgres://user@host:5432/database, without a password. TLS: sslmode, sslrootcert, sslcert, sslkey.',
+      'postgres://user@host:5432/database, without a password. TLS: sslmode, sslrootcert, sslcert, sslkey, channel_binding.',
     ),
   passwordFile: z
     .string()

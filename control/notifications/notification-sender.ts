@@ -78,11 +78,20 @@ async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
   const timeoutMs = notify.timeoutSeconds * 1000;
   const body = JSON.stringify(notice);
   if (!('exec' in notify)) return postWebhook(notify, { id: notice.id, body });
-  await runCommand({ exec: notify.exec, input: `${body}\n`, timeoutMs }).catch((cause: unknown) => {
+  const command = { exec: notify.exec, input: `${body}\n`, timeoutMs, env: withoutOwnSecrets() };
+  await runCommand(command).catch((cause: unknown) => {
     if (cause instanceof CommandTimedOut) {
       throw new Error(`the hook did not exit within ${timeoutMs} ms`, { cause });
     }
     if (!(cause instanceof CommandFailed) || cause.code === null) throw cause;
     throw new Error(`the hook exited with ${cause.code}: ${cause.said}`, { cause });
   });
+}
+
+/** The credentials for Temporal, PostgreSQL and the API. Other variables may be the hook's own. */
+const ownSecrets = /^(TEMPORAL_(?!ADDRESS$|NAMESPACE$)|PG(PASS|SSL)|QUORUMSHIFT_.*(TOKEN|KEY))/;
+
+function withoutOwnSecrets(): Record<string, string> {
+  const kept = Object.entries(process.env).filter(([name]) => !ownSecrets.test(name));
+  return Object.fromEntries(kept.map(([name, value = '']) => [name, value]));
 }

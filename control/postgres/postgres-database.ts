@@ -17,11 +17,13 @@ import { PostgresConnection } from './postgres-connection.ts';
 import type { PostgresResult } from './postgres-messages.ts';
 
 /**
- * The time-out frees the lock of a process whose machine has died. A commit must be durable even if
- * the server's default is not, and a stricter default stays. The lock's number is arbitrary.
+ * The first time-out frees the lock of a process whose machine has died. The second ends a wait for
+ * it before the client gives up, which the server would not notice. A commit must be durable even
+ * if the server's default is not, and a stricter default stays. The lock's number is arbitrary.
  */
 const beginChange = `BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '10s';
+  SET LOCAL lock_timeout = '15s';
   SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') = 'off';
   SELECT pg_advisory_xact_lock(124740486915700)`;

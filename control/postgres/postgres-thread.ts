@@ -9,6 +9,7 @@ import { Client, DatabaseError, types } from 'pg';
 
 import { messageOf } from '../../core/errors.ts';
 import type { Row, Value } from '../store/store-database.ts';
+import { connectWithChannelBinding, resolveSystemRoots } from './libpq-options.ts';
 import {
   connectMs,
   statementMs,
@@ -24,7 +25,7 @@ const { config, port, replies } = workerData as PostgresThreadData;
  * SQLSTATEs that another connection may not meet: connection errors, shutdowns and time-outs, and a
  * server that has become a standby.
  */
-const lostStates = /^(08|57|25P03|25006)/;
+const lostStates = /^(08|57|25P03|55P03|25006)/;
 
 const nothing: PostgresResult = { rows: [], changed: 0 };
 
@@ -53,7 +54,10 @@ async function connect(): Promise<void> {
     const password = await readFile(config.passwordFile, 'utf8');
     url.searchParams.set('password', password.replace(/\r?\n$/, ''));
   }
+  resolveSystemRoots(url);
+  const binding = url.searchParams.get('channel_binding') ?? process.env['PGCHANNELBINDING'];
   client = new Client({
+    enableChannelBinding: binding === 'require' || binding === 'prefer',
     connectionString: url.href,
     fallback_application_name: 'quorumshift',
     connectionTimeoutMillis: connectMs,
@@ -63,7 +67,7 @@ async function connect(): Promise<void> {
   });
   // The next statement fails, and reports it.
   client.on('error', () => {});
-  await client.connect();
+  await (binding === 'require' ? connectWithChannelBinding(client) : client.connect());
 }
 
 async function close(): Promise<void> {

@@ -5,6 +5,7 @@ import { appendFileSync, chownSync, readFileSync, statSync, writeFileSync } from
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 
+import { Client } from 'pg';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { verifyStore } from '../../control/audit/audit-verification.ts';
@@ -79,6 +80,17 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       expect(await verifyStore(store)).toMatchObject({ ok: true, lines: 2 });
     }));
 
+  test('a change that gives up its wait for the lock leaves no backend waiting', () =>
+    withStore(async (store, controlDir) => {
+      // As a commit does that waits for a synchronous standby.
+      const holder = new Client({ connectionString: urlOf(controlDir).href });
+      await holder.connect();
+      await holder.query('SELECT pg_advisory_lock(124740486915700)');
+      await expect(store.audit.append(auditFact('a'))).rejects.toThrow('lock timeout');
+      expect((await holder.query('SELECT pid FROM pg_locks WHERE NOT granted')).rows).toEqual([]);
+      await holder.end();
+    }));
+
   test('a database without a store, and one of a newer release, are refused', () =>
     withStore(async (_, controlDir) => {
       const postgres = { url: await (await server()).createDatabase('none') };
@@ -103,7 +115,7 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       const inServer = (name: string) => join(postgres.directory, name);
       const password = 'se cr%et/@#';
       alter(controlDir, `CREATE ROLE guarded LOGIN SUPERUSER PASSWORD '${password}'`);
-      const request = 'req -x509 -newkey ed25519 -nodes -subj /CN=localhost'.split(' ');
+      const request = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost'.split(' ');
       const [key, certificate] = [inServer('server.key'), inServer('server.crt')];
       execFileSync('openssl', [...request, '-keyout', key, '-out', certificate], { stdio: 'pipe' });
       const { uid, gid } = statSync(postgres.directory);
@@ -125,16 +137,27 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       await expect(open({ url })).rejects.toThrow('it requires a password');
       const untrusted = { url: `${plain}?sslmode=verify-full`, passwordFile };
       await expect(open(untrusted)).rejects.toThrow('self-signed');
+      await expect(open({ url: `${plain}?sslrootcert=system`, passwordFile })).rejects.toThrow(
+        'self-signed',
+      );
+      const bound = `${url}&channel_binding=require`;
+      await open({ url: bound, passwordFile });
+      // This user is let in without a password, as a server in between would do.
+      await expect(open({ url: bound.replace('guarded', postgres.user) })).rejects.toThrow(
+        'channel_binding',
+      );
 
       const file = join(controlDir, 'control.yaml');
       const list = async (given: string, PGPASSWORD = '') => {
         writeFileSync(file, JSON.stringify({ controlDir, postgres: { url: given } }));
         const args = ['token', 'list', '--control-config', file];
-        const { stdout, stderr } = await runCli(args, { env: { PGPASSWORD } });
+        const { stdout, stderr } = await runCli(args, {
+          env: { PGPASSWORD, SSL_CERT_FILE: certificate },
+        });
         expect(`${stdout.toString('utf8')}${stderr}`).not.toContain('hunter');
         return stderr;
       };
-      expect(await list(url, password)).toBe('');
+      expect(await list(`${plain}?sslrootcert=system`, password)).toBe('');
       expect(await list(url, 'hunter2')).toContain('password authentication failed');
       for (const given of [url.replace('@', ':hunter/2@'), `${url}&password=hunter2`]) {
         expect(await list(given)).toContain('must not contain a password');
