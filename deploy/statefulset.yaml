@@ -71,11 +71,11 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: run, mountPath: /run/quorumshift }
-        # It has no readiness probe, because the service must not depend on Temporal.
+        # It waits for Temporal and has no readiness probe, so the service does not depend on it.
         - name: agent
           image: quorumshift
           restartPolicy: Always
-          args: [agent, --config, /run/quorumshift/agent.json, --listen, '0.0.0.0:9465']
+          args: [agent, --config, /run/quorumshift/agent.json, --wait, --listen, '0.0.0.0:9465']
           envFrom: [{ secretRef: { name: temporal } }]
           ports: [{ name: agent, containerPort: 9465 }]
           livenessProbe:

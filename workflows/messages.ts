@@ -73,6 +73,8 @@ export interface GroupRoster {
 export interface MigrateReplicaRequest extends Signed {
   readonly input: MigrationInput;
   readonly inputDigest: string;
+  /** Who has started this run from the machine's record. The input names the first requester. */
+  readonly resumedBy?: string;
   /** A rollback requested with the start. No step goes forward before it has been decided. */
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */

@@ -62,6 +62,8 @@ export interface OwnActivityRequest extends Signed {
   readonly inputDigest: string;
   readonly claim: string;
   readonly expectedLease: number;
+  /** Its rollout is approved, so an approval that is not valid is refused before the stop. */
+  readonly isApproved?: true;
 }
 
 /** What an operator approves: a proof's digest, and the generation that it was made for. */

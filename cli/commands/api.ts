@@ -10,6 +10,7 @@ import {
 } from '../../schemas/control-config.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-connection.ts';
+import { untilAvailable } from '../../worker/until-available.ts';
 import { type TemporalOptions } from '../options/temporal-options.ts';
 import { onStop } from '../stop-signals.ts';
 
@@ -18,6 +19,7 @@ interface ApiOptions extends TemporalOptions {
   readonly config?: string;
   readonly listen?: string;
   readonly tokens: boolean;
+  readonly wait?: boolean;
 }
 
 export async function api(options: ApiOptions): Promise<void> {
@@ -31,8 +33,9 @@ export async function api(options: ApiOptions): Promise<void> {
       ? controlConfigSchema.parse({})
       : await readControlConfig(options.config);
   const config = controlConfigSchema.parse({ ...file, api: overridden(file.api, listen, tokens) });
-  const running = await serveApi(target, config);
-  processLog('api', options.logFormat)(apiText(running.url, config.api));
+  const log = processLog('api', options.logFormat);
+  const running = await untilAvailable({ ...options, log }, () => serveApi(target, config));
+  log(apiText(running.url, config.api));
   await new Promise<void>((stopped) => onStop(() => stopped()));
   await running.close();
 }

@@ -14,6 +14,7 @@ import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { forOutput } from '../watch/fit-lines.ts';
+import { requireNotRefused } from '../watch/machine-refusal.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
 
@@ -126,7 +127,17 @@ export async function list(options: ClusterOptions & { readonly limit: number })
 
 export async function finalize(cluster: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(cluster);
-  await steer((client, name) => client.finalize(name), goals.finalize)(cluster, options);
+  await steer(finalizeMembers, goals.finalize)(cluster, options);
+}
+
+async function finalizeMembers(client: Clusters, cluster: string): Promise<Accepted> {
+  const accepted = await client.finalize(cluster);
+  await requireNotRefused(async () => {
+    const { members = [] } = (await client.status(cluster)).status ?? {};
+    const isPending = members.some(({ stage }) => stage === 'soaking');
+    return { waits: members.map(({ report }) => report?.waiting), isPending };
+  });
+  return accepted;
 }
 
 /** The name in earlier releases. @public */

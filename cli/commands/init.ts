@@ -101,7 +101,8 @@ function summary(setup: ClusterSetup, dir: string): string {
       `    unit ${unit}, API ${access.url}, storage ${raftDir}`,
     ]),
     '',
-    'Start "quorumshift agent" on each machine. Then run the checks, which change nothing:',
+    'There, "quorumshift setup agent --from <directory> --user <owner>" installs them.',
+    'Start the agents. Then run the checks, which change nothing:',
     ...planCommands(setup, dir),
   ].join('\n');
 }

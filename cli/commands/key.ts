@@ -46,7 +46,8 @@ export async function enroll(
   const made = await newKey({ role: 'machine', name }, out);
   await appendKeys(
     out,
-    trusted.filter(({ role }) => role === 'orders'),
+    // Its own line lets `setup` notice a key that has gone to the wrong machine.
+    [...trusted.filter(({ role }) => role === 'orders'), made],
   );
   await appendKeys(keyDir, [made]);
   print(options.output, { t: 'key', ...shown(made) }, () =>

@@ -2,7 +2,8 @@
 import type { Migrations } from '../../client/migrations.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import type { Accepted } from '../../workflows/messages.ts';
+import { decisionIn } from '../../core/migration/step-facts.ts';
+import type { Accepted, MigrationStatus } from '../../workflows/messages.ts';
 import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
 import { storeOf } from '../connection/machine-record.ts';
@@ -11,6 +12,7 @@ import { defaultHostSocket, print } from '../text/output.ts';
 import { rollbackText } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, type Goal, type WaitOptions } from '../watch/after-request.ts';
+import { requireNotRefused } from '../watch/machine-refusal.ts';
 
 interface OperateOptions extends ConnectionOptions, WaitOptions {
   readonly reason?: string;
@@ -51,6 +53,22 @@ function steer(call: Steering) {
   };
 }
 
+/** For a decision, which the machine may refuse. @param isPending until the machine has it */
+function confirmed(call: Steering, isPending: (status: MigrationStatus) => boolean): Steering {
+  return async (client, replica, options) => {
+    const accepted = await call(client, replica, options);
+    await requireNotRefused(async () => {
+      const { status } = await client.status(replica);
+      const isAtWork = status?.waiting === null && status.outcome === null;
+      return {
+        waits: [status?.waiting],
+        isPending: status === null || (isAtWork && isPending(status)),
+      };
+    });
+    return accepted;
+  };
+}
+
 /** With `--wait`, follows the migration after a request. */
 async function follow(text: string, options: OperateOptions, goal: Goal): Promise<void> {
   if (options.wait !== true) return;
@@ -85,9 +103,12 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
   const { reason = 'operator' } = options;
   const replica = parseReplica(text);
   const cancel = options.cancel === true;
-  const accepted = await withMigrations(options, (client) =>
-    cancel ? client.cancelRollback(replica, reason) : client.rollback(replica, reason),
+  const call = confirmed(
+    (client) =>
+      cancel ? client.cancelRollback(replica, reason) : client.rollback(replica, reason),
+    ({ view }) => view?.rollingBack === cancel,
   );
+  const accepted = await withMigrations(options, (client) => call(client, replica, options));
   print(options.output, { t: 'accepted', ...accepted }, () =>
     rollbackText(text, { ...accepted, goes: cancel ? 'forward again' : 'back' }),
   );
@@ -100,7 +121,8 @@ export async function approve(text: string, options: OperateOptions): Promise<vo
   await withMigrations(options, async (client) => {
     const { status: known } = await client.status(replica);
     const generation = known?.view?.proof?.generation ?? 0;
-    await client.approve(replica, { digest, generation });
+    const call = () => client.approve(replica, { digest, generation });
+    await confirmed(call, ({ phase }) => phase === 'swap')(client, replica, options);
   });
   print(options.output, { t: 'accepted', proof: digest }, () => `approved proof ${digest}`);
 }
@@ -115,12 +137,16 @@ export async function throttle(
 
 export async function accept(text: string, loss: Loss, options: OperateOptions): Promise<void> {
   const { reason = 'operator' } = options;
-  await steer((client, replica) => client.accept(replica, { loss, reason }))(text, options);
+  const call: Steering = (client, replica) => client.accept(replica, { loss, reason });
+  const isPending = ({ results }: MigrationStatus) =>
+    !results.some((result) => decisionIn(result)?.accepted === loss);
+  await steer(confirmed(call, isPending))(text, options);
 }
 
 export async function finalize(text: string, options: OperateOptions): Promise<void> {
   if (options.yes !== true) await confirmName(text);
-  await steer((client, replica) => client.finalize(replica))(text, options);
+  const call: Steering = (client, replica) => client.finalize(replica);
+  await steer(confirmed(call, () => true))(text, options);
   await follow(text, options, goals.finalize);
 }
 

@@ -12,6 +12,7 @@ import { serveHealth, type Listen } from '../../worker/health-server.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { temporalTarget } from '../../worker/temporal/temporal-connection.ts';
 import { connectWorker } from '../../worker/temporal/worker-connection.ts';
+import { untilAvailable } from '../../worker/until-available.ts';
 import { type TemporalOptions } from '../options/temporal-options.ts';
 import { interruptedCode, onStop } from '../stop-signals.ts';
 
@@ -21,6 +22,7 @@ interface ControlOptions extends TemporalOptions {
   readonly listen?: Listen;
   readonly keyDir?: string;
   readonly metricsPort?: number;
+  readonly wait?: boolean;
 }
 
 interface ProcessOptions extends TemporalOptions {
@@ -29,6 +31,7 @@ interface ProcessOptions extends TemporalOptions {
   readonly controlConfig?: string;
   readonly listen?: Listen;
   readonly metricsPort?: number;
+  readonly wait?: boolean;
   readonly port: number;
   readonly uiPort: number;
   readonly apiPort: number;
@@ -93,8 +96,8 @@ export async function agent(options: ProcessOptions): Promise<void> {
   const log = processLog('agent', options.logFormat);
   const config = await readAgentConfig(options.config);
   await loadEngines();
-  const { listen, metricsPort } = options;
-  await runAgent({ config, target: targetOf(options), log, listen, metricsPort }, onStop);
+  const { listen, metricsPort, wait } = options;
+  await runAgent({ config, target: targetOf(options), log, listen, metricsPort, wait }, onStop);
 }
 
 export async function control(options: ControlOptions): Promise<void> {
@@ -102,11 +105,23 @@ export async function control(options: ControlOptions): Promise<void> {
   const target = targetOf(options);
   const config = options.config === undefined ? null : await readControlConfig(options.config);
   const health = await serveHealth(options);
-  const connection = await connectWorker(target, log, health?.sdkPort);
+  const patience = { wait: options.wait, log };
+  const connection = await untilAvailable(patience, () =>
+    connectWorker(target, log, health?.sdkPort),
+  );
   const keyDir = options.keyDir || config?.keyDir;
   const worker = await createControlWorker({ ...target, connection, log, keyDir });
   const store =
-    config === null ? null : await createStoreWorker({ ...target, connection, config, log });
+    config === null
+      ? null
+      : await untilAvailable(patience, () =>
+          createStoreWorker({
+            ...target,
+            connection,
+            config: { ...config, ...(keyDir && { keyDir }) },
+            log,
+          }),
+        );
   health?.watch({ connection, namespace: target.namespace });
   log(config === null ? 'control worker is ready' : `control worker is ready, with the store`);
   onStop(() => {

@@ -4,7 +4,7 @@ import { InvalidArgumentError, type Command } from 'commander';
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { logFormatOption, parsePort } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addTemporalOptions, keyDirOption } from './shared-options.ts';
+import { addTemporalOptions, keyDirOption, waitAtStartOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/processes.ts'));
 
@@ -34,6 +34,7 @@ export function addCommands(program: Command): void {
     command
       .option('--listen <host:port>', 'serve /healthz, /readyz and /metrics there', parseListen)
       .option('--metrics-port <port>', 'the same as --listen 127.0.0.1:<port>', parsePort)
+      .addOption(waitAtStartOption())
       .addOption(logFormatOption());
   measured(configured(addTemporalOptions(program.command('agent'))))
     .description('run the agent, which carries out migration steps on this machine')

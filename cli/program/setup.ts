@@ -11,7 +11,7 @@ const run = onDemand(() => import('../commands/setup.ts'));
 export function addCommands(program: Command): void {
   addTemporalOptions(program.command('setup'))
     .description(
-      'write the configuration and systemd unit of a role, and check them; overwrites nothing',
+      'write the configuration and systemd unit of a role, and check them; keeps existing settings',
     )
     .addArgument(
       new Argument('<role>', 'the process to set up').choices(['agent', 'host', 'control', 'api']),
@@ -26,6 +26,8 @@ export function addCommands(program: Command): void {
       '--storage <directory...>',
       'agent, host: the directories below which replicas are stored',
     )
+    .option('--from <path>', 'agent: install and merge what init has written for this machine')
+    .option('--unit <name...>', 'agent: let it stop and start these units, by a polkit rule')
     .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
     .option('--postgres <url>', 'control, api: keep the store in this database; no password')
     .option('--postgres-password-file <file>', 'control, api: the file with its password')

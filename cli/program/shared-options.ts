@@ -92,3 +92,7 @@ export function addWatchOptions(
         .implies(implied),
     );
 }
+
+export function waitAtStartOption(): Option {
+  return new Option('--wait', 'at the start, wait for Temporal and the store instead of exiting');
+}

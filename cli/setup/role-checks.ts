@@ -13,6 +13,7 @@ import { PostgresConnection } from '../../control/postgres/postgres-connection.t
 import { markPostgres } from '../../control/postgres/postgres-marker.ts';
 import {
   keyId,
+  machineKeys,
   orderKeys,
   readSigningKey,
   readTrustedKeys,
@@ -81,7 +82,9 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
     if (keyDir !== undefined) {
       const made = role === 'agent' ? 'key enroll' : 'key create';
       const remedy = `Use the keys of "quorumshift ${made}", and run: chown -R ${user} ${keyDir}`;
-      await check('keys', remedy, () => requireKeys(role, user, join(root, keyDir)));
+      await check('keys', remedy, () =>
+        requireKeys({ role, user, host: needs.host }, join(root, keyDir)),
+      );
     }
     if (store !== undefined) {
       const controlDir = join(root, store.controlDir);
@@ -105,7 +108,7 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
 }
 
 /** Null if the role has no unit. */
-async function userOf(root: string, role: Role): Promise<string | null> {
+export async function userOf(root: string, role: Role): Promise<string | null> {
   const unit = await readFile(join(root, unitPath(role)), 'utf8').catch(() => null);
   return unit && (/^User=(.+)$/m.exec(unit)?.[1] ?? 'root');
 }
@@ -145,8 +148,16 @@ async function requireAccess(
   return `${user} can use the program and its files`;
 }
 
-async function requireKeys(role: Role, user: string, keyDir: string): Promise<string> {
-  const trusted = orderKeys(await readTrustedKeys(keyDir));
+async function requireKeys(
+  {
+    role,
+    user,
+    host,
+  }: { readonly role: Role; readonly user: string; readonly host: string | undefined },
+  keyDir: string,
+): Promise<string> {
+  const keys = await readTrustedKeys(keyDir);
+  const trusted = orderKeys(keys);
   const [list, file] = [trustedKeysFile(keyDir), signingKeyFile(keyDir)];
   // A control worker only verifies.
   const own = role === 'control' ? null : publicKeyOf(await readSigningKey(keyDir));
@@ -157,7 +168,14 @@ async function requireKeys(role: Role, user: string, keyDir: string): Promise<st
     throw new Error(`${file} signs orders, so an agent must not have it`);
   }
   if (role === 'api' && !signsOrders) throw new Error(`${file} is not trusted to sign orders`);
-  return `it signs with key ${keyId(own)}`;
+  const signs = `it signs with key ${keyId(own)}`;
+  if (host === undefined || machineKeys(keys, host).includes(own)) return signs;
+  const listed = keys.find(({ key }) => key === own);
+  // Earlier releases did not list a machine's own key there.
+  if (listed === undefined) return `${signs}, whose machine only "doctor --key-dir" can check`;
+  throw new Error(
+    `${file} is ${listed.name === host ? 'revoked' : `the key of machine ${listed.name}, not of ${host}`}`,
+  );
 }
 
 /**
@@ -205,7 +223,8 @@ function reachPostgres(config: PostgresConfig): string {
 function reachTemporal(variables: Readonly<Record<string, string>>): Promise<string> {
   for (const name of Object.keys(process.env))
     if (name.startsWith('TEMPORAL_')) delete process.env[name];
-  Object.assign(process.env, variables);
+  // Nor does the service read this user's profile.
+  Object.assign(process.env, { HOME: '/nonexistent', XDG_CONFIG_HOME: '/nonexistent' }, variables);
   const address = variables['TEMPORAL_ADDRESS'];
   return withTemporal(address === undefined ? {} : { address }, async ({ client }) => {
     const { namespace } = client.options;

@@ -11,6 +11,7 @@ import { fail } from '../../core/errors.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema, postgresSchema } from '../../schemas/control-config.ts';
 import type { TemporalOptions } from '../options/temporal-options.ts';
+import { mergedConfig, type InitFiles } from './init-files.ts';
 
 export type Role = 'agent' | 'host' | 'control' | 'api';
 
@@ -18,6 +19,10 @@ export interface RoleOptions extends TemporalOptions {
   readonly user: string;
   readonly host?: string;
   readonly storage?: readonly string[];
+  /** What `init` has written for this machine. */
+  readonly init?: InitFiles;
+  /** The units that the agent's hooks stop and start. */
+  readonly unit?: readonly string[];
   readonly listen?: string;
   /** Whether the machine has been given keys. */
   readonly hasKeys?: boolean;
@@ -31,9 +36,13 @@ export interface RoleFile {
   readonly mode: number;
   /** Called only if the file does not exist. @throws `usage.invalid` */
   content(): string;
+  /** The new content of a file that exists. If absent, that file is kept. */
+  update?(present: string): string;
 }
 
 export const environmentPath = '/etc/quorumshift/temporal.env';
+
+export const polkitDirectory = '/etc/polkit-1/rules.d';
 
 export const keyDir = '/etc/quorumshift/keys';
 
@@ -47,8 +56,19 @@ export function unitPath(role: Role): string {
 
 export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
   if (!/^[\w][\w.-]{0,31}$/.test(options.user)) throw invalid('--user must be the name of a user');
+  const { init, user } = options;
+  const units = [...(options.unit ?? []), ...(init?.units ?? [])];
+  if (role !== 'agent' && (init !== undefined || units.length > 0)) {
+    throw invalid('--from and --unit are options of the role agent');
+  }
+  const update = init && { update: (present: string) => mergedConfig(present, init) };
   return [
-    { path: configPath(role), mode: 0o644, content: () => configuration(role, options) },
+    // Before the configuration that names them.
+    ...(init?.scripts ?? []).map(({ path, text }) => {
+      return { path, mode: 0o755, content: () => text, update: () => text };
+    }),
+    ...(user === 'root' ? [] : units.map((name) => polkitRule(user, name))),
+    { path: configPath(role), mode: 0o644, content: () => configuration(role, options), ...update },
     // systemd reads it as root, and it may have an API key.
     ...(role === 'host'
       ? []
@@ -62,8 +82,9 @@ function configuration(role: Role, options: RoleOptions): string {
   if (role === 'control' || role === 'api') {
     return controlConfiguration(options) + (options.hasKeys === true ? stringify({ keyDir }) : '');
   }
-  if (options.storage === undefined) throw invalid(`the role ${role} needs --storage`);
-  const roots = options.storage.map((path) => resolve(path));
+  const given = options.init?.config;
+  const roots = [...(options.storage ?? []), ...(given?.roots ?? [])].map((path) => resolve(path));
+  if (roots.length === 0) throw invalid(`the role ${role} needs --storage`);
   if (role === 'host') {
     const metrics = options.listen === undefined ? null : placeOf(options.listen);
     if (metrics !== null && isIP(metrics.address) === 0)
@@ -71,9 +92,27 @@ function configuration(role: Role, options: RoleOptions): string {
     return json({ roots, replicas: [], metrics });
   }
   const signing = options.hasKeys === true && { signing: { keyDir, enforce: true } };
-  const config = { host: options.host ?? hostname(), roots, ...signing };
+  const config = { ...given, host: options.host ?? given?.host ?? hostname(), roots, ...signing };
   if (agentConfigSchema.safeParse(config).success) return json(config);
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
+}
+
+function polkitRule(user: string, name: string): RoleFile {
+  if (!/^[\w@:.-]+$/.test(name)) throw invalid(`"${name}" is not the name of a unit`);
+  const service = name.endsWith('.service') ? name : `${name}.service`;
+  const text = `// Lets Quorumshift's agent stop and start this service.
+polkit.addRule(function (action, subject) {
+  if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "${user}" &&
+      action.lookup("unit") == "${service}" &&
+      ["start", "stop", "reset-failed"].indexOf(action.lookup("verb")) >= 0)
+    return polkit.Result.YES;
+});
+`;
+  return {
+    path: `${polkitDirectory}/50-quorumshift-${service}.rules`,
+    mode: 0o644,
+    content: () => text,
+  };
 }
 
 function controlConfiguration({ postgres: url, postgresPasswordFile }: RoleOptions): string {

@@ -10,6 +10,8 @@ export interface RoleNeeds {
   readonly reads: readonly string[];
   readonly writes: readonly string[];
   readonly keyDir?: string | undefined;
+  /** The machine that the key must be enrolled for. */
+  readonly host?: string;
   readonly store?: StoreLocation;
 }
 
@@ -19,8 +21,11 @@ export async function roleNeeds(role: Role, config: string): Promise<RoleNeeds> 
     return { reads: [], writes: (await readConfiguration(config, hostConfigSchema)).roots };
   }
   if (role === 'agent') {
-    const { roots, signing } = await readAgentConfig(config);
-    return { reads: [], writes: roots, keyDir: signing?.keyDir };
+    const { host, roots, signing, clusters, replicas } = await readAgentConfig(config);
+    const reads = [...Object.values(clusters), ...Object.values(replicas)]
+      .flatMap(({ adapter }) => Object.entries(adapter ?? {}))
+      .flatMap(([name, path]) => (name.endsWith('File') && typeof path === 'string' ? path : []));
+    return { reads, writes: roots, keyDir: signing?.keyDir, host };
   }
   const { controlDir, postgres, notify, keyDir } = await readControlConfig(config);
   const parameters = postgres && new URL(postgres.url).searchParams;
@@ -28,6 +33,8 @@ export async function roleNeeds(role: Role, config: string): Promise<RoleNeeds> 
     postgres?.passwordFile,
     ...['sslrootcert', 'sslcert', 'sslkey'].map((name) => parameters?.get(name)),
     role === 'control' && notify !== null && 'webhook' in notify ? notify.secretFile : null,
-  ].filter((path) => path != null);
+  ]
+    .filter((path) => path != null)
+    .filter((path) => path !== 'system');
   return { reads, writes: [], keyDir, store: { controlDir, postgres } };
 }

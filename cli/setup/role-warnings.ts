@@ -1,11 +1,15 @@
 /** Warnings about files that are valid, but probably not what the operator wants. */
-import { readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import {
   configPath,
   environmentPath,
+  keyDir,
+  polkitDirectory,
   unitPath,
   type Role,
   type RoleOptions,
@@ -59,6 +63,34 @@ export function sandboxWarnings(
   if (/^ProtectSystem=strict$/m.test(unit) && controlDir !== undefined && !isWritable) {
     const remedy = `Add ReadWritePaths=${controlDir} to the unit.`;
     warnings.push(warning('ProtectSystem', `the unit makes ${controlDir} read-only`, remedy));
+  }
+  return warnings;
+}
+
+/** An invalid configuration is a failed check, and has no warnings. */
+export async function agentWarnings(root: string): Promise<HealthCheck[]> {
+  const config = await readAgentConfig(join(root, configPath('agent'))).catch(() => null);
+  if (config === null) return [];
+  const warnings: HealthCheck[] = [];
+  if (existsSync(join(root, keyDir, 'trusted-keys')) && config.signing?.enforce !== true) {
+    const remedy = `Add "signing": ${JSON.stringify({ keyDir, enforce: true })} to ${configPath('agent')}. Install the files of init with --from, which keeps that setting.`;
+    warnings.push(warning('signed orders', 'not required, although this machine has keys', remedy));
+  }
+  const unit = await readFile(join(root, unitPath('agent')), 'utf8').catch(() => '');
+  const replaces = [config, ...Object.values(config.replicas)].some(
+    ({ hooks }) => hooks && hooks.replace !== 'none',
+  );
+  if (replaces && /^ProtectSystem=(true|yes|full|strict)$/m.test(unit)) {
+    const remedy = 'Remove that line from the unit, unless the program is elsewhere.';
+    warnings.push(warning('ProtectSystem', 'the "replace" hook cannot write to /usr', remedy));
+  }
+  const rules = await readdir(join(root, polkitDirectory)).catch((): string[] => []);
+  const hasPolkit = ['usr/lib/polkit-1', 'usr/libexec', 'usr/libexec/polkit-1'].some((at) =>
+    existsSync(join(root, at, 'polkitd')),
+  );
+  if (rules.some((name) => name.includes('quorumshift')) && !hasPolkit) {
+    const remedy = 'Install polkit 0.106 or later, or run the agent as root.';
+    warnings.push(warning('polkit', 'it is missing, so the agent cannot stop its server', remedy));
   }
   return warnings;
 }

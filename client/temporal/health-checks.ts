@@ -12,10 +12,13 @@ import {
   contractVersion,
   controlTaskQueue,
   releasedTaskQueue,
+  scheduleId,
   storeTaskQueue,
 } from '../../core/ids.ts';
 import { agentsText } from '../../core/migration/clone-detection.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
+import { schedulesOf } from '../../worker/control/move-schedules.ts';
+import { scheduleKeyProblem, scheduleKeyRemedy } from '../../worker/control/schedule-key.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import { MachineClient, type DuplicateAgents } from './machine-client.ts';
 import { recentPollers, type PolledQueue } from './recent-pollers.ts';
@@ -73,6 +76,7 @@ export class HealthChecks {
     const store = await this.#workers('store worker', storeTaskQueue, 'activity');
     const earlier = await this.#earlierRuns();
     const checks = [server, namespace, await this.#searchAttributes(), control, store, earlier];
+    checks.push(...(await this.#scheduleKeys()));
     if (machines.length === 0 || !control.ok) return checks;
     return [...checks, ...(await this.#machines(machines))];
   }
@@ -82,6 +86,24 @@ export class HealthChecks {
     const info = await this.#ask(() => this.#client.connection.workflowService.getSystemInfo({}));
     if (typeof info !== 'string') return good(check, `version ${info.serverVersion}`);
     return bad(check, info, 'See its own log; the address is TEMPORAL_ADDRESS, or --address.');
+  }
+
+  /** One failed check for each schedule that is signed with a key that is no longer trusted. */
+  async #scheduleKeys(): Promise<HealthCheck[]> {
+    const keys = this.#keys;
+    if (keys === null) return [];
+    const { workflowService, options } = this.#client;
+    const names = await this.#ask(() => schedulesOf(this.#client));
+    if (typeof names === 'string') return [bad('schedules', names, 'Run this command again.')];
+    const checks: HealthCheck[] = [];
+    for (const name of names) {
+      const request = { namespace: options.namespace, scheduleId: scheduleId(name) };
+      // The list lags, so a schedule may have been deleted.
+      const found = await this.#ask(() => workflowService.describeSchedule(request));
+      const problem = typeof found === 'string' ? null : scheduleKeyProblem(found.schedule, keys);
+      if (problem !== null) checks.push(bad(`schedule ${name}`, problem, scheduleKeyRemedy));
+    }
+    return checks;
   }
 
   async #namespace(): Promise<HealthCheck> {

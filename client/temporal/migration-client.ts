@@ -109,6 +109,7 @@ export class MigrationClient implements Migrations {
               inputDigest: digest,
               searchAttributes,
               notifies,
+              ...(options.isFromRecord === true && { resumedBy: this.#calls.identity }),
               ...(rollback && { rollback }),
               ...signed,
             },

@@ -65,6 +65,11 @@ export const migrationErrors = {
     message: 'Cannot roll back {replica}, and its node was not stopped: {summary}',
     remedy: 'Fix that, then resume. To stay on the target instead, run "rollback --cancel".',
   },
+  'request.refused': {
+    ...needsOperator,
+    message: '{reason}. {remedy}',
+    remedy: 'The machine has changed nothing. The status shows the refusal until you act.',
+  },
   'member.serves-again': {
     ...refused,
     message: 'The node of {replica} was not stopped, because it may vote again',

@@ -71,6 +71,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/hashicorp/compaction.test.ts',
   'e2e/hashicorp/outages.test.ts',
   'e2e/hashicorp/vault.test.ts',
+  'e2e/machines/',
   'integrations/cpp/mutations.test.ts',
   'integrations/cpp/own-storage.test.ts',
   'integrations/go/go-integration.test.ts',

@@ -4,6 +4,7 @@ import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { serveHealth, type Listen } from '../health-server.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
 import { connectWorker } from '../temporal/worker-connection.ts';
+import { untilAvailable } from '../until-available.ts';
 import { agentMetrics } from './agent-metrics.ts';
 import { createAgentWorkers } from './agent-worker.ts';
 import { agentContext } from './configured-agent.ts';
@@ -18,6 +19,8 @@ export interface AgentRun {
   readonly listen?: Listen | undefined;
   /** The same on 127.0.0.1. */
   readonly metricsPort?: number | undefined;
+  /** It waits for Temporal instead of failing. */
+  readonly wait?: boolean | undefined;
   /** Why the previous agent exited, if their common parent knows. */
   readonly endedBefore?: string;
 }
@@ -33,7 +36,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   if (config.signing !== undefined) await machineSigning(config.signing);
   const context = await agentContext(config, log);
   const health = await serveHealth(run);
-  const connection = await connectWorker(target, log, health?.sdkPort);
+  const connection = await untilAvailable(run, () => connectWorker(target, log, health?.sdkPort));
   const ends = await beginRun(stateDir);
   const many = ends < manyEnds ? null : endsText(host, ends, run.endedBefore ?? 'see its log');
   if (many !== null && run.endedBefore === undefined) log(many, {}, 'error');

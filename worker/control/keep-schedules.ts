@@ -15,6 +15,7 @@ import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import proto from '@temporalio/proto';
 
+import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { hasStatus } from '../temporal/grpc-status.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { KeptSchedule } from '../../control/store/schedule-table.ts';
@@ -24,6 +25,7 @@ import type { Log } from '../../core/log.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { withOwnSignal } from '../temporal/own-signal.ts';
 import { schedulesOf } from './move-schedules.ts';
+import { scheduleKeyProblem, scheduleKeyRemedy } from './schedule-key.ts';
 
 const { CreateScheduleRequest } = proto.temporal.api.workflowservice.v1;
 
@@ -46,7 +48,12 @@ export interface Keeper {
 
 /** Runs until `signal` is aborted. @param notifies whether notifications have a recipient */
 export async function keepSchedules(
-  keeper: Keeper & { readonly notifies: boolean; readonly log: Log; readonly signal: AbortSignal },
+  keeper: Keeper & {
+    readonly notifies: boolean;
+    readonly log: Log;
+    readonly signal: AbortSignal;
+    readonly keyDir?: string | undefined;
+  },
 ): Promise<void> {
   const { client, store, log, signal } = keeper;
   let logged = new Set<string>();
@@ -67,6 +74,9 @@ export async function keepSchedules(
         if (isLost && copy !== undefined) await recreate(keeper, copy);
       });
     }
+    const { keyDir } = keeper;
+    if (kept && keyDir !== undefined)
+      await attempt(() => flagRevokedKeys({ ...keeper, keyDir }, kept));
     for (const problem of signal.aborted ? [] : problems) {
       if (!logged.has(problem)) log(`schedules are not being kept: ${problem}`, {}, 'warn');
     }
@@ -109,6 +119,27 @@ export async function copySchedule(
     await store.schedules.put({ namespace, name, definition });
   }
   return false;
+}
+
+/** Says so once a day for each schedule, because its next run may be far off. */
+async function flagRevokedKeys(
+  { store, notifies, keyDir }: Keeper & { readonly notifies: boolean; readonly keyDir: string },
+  kept: readonly KeptSchedule[],
+): Promise<void> {
+  const keys = kept.length === 0 ? [] : await readTrustedKeys(keyDir);
+  for (const { name, definition } of kept) {
+    const { schedule } = CreateScheduleRequest.fromObject(JSON.parse(definition) as object);
+    const problem = scheduleKeyProblem(schedule, keys);
+    if (problem === null) continue;
+    const [subject, text] = [
+      scheduleId(name),
+      `schedule ${name}: ${problem}. ${scheduleKeyRemedy}`,
+    ];
+    const id = `${subject}/revoked/${Math.floor(Date.now() / (24 * hourMs))}`;
+    const action = 'schedule.untrusted';
+    await store.audit.append({ id, by: 'quorumshift', action, subject, reason: text, digests: [] });
+    if (notifies) await store.notices.put({ id, kind: 'failed', subject, text });
+  }
 }
 
 async function recreate(

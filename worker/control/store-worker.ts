@@ -69,7 +69,14 @@ export async function createStoreWorker(options: {
         sender?.start();
         const stopped = new AbortController();
         const { signal } = stopped;
-        const keeping = keepSchedules({ client, store, notifies: notify !== null, log, signal });
+        const keeping = keepSchedules({
+          client,
+          store,
+          notifies: notify !== null,
+          log,
+          signal,
+          keyDir: config.keyDir,
+        });
         try {
           await runWorker(worker);
         } finally {

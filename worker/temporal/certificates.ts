@@ -8,18 +8,18 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 
 import { credentials } from '@grpc/grpc-js';
 import type { ConnectionOptions, TLSConfig } from '@temporalio/client';
-import { loadClientConnectConfig } from '@temporalio/envconfig';
+import { connectConfig } from './connect-config.ts';
 
 /** The TLS settings as their files are now; null if they name no certificate. */
 export function presentCertificates(): TLSConfig | null {
-  const { tls } = loadClientConnectConfig().connectionOptions;
+  const { tls } = connectConfig().connectionOptions;
   if (typeof tls !== 'object' || tls === null) return null;
   return (tls.clientCertPair ?? tls.serverRootCACertificate) === undefined ? null : tls;
 }
 
 /** The configured options of a client's connection. */
 export function clientConnectionOptions(): ConnectionOptions {
-  const { connectionOptions } = loadClientConnectConfig();
+  const { connectionOptions } = connectConfig();
   const certificates = presentCertificates();
   if (certificates === null) return connectionOptions;
   const { serverNameOverride: name } = certificates;

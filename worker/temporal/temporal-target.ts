@@ -2,10 +2,9 @@
  * Finds Temporal's address from its own environment variables and profiles (TEMPORAL_ADDRESS, …),
  * without loading its large client.
  */
-import { loadClientConnectConfig } from '@temporalio/envconfig';
-
 import { fail, messageOf } from '../../core/errors.ts';
 import { defaultAddress } from '../dev/dev-discovery.ts';
+import { connectConfig } from './connect-config.ts';
 
 export interface TemporalTarget {
   readonly address: string;
@@ -14,7 +13,7 @@ export interface TemporalTarget {
 
 /** The configured server; `overrides` come from the command line. */
 export function temporalTarget(overrides: Partial<TemporalTarget> = {}): TemporalTarget {
-  const { connectionOptions, namespace } = loadClientConnectConfig();
+  const { connectionOptions, namespace } = connectConfig();
   return {
     address: overrides.address ?? connectionOptions.address ?? defaultAddress,
     namespace: overrides.namespace ?? namespace ?? 'default',

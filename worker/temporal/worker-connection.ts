@@ -3,12 +3,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 
 import type { TLSConfig } from '@temporalio/client';
-import { loadClientConnectConfig } from '@temporalio/envconfig';
 import { NativeConnection, type Worker } from '@temporalio/worker';
 
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { presentCertificates } from './certificates.ts';
+import { connectConfig } from './connect-config.ts';
 import { requireListening } from './require-listening.ts';
 import { connectClient, unavailable, type TemporalTarget } from './temporal-connection.ts';
 import { installRuntime } from './temporal-runtime.ts';
@@ -105,7 +105,7 @@ async function followCertificates(
 }
 
 async function connect(target: TemporalTarget): Promise<NativeConnection> {
-  const { tls, apiKey, metadata } = loadClientConnectConfig().connectionOptions;
+  const { tls, apiKey, metadata } = connectConfig().connectionOptions;
   let connection: NativeConnection;
   try {
     connection = await NativeConnection.connect({

@@ -168,6 +168,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       // A repeated request under this name gets the same response from the machine.
       claim: `${workflowInfo().runId}/${run.claims}`,
       expectedLease: machine.found?.lease ?? 0,
+      ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...signedOf(state),
     });
     if (answer.kind === 'ended') afterEnd(state, answer.result);

@@ -11,6 +11,7 @@ import type { Operation } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { ReplicaAction } from './next-action.ts';
+import { rules } from './rules.ts';
 import type { ReplicaState } from './state.ts';
 
 /** How long an ended run waits for a store that is down. It blocks the replica's next run. */
@@ -46,10 +47,12 @@ export class MigrationLog {
     this.#log = log === undefined ? null : new AuditLog<never>({ news: 0, log }, () => {});
   }
 
-  started(): void {
-    const { migrationId, host, source, target, policy, requestedBy: by } = this.#state.input;
+  started(resumedBy?: string): void {
+    const { migrationId, host, source, target, policy, requestedBy } = this.#state.input;
     const what = `${migrationId} on ${host}: ${source.log} to ${target.log}`;
-    const reason = `${what}; policy ${canonicalJson(policy)}`;
+    const again = resumedBy === undefined ? '' : '; resumed from its record';
+    const reason = `${what}; policy ${canonicalJson(policy)}${again}`;
+    const by = resumedBy ?? requestedBy;
     this.#add({ by, action: 'start', reason, key: workflowInfo().firstExecutionRunId });
   }
 
@@ -61,19 +64,26 @@ export class MigrationLog {
     this.#add({ by, action, reason, digests: digest === undefined ? [] : [digest], key });
   }
 
-  /** Records the actions that change which copy is valid, whoever has decided them. */
-  decided(action: ReplicaAction): void {
-    const { view, rollback, input } = this.#state;
-    const key = `${view?.generation}`;
-    const phase = action.do === 'step' ? action.phase : null;
-    if (action.do === 'change-direction' && action.to === 'rollback' && rollback !== null) {
-      this.#add({ by: rollback.by, action: 'take-back', reason: rollback.reason, key });
-    } else if (phase === 'swap' && view?.proof != null && view.direction === 'forward') {
-      const reason = `${input.migrationId}: proof of generation ${view.proof.generation}`;
-      this.#add({ action: 'cutover', reason, digests: [view.proof.digest], key });
-    } else if (phase === 'finalize') {
-      this.#add({ action: 'finalize', reason: input.migrationId, key });
+  /**
+   * Records an action that changes which copy is valid, whoever has decided it. Call this before
+   * the action, and the returned function after it, because the machine may refuse.
+   */
+  decided(action: ReplicaAction): () => void {
+    const state = this.#state;
+    const line = lineOf(state, action);
+    const isDecision = line !== null || action.do === 'change-direction' || action.do === 'accept';
+    if (!isDecision || this.#log === null) return () => {};
+    if (!rules.auditsOutcome(state)) {
+      if (line !== null) this.#add(line);
+      return () => {};
     }
+    const before = state.results.at(-1);
+    return () => {
+      const result = state.results.at(-1);
+      if (result !== before && result?.outcome === 'done' && line !== null) this.#add(line);
+      if (result !== before || state.problem === null) return;
+      this.#add({ action: 'refused', reason: state.problem.reason, key: `${state.machine.step}` });
+    };
   }
 
   ended(): void {
@@ -99,4 +109,17 @@ export class MigrationLog {
     const id = `${subject}/${input.migrationId}/${said}`;
     this.#log.add({ id, by, action, subject, reason, digests });
   }
+}
+
+function lineOf({ view, rollback, input }: ReplicaState, action: ReplicaAction): Line | null {
+  const key = `${view?.generation}`;
+  const phase = action.do === 'step' ? action.phase : null;
+  if (action.do === 'change-direction' && action.to === 'rollback' && rollback !== null) {
+    return { by: rollback.by, action: 'take-back', reason: rollback.reason, key };
+  }
+  if (phase === 'swap' && view?.proof != null && view.direction === 'forward') {
+    const reason = `${input.migrationId}: proof of generation ${view.proof.generation}`;
+    return { action: 'cutover', reason, digests: [view.proof.digest], key };
+  }
+  return phase === 'finalize' ? { action: 'finalize', reason: input.migrationId, key } : null;
 }

@@ -17,6 +17,7 @@ export const rules = {
   restartsAfterRefusal: second,
   withdrawsRollback: second,
   yieldsToRepair: second,
+  auditsOutcome: second,
   notifiesOfGroupWait: second,
 
   plansGroup: (): boolean => patched('plan-checks-group'),

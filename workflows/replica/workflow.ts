@@ -37,7 +37,7 @@ export async function migrateReplica(
   const isAudited = isSingle && request.notifies === true && rules.writesAuditLog();
   if (isAudited) state.log = { lines: [], problem: null };
   const log = new MigrationLog(state);
-  if (isAudited) log.started();
+  if (isAudited) log.started(request.resumedBy);
   serveReplica(state, log);
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   // A cancelled workflow, too, ends with its result: how the replica was left.
@@ -58,13 +58,14 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
     chooseRules(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
-    log.decided(action);
+    const auditOutcome = log.decided(action);
     if (action.do === 'end')
       Object.assign(state, { outcome: action.outcome, reason: action.reason });
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => outbox.isEmpty);
       return continueAsNew<typeof migrateReplica>({ state });
     } else refusal = await attempt(run, action);
+    auditOutcome();
   }
 
   state.hasFailed = refusal !== null;
@@ -94,7 +95,10 @@ const queries: readonly ReplicaAction['do'][] = [
 function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
   if (!('waiting' in action)) {
     // A machine that is down has not responded yet, and periodic queries are part of the wait.
-    const isPart = queries.includes(action.do);
+    // The checks for a decision are not part of the soak that it ends.
+    const isDecided = state.rollback !== null || (state.complete !== null && !state.node.seal);
+    const isOver = isDecided && ['soak', 'finalize'].includes(state.waiting?.kind ?? '');
+    const isPart = queries.includes(action.do) && !(isOver && rules.checksBeforeStop(state));
     if (!isPart && state.machine.away === null) state.waiting = null;
     return;
   }

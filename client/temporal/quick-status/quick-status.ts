@@ -5,8 +5,6 @@
  */
 import type { SecureClientSessionOptions } from 'node:http2';
 
-import { loadClientConnectConfig } from '@temporalio/envconfig';
-
 import type { StepProgress } from '../../../activities/contract.ts';
 import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
 import { isStoreCall } from '../../../core/temporal/store-call.ts';
@@ -14,6 +12,7 @@ import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
 import { failureMessage } from '../../../core/temporal/failure-size.ts';
 import { runStateByNumber } from '../../../core/temporal/run-state.ts';
 import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
+import { connectConfig } from '../../../worker/temporal/connect-config.ts';
 import { requireListening } from '../../../worker/temporal/require-listening.ts';
 import { unanswered, type TemporalTarget } from '../../../worker/temporal/temporal-target.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
@@ -43,7 +42,7 @@ export async function quickStatus(
   if (!(await requireListening(address))) return null;
   const session = await openSession(address, connectWithinMs);
   if (session === null) return null;
-  const { metadata, apiKey, tls } = loadClientConnectConfig().connectionOptions;
+  const { metadata, apiKey, tls } = connectConfig().connectionOptions;
   const authority = typeof tls === 'object' ? tls?.serverNameOverride : undefined;
   const headers = {
     ...metadata,
@@ -74,7 +73,7 @@ export async function quickStatus(
 
 /** Returns null if a server is listening but this client cannot talk to it. */
 async function openSession(address: string, withinMs: number): Promise<GrpcSession | null> {
-  const { tls } = loadClientConnectConfig().connectionOptions;
+  const { tls } = connectConfig().connectionOptions;
   const url = `${tls ? 'https' : 'http'}://${address}`;
   try {
     return await GrpcSession.open(url, { withinMs, tls: tlsOptions(tls) });
@@ -84,7 +83,7 @@ async function openSession(address: string, withinMs: number): Promise<GrpcSessi
   }
 }
 
-type Tls = ReturnType<typeof loadClientConnectConfig>['connectionOptions']['tls'];
+type Tls = ReturnType<typeof connectConfig>['connectionOptions']['tls'];
 
 function tlsOptions(tls: Tls): SecureClientSessionOptions {
   if (typeof tls !== 'object' || tls === null) return {};

@@ -37,7 +37,8 @@ export async function allowOwn(context: AgentContext, request: OwnActivityReques
     action: 'migrate',
     grants: migrationGrants(check.given, meant),
     problemOf: async (one) =>
-      (await startProblem(check, one, { step, migrationId })) ?? approvalProblem(check, one, step),
+      (await startProblem(check, one, { step, migrationId })) ??
+      approvalProblem(check, one, step === 'binary' || request.isApproved === true),
   });
   const accepted = { start: [...grant.texts], decisions: {}, hasFailedProbe: false };
   await changeAccepted(store, migrationId, () => accepted);
@@ -70,7 +71,7 @@ export async function allowTransfer(
       const [first, last = first] = stepsOf(grant.rollout);
       if (first === undefined || last === undefined) return 'the rollout does not migrate it';
       const problem = await startProblem(check, grant, { step: last, migrationId: null });
-      return problem ?? approvalProblem(check, grant, first);
+      return problem ?? approvalProblem(check, grant, first === 'binary');
     },
   });
 }
@@ -104,11 +105,11 @@ async function firstValid<Kind extends Grant>(
 }
 
 /** A program upgrade has no cutover to approve, and a wave begins only with its approval. */
-function approvalProblem(check: OrderCheck, grant: Grant, step: string): string | null {
+function approvalProblem(check: OrderCheck, grant: Grant, isDueNow: boolean): string | null {
   const { rollout } = grant;
   if (rollout === null || !needsApproval(rollout)) return null;
   const isByWave = rollout.policy.approval === 'per-wave' && rollout.fleet !== null;
-  if (step !== 'binary' && !isByWave) return null;
+  if (!isDueNow && !isByWave) return null;
   const grants = [grant];
   const sinceMs = approvableSinceMs(grants);
   const found = check.decision({ kind: 'approve', migrationId: null, grants, sinceMs });

@@ -1,0 +1,36 @@
+/**
+ * A workflow accepts a decision before the machine sees it. A command therefore looks a little
+ * longer, so that it does not report success for a decision that the machine refuses.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { errorRegistry } from '../../core/error-registry.ts';
+import { fail } from '../../core/errors.ts';
+import type { Waiting } from '../../workflows/messages.ts';
+
+/** An agent that runs decides well within this time. Any later refusal is in the status. */
+const patienceMs = 8_000;
+const pollMs = 150;
+
+/** A wait has no code, so its remedy identifies the error. */
+const remedies = (['order.refused', 'rollback.refused'] as const).map(
+  (code) => errorRegistry[code].remedy,
+);
+
+export interface Seen {
+  /** The waits of the migrations that the decision concerns. */
+  readonly waits: readonly (Waiting | null | undefined)[];
+  /** The decision is still on its way to a machine. */
+  readonly isPending: boolean;
+}
+
+/** @throws `request.refused` */
+export async function requireNotRefused(look: () => Promise<Seen>): Promise<void> {
+  for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await delay(pollMs)) {
+    // The request has been accepted, even if the status cannot be read.
+    const { waits = [], isPending = false } = (await look().catch(() => null)) ?? {};
+    const refusal = waits.find((wait) => remedies.some((remedy) => wait?.remedy === remedy));
+    if (refusal) throw fail('request.refused', { reason: refusal.reason, remedy: refusal.remedy });
+    if (!isPending) return;
+  }
+}

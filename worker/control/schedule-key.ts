@@ -1,0 +1,21 @@
+/** Finds the schedules whose runs every machine would refuse, because their key is revoked. */
+import { defaultPayloadConverter } from '@temporalio/common';
+import type { temporal } from '@temporalio/proto';
+
+import { keyId, orderKeys, type TrustedKey } from '../../control/signing/key-directory.ts';
+import type { Signed } from '../../core/signed-orders.ts';
+import { readOrders } from '../agent/orders/grants.ts';
+
+export const scheduleKeyRemedy = 'Delete the schedule, and create it again with the present key.';
+
+/** Null if the schedule is not signed, or its key is trusted. */
+export function scheduleKeyProblem(
+  schedule: temporal.api.schedule.v1.ISchedule | null | undefined,
+  keys: readonly TrustedKey[],
+): string | null {
+  const [input] = schedule?.action?.startWorkflow?.input?.payloads ?? [];
+  const { signed = {} } = input ? defaultPayloadConverter.fromPayload<Signed>(input) : {};
+  const order = readOrders(Object.values(signed)).find(({ key }) => !orderKeys(keys).includes(key));
+  if (order === undefined) return null;
+  return `its key ${keyId(order.key)} is revoked or not trusted, so machines will refuse its runs`;
+}
