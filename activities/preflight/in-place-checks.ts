@@ -83,18 +83,25 @@ async function partElsewhere(files: FileLayer, directory: string): Promise<strin
 
 /** The family's estimate for a compaction; null for any other migration, or if there is none. */
 export async function compactedBytes(
+  context: AgentContext,
+  input: MigrationInput,
+): Promise<number | null> {
+  return input.policy.compact === true ? usedBytes(context, input) : null;
+}
+
+/** The source's size without its unused space; null if its family has no estimate. */
+export async function usedBytes(
   { files, families }: AgentContext,
-  { source, policy }: MigrationInput,
+  { source }: MigrationInput,
   check?: Check,
 ): Promise<number | null> {
-  if (policy.compact !== true) return null;
   const read = async () => families.familyOf(source).compactedBytes?.(source, { files });
   // Other checks report a source that is missing or damaged.
   const estimate = await readRunning(read).catch(() => null);
   if (!(estimate instanceof Error)) return estimate ?? null;
-  await check?.('compacted size', 'an estimate', async () =>
+  await check?.('size of the copy', 'an estimate', async () =>
     unchecked(
-      `the size after the compaction: ${estimate.message}`,
+      `the size of the copy: ${estimate.message}`,
       'plan again; this plan assumes that nothing is freed',
     ),
   );

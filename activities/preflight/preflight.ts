@@ -38,7 +38,7 @@ import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
-import { checkInPlace, compactedBytes, reportCompaction } from './in-place-checks.ts';
+import { checkInPlace, compactedBytes, reportCompaction, usedBytes } from './in-place-checks.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -231,7 +231,7 @@ async function checkRunning(
   const { files, families } = context;
   await checkLockedState(context, input, check);
   const bytes =
-    (await compactedBytes(context, input, check)) ??
+    (await usedBytes(context, input, check)) ??
     (await fileBytes(files, ownPaths(families, input.source)));
   await checkSpace(context, { input, bytes, check });
   return { entries: String(await runningEntries(context, input.source)), bytes };

@@ -6,7 +6,8 @@ import type { StoreSetting } from '../../core/raft/programs.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 
 /** HCL and JSON have the same tokens, so one scanner finds the path of each key in both. */
-const editFunction = String.raw`# edit FILE BLOCK FAMILY prints an HCL or JSON file with the family set in the block, and all else
+const editFunction = String.raw`
+# edit FILE BLOCK FAMILY prints an HCL or JSON file with the family set in the block, and all else
 # unchanged. It exits with 3 if the file has no such block, and with 4 if it cannot be edited.
 edit() {
   awk -v block="$2" -v family="$3" -v key="$key" -v wal="$wal" -v boltdb="$boltdb" '
@@ -30,7 +31,9 @@ edit() {
           } else if (!match(rest, /^("([^"\\]|\\.)*"|[A-Za-z0-9_.+-]+)/)) exit 4
           n = RSTART + RLENGTH - 1; quote = (c == "\"")
           if (assigned) {
-            if (path[depth] name == block "/" key) { keys++; from = at + quote; to = at + n - quote }
+            if (path[depth] name == block "/" key) {
+              keys++; from = at + quote; to = at + n - quote
+            }
             name = ""; assigned = 0
           } else if (!list[depth]) name = name "/" substr(rest, 1 + quote, n - 2 * quote)
         }
@@ -40,18 +43,21 @@ edit() {
       rest = substr(text, brace + 1)
       json = (text ~ /^[ \t\r\n]*[{]/)
       added = (json ? "\"" key "\": " : key " = ") "\"" wal "\""
-      if (!json && match(rest, /^[ \t\r]*((#|\/\/)[^\n]*)?\n/)) { brace += RLENGTH; added = "  " added "\n" }
-      else if (substr(text, keys ? to + 1 : brace + 1) !~ /^[ \t\r\n]*[}]/) added = added ", "
+      if (!json && match(rest, /^[ \t\r]*((#|\/\/)[^\n]*)?\n/)) {
+        brace += RLENGTH; added = "  " added "\n"
+      } else if (substr(text, keys ? to + 1 : brace + 1) !~ /^[ \t\r\n]*[}]/) added = added ", "
+      value = (family == "wal" ? wal : boltdb)
       head = substr(text, 1, brace); rest = substr(text, brace + 1)
       if (family != "wal" && index(rest, added) == 1) text = head substr(rest, length(added) + 1)
-      else if (keys) text = substr(text, 1, from - 1) (family == "wal" ? wal : boltdb) substr(text, to)
+      else if (keys) text = substr(text, 1, from - 1) value substr(text, to)
       else if (family == "wal") text = head added rest
       printf "%s", text
     }
   ' "$1"
 }`;
 
-const fileFunctions = String.raw`# Sets $found to the last of your files that has this block. The server reads them in this order.
+const fileFunctions = String.raw`
+# Sets $found to the last of your files that has this block. The server reads them in this order.
 find_block() {
   found=
   for file in "$config" "$config"/*; do
@@ -100,9 +106,7 @@ export function settingFunctions(setting: StoreSetting, serverConfig: string): s
   return `config=${quoted(serverConfig)}
 ours=$config/zz-quorumshift.hcl
 block=/${block.join('/')} key=${key} wal=${values.wal} boltdb=${values.boltdb}
-
 ${editFunction}
-
 ${fileFunctions}
 
 # Sets $found to the file to change.

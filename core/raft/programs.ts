@@ -1,6 +1,6 @@
 /**
- * Describes each program that has a built-in adapter. Pure, because workflows use it. The other half
- * of a description talks to the server (activities/members/adapters/server-program.ts).
+ * Describes each program that has a built-in adapter. Pure, because workflows use it. The other
+ * half of a description talks to the server (activities/members/adapters/server-program.ts).
  */
 
 export const programNames = ['consul', 'nomad', 'vault'] as const;
@@ -81,7 +81,7 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     setting: { ...backend, block: ['raft_logstore'], isMerged: true },
     // On the WAL of 1.15.0 and 1.15.1, a follower that was disconnected may never catch up.
     walSince: [1, 15, 2],
-    walStableSince: [1, 20],
+    walStableSince: [1, 21],
     transferSince: [1, 15],
   },
   nomad: {

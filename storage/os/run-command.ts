@@ -1,4 +1,4 @@
-/** Runs an operator's command within a time limit. Hooks, which outlive the agent, share the wait. */
+/** Runs an operator's command within a time limit. Hooks share only the wait for its end. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 

@@ -1,6 +1,4 @@
 /** Plans a rollout: its order, the current reasons against it, and each member's checks. */
-import { patched } from '@temporalio/workflow';
-
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
@@ -13,6 +11,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
 import { checkGroup } from './check-group.ts';
 import { memberInput, memberMigrationId } from './member-input.ts';
+import { rules } from './rules.ts';
 
 export interface MemberPlan {
   readonly member: string;
@@ -39,7 +38,7 @@ export async function planCluster(
   rollout: ClusterRollout,
   scope: PreflightScope = {},
 ): Promise<ClusterPlan> {
-  const isSigned = typeof scope.orderKey === 'string' && patched('signed-plan');
+  const isSigned = typeof scope.orderKey === 'string' && rules.verifiesKeysInPlan();
   const group = await checkGroup(rollout, { isSigned });
   const members = await Promise.all(
     rollout.members.map(({ member }) => planMember(rollout, member, { scope })),

@@ -56,6 +56,7 @@ export const rules = {
   notesUnfollowed: (): boolean => patched('unfollowed-clusters'),
   notifies: (): boolean => patched('cluster-notices'),
   notifiesInFleet: (): boolean => patched('waits-in-fleets'),
+  verifiesKeysInPlan: (): boolean => patched('signed-plan'),
   listsPause: (): boolean => patched('pause-is-listed'),
 };
 

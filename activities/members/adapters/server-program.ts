@@ -1,4 +1,4 @@
-/** The half of a program's description that talks to a server. core/raft/programs.ts is the other. */
+/** The half of a program's description (core/raft/programs.ts) that talks to a server. */
 import type { LogStore, Release, Version } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import type { Warning } from '../../preflight/findings.ts';
@@ -22,7 +22,7 @@ export interface FoundCluster extends Release {
   readonly servers: readonly FoundServer[];
 }
 
-/** The questions change nothing. They throw an `Obstacle` for "no", and else if there is no answer. */
+/** The questions change nothing. An `Obstacle` means "no", and any other error "unknown". */
 export interface ServerProgram {
   adapter(access: ServerAccess): MemberAdapter;
   cluster(api: ServerApi): Promise<FoundCluster>;

@@ -9,50 +9,57 @@ import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../../storage/files/node-file-layer.ts';
 import { unpack } from './raft-directories.ts';
 
-test('commits before every read change neither the state nor the estimate', async () => {
-  const directory = await unpack('boltdb-nomad-1.11-killed');
-  const uris = boltdbFamily.expand(`boltdb://${directory}`);
-  const writer = await boltdbFormat.open({
-    files: nodeFileLayer,
-    directory,
-    instance: uris.log,
-    mode: 'write',
-    gapsUpTo: null,
-  });
-  const { first = 0n, last = 0n } = writer.range ?? {};
-  const how = { maxBytes: 1 << 20, passing: false, statesPayloads: false, hashesLeaves: false };
-  const tail: Parameters<typeof writer.append>[0][] = [];
-  for await (const batch of writer.read(last, last, how)) tail.push(batch);
-  const rewriteTail = async () => {
-    for (const batch of [...tail, ...tail, ...tail]) {
-      await writer.keep({ first, last: last - 1n });
-      await writer.append(batch);
-      await writer.commit();
+test.for(['peek', 'compactedBytes'] as const)(
+  '%s ignores commits between its reads',
+  async (look) => {
+    const directory = await unpack('boltdb-nomad-1.11-killed');
+    const uris = boltdbFamily.expand(`boltdb://${directory}`);
+    const writer = await boltdbFormat.open({
+      files: nodeFileLayer,
+      directory,
+      instance: uris.log,
+      mode: 'write',
+      gapsUpTo: null,
+    });
+    const { first = 0n, last = 0n } = writer.range ?? {};
+    const how = { maxBytes: 1 << 20, passing: false, statesPayloads: false, hashesLeaves: false };
+    const tail: Parameters<typeof writer.append>[0][] = [];
+    const covered = 97n; // The index of the snapshot.
+    for (let index = covered + 1n; index <= last; index += 1n) {
+      for await (const batch of writer.read(index, index, how)) tail.push(batch);
     }
-  };
-  let writing = rewriteTail();
-  await writing;
-  const busy: FileLayer = {
-    ...nodeFileLayer,
-    open: async (path, mode) => {
-      const handle = await nodeFileLayer.open(path, mode);
-      const read = handle.read.bind(handle);
-      handle.read = async (...args) => {
-        await (writing = writing.then(rewriteTail));
-        return read(...args);
-      };
-      return handle;
-    },
-  };
-  const look = async (files: FileLayer) => [
-    await boltdbFamily.peek?.(uris, { files }),
-    await boltdbFamily.compactedBytes?.(uris, { files }),
-  ];
-  const atRest = await look(nodeFileLayer);
-  expect(await look(busy)).toEqual(atRest);
-  await writing;
-  await writer.close();
-});
+    await writer.keep({ first, last: covered });
+    const appendTwo = async () => {
+      for (const batch of tail.splice(0, 2)) {
+        await writer.append(batch);
+        await writer.commit();
+      }
+    };
+    let writing = appendTwo();
+    await writing;
+    const busy: FileLayer = {
+      ...nodeFileLayer,
+      open: async (path, mode) => {
+        const handle = await nodeFileLayer.open(path, mode);
+        if (!path.endsWith('raft.db')) return handle;
+        const read = handle.read.bind(handle);
+        handle.read = async (...args) => {
+          await (writing = writing.then(appendTwo));
+          return read(...args);
+        };
+        return handle;
+      },
+    };
+    const [atRest, left] = [
+      await boltdbFamily[look]?.(uris, { files: nodeFileLayer }),
+      tail.length,
+    ];
+    expect(await boltdbFamily[look]?.(uris, { files: busy })).toEqual(atRest);
+    await writing;
+    expect(tail.length).toBeLessThan(left);
+    await writer.close();
+  },
+);
 
 const damage = (offset: number) =>
   Promise.reject(fail('data.corrupt', { file: 'f', offset, reason: 'bad' }));
