@@ -83,7 +83,7 @@ export function decisionIn({ info }: StoredResult): DecisionFacts | null {
 /** Null unless the result is that of a step of one of these phases. */
 export function factsOf<P extends Phase>(result: StoredResult, ...of: P[]): StepFacts[P] | null {
   const isMeant = of.some((phase) => phase === result.did) && decisionIn(result) === null;
-  return isMeant ? (result.info as StepFacts[P]) : null;
+  return isMeant ? result.info : null;
 }
 
 export function commonFactsOf({ info }: StoredResult): Readonly<Partial<CommonFacts>> {

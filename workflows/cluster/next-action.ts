@@ -137,7 +137,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
 }
 
-/** A member that is down and awaits its cutover does not wait for the affairs of others (AVAIL-5). */
+/** A member that is down and awaits its cutover does not wait for other members (AVAIL-5). */
 function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
   if (member?.back !== null || state.paused || !rules.bringsStoppedMemberBack(state)) return null;

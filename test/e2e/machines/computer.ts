@@ -16,6 +16,7 @@ export abstract class Computer {
   async attempt(script: string, input = ''): Promise<Ran> {
     const [program, ...args] = this.command(
       'bash',
+      '--norc',
       '-euo',
       'pipefail',
       '-c',

@@ -1,4 +1,4 @@
-/** Three Vault or Consul servers on machines, with the user, unit and paths of the vendor's package. */
+/** Three Vault or Consul servers on machines, installed as the vendor's package does it. */
 import { randomUUID } from 'node:crypto';
 
 import { toolchains } from '../../setup/toolchain.ts';
@@ -56,7 +56,7 @@ storage "raft" {
   path = "/opt/vault/data"
   node_id = "${name}"
   performance_multiplier = 2
-  autopilot_reconcile_interval = "1s"
+  autopilot_reconcile_interval = "3s"
   retry_join {
     leader_api_addr = "http://vault-1:8200"
   }
@@ -159,7 +159,7 @@ export class InstalledCluster {
       useradd --system --user-group --shell /bin/false ${program}
       mkdir -p /opt/${program === 'vault' ? 'vault/data' : program}
       chown -R ${program}: /opt/${program} /etc/${program}.d
-      systemctl enable --now ${program}`);
+      systemctl enable --now ${program} || { journalctl -n 20 -u ${program}; exit 1; }`);
   }
 
   async #initialize(): Promise<void> {

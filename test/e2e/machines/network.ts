@@ -1,7 +1,7 @@
 /**
- * Machines and an operator's computer on a private network, which reaches nothing else. The operator
- * has this computer's files and programs, knows the machines by name and host key, and logs in to
- * them as `admin`, who may use sudo.
+ * Machines and an operator's computer on a private network, which reaches nothing else. The
+ * operator has this computer's files and programs, knows the machines by name and host key, and
+ * logs in to them as `admin`, who may use sudo.
  */
 import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
