@@ -6,7 +6,8 @@ import { gateAndAll, onlyAll } from './long-files.ts';
 /** Three files keep two cores busy, because many wait for processes most of the time. */
 export const filesAtOnce = 3;
 
-const skipped = { quick: [...gateAndAll, ...onlyAll], gate: onlyAll, all: [] } as const;
+const outsideGate = Object.keys(onlyAll);
+const skipped = { quick: [...gateAndAll, ...outsideGate], gate: outsideGate, all: [] } as const;
 
 export type Suite = keyof typeof skipped;
 

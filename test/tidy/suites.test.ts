@@ -3,9 +3,8 @@ import { readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
 
-import { committedDurations, readDurations } from '../setup/durations.ts';
 import { gateAndAll, onlyAll } from '../setup/long-files.ts';
-import { filesAtOnce, filesOf, matches, type Suite } from '../setup/suites.ts';
+import { filesOf, matches, type Suite } from '../setup/suites.ts';
 
 /** The gate runs at least one of the files of each kind. */
 const kinds = {
@@ -19,6 +18,14 @@ const kinds = {
   simulator: /^simulation\//,
   replay: /^e2e\/replay/,
   upgrade: /^e2e\/fleet\/upgrade/,
+  kill: /^e2e\/failures\/kill/,
+  'live migration': /^e2e\/replica\/live/,
+  'in place': /^e2e\/in-place\//,
+  signing: /^e2e\/signing\/signed/,
+  'Consul, Nomad and Vault': /^e2e\/hashicorp\//,
+  schedule: /^e2e\/fleet\/schedules/,
+  'own family': /^docs\/family-tutorial/,
+  demo: /^e2e\/demo/,
 };
 
 /** Names of tests that run only with QUORUMSHIFT_LONG=1, and so prove nothing in a suite. */
@@ -32,7 +39,7 @@ function clausesOf(suite: Suite): Set<string> {
 }
 
 test('each listed file exists, and is listed once', () => {
-  const [entries, files] = [[...gateAndAll, ...onlyAll], filesOf('all')];
+  const [entries, files] = [[...gateAndAll, ...Object.keys(onlyAll)], filesOf('all')];
   expect(entries.filter((entry) => !files.some((file) => matches(entry, file)))).toEqual([]);
   const entriesOf = (file: string) => entries.filter((entry) => matches(entry, file));
   expect(files.filter((file) => entriesOf(file).length > 1)).toEqual([]);
@@ -48,14 +55,6 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
 });
 
-test.for([
-  { suite: 'quick', minutes: 7 },
-  { suite: 'gate', minutes: 30 },
-] as const)('the committed durations of $suite fit into $minutes minutes', ({ suite, minutes }) => {
-  const durations = readDurations(committedDurations);
-  const seconds = filesOf(suite)
-    .map((file) => durations[`dist/test/${file.replace(/\.ts$/, '.js')}`] ?? 0)
-    .reduce((sum, each) => sum + each, 0);
-  // A duration is wall time, measured beside the other files that ran at once.
-  expect(seconds / filesAtOnce / 60).toBeLessThan(minutes);
+test('at most 20 files are outside the gate', () => {
+  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(20);
 });

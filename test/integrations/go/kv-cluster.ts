@@ -99,11 +99,6 @@ export class KvCluster {
     return this.#snapshotsInstalled;
   }
 
-  /** Every process that runs or ran last. */
-  get pids(): readonly number[] {
-    return [...this.#pids.values()];
-  }
-
   /** kill -9, and wait until it is started again. */
   async kill(name: string): Promise<void> {
     const starts = this.#starts.get(name) ?? 0;
