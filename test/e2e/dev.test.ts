@@ -39,11 +39,15 @@ describe.skipIf(missing('temporal'))('dev', () => {
     expect(await pidsNaming(place.root)).toEqual([]);
   });
 
-  test('starts its own server where TEMPORAL_ADDRESS names its own place, as in a shell for commands', async () => {
+  test('starts its own server where TEMPORAL_ADDRESS names its own place, as in a shell for commands, and ends when that is killed', async () => {
     const place = await makeDevPlace();
     const dev = await startDev(place, { TEMPORAL_ADDRESS: `127.0.0.1:${place.port}` });
     expect((await place.cli('list')).code).toBe(0);
-    await dev.end('SIGTERM');
+    // The agent's command names no place; the server's has its database.
+    const [server = 0] = (await pidsNaming(place.root)).filter((pid) => pid !== dev.child.pid);
+    process.kill(server, 'SIGKILL');
+    expect(await dev.ended).toEqual([7, null]);
+    expect(dev.said()).toContain(`process ${server}) has exited`);
 
     const elsewhere = startDev(place, { TEMPORAL_ADDRESS: `127.0.0.1:${place.port + 1}` });
     await expect(elsewhere).rejects.toThrow(/error \[dev\.server-away\].*unset TEMPORAL_ADDRESS/s);
@@ -60,16 +64,6 @@ describe.skipIf(missing('temporal'))('dev', () => {
     expect(await ended).toEqual([0, null]);
     expect((await place.cli('list', '--namespace', 'storage')).code).toBe(0);
     await second.end('SIGTERM');
-  });
-
-  test('whose server is killed ends with that reason', async () => {
-    const place = await makeDevPlace();
-    const dev = await startDev(place);
-    // The agent's command names no place; the server's has its database.
-    const [server = 0] = (await pidsNaming(place.root)).filter((pid) => pid !== dev.child.pid);
-    process.kill(server, 'SIGKILL');
-    expect(await dev.ended).toEqual([7, null]);
-    expect(dev.said()).toContain(`process ${server}) has exited`);
   });
 
   test('whose agent dies again and again in a step says so, and status too', async () => {

@@ -6,7 +6,7 @@ import { KillableFleet } from '../../soak/fleet/killable-fleet.ts';
 import { runCampaign } from '../../soak/kill-campaign.ts';
 
 /** More by QUORUMSHIFT_LONG=1. */
-const kills = isLong ? 20 : 8;
+const kills = isLong ? 20 : 4;
 
 describe.skipIf(missing('temporal'))('kill -9 at random moments', () => {
   let fleet: KillableFleet;

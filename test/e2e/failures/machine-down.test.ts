@@ -1,5 +1,5 @@
 import { Worker } from '@temporalio/worker';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createControlActivities } from '../../../activities/create-activities.ts';
 import { hostControlTaskQueue, replicaWorkflowId } from '../../../core/ids.ts';
@@ -26,16 +26,14 @@ describe.skipIf(missing('temporal'))(
     // Its own: a control worker is killed here, and no other may take over.
     beforeAll(async () => {
       server = await startTestServer();
-    });
-
-    afterAll(() => server.kill());
-
-    beforeEach(async () => {
       environment = await MigrationEnvironment.create(server);
       await Promise.all([environment.start('control'), environment.start('agent')]);
     });
 
-    afterEach(() => environment.close());
+    afterAll(async () => {
+      await environment.close();
+      await server.kill();
+    });
 
     test('gives a preflight the time to read the log, and a hook that of the one before too [OPS-7]', async () => {
       const replica = await MigratingReplica.create(environment, 'limits');

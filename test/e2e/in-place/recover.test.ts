@@ -22,6 +22,7 @@ import {
 } from '../../activities/steps/machine-driver.ts';
 import { recordStoreOf } from '../../activities/steps/machine-invariants.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { isLong } from '../../setup/long.ts';
 import { familyModule, service } from './program-parts.ts';
 
 const hookScript = `cd "$1/run"
@@ -103,39 +104,57 @@ async function machineWith([from, to]: readonly [string, string]) {
   };
 }
 
-describe.runIf(process.geteuid?.() === 0).each([
+const pairs = [
   ['boltdb', 'wal'],
   ['boltdb', 'boltdb'],
   ['local', 'renamed'],
   ['renamed', 'local'],
-] as const)('recover in place from %s to %s [CUT-15] [OPS-1]', (from, to) => {
-  test('continues from the fence, and then rolls back with a later write', async () => {
-    const { dieIn, recover, write, end } = await machineWith([from, to]);
-    await dieIn('fence');
-    expect(await recover()).toMatchObject({ code: 0 });
-    expect(await end()).toEqual({ is: 'soak', family: to, lastIndex: '1' });
-    await write();
-    expect(await recover('--rollback')).toMatchObject({ code: 0 });
-    expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex: '2' });
-  });
+] as const;
 
-  test('rolls back with a write on a target whose admission the record lacks [I10]', async () => {
-    const { dieIn, recover, write, end } = await machineWith([from, to]);
-    await dieIn('admit');
-    await write();
-    expect(await recover('--rollback')).toMatchObject({ code: 0 });
-    expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex: '2' });
-  });
+/**
+ * Each pair goes to its target and back. It also has one of the later kill points, or all of them by
+ * QUORUMSHIFT_LONG=1. activities/steps/in-place-crash.test.ts kills at every operation.
+ */
+describe.runIf(process.geteuid?.() === 0).each(pairs)(
+  'recover in place from %s to %s [CUT-15] [OPS-1]',
+  (from, to) => {
+    const hasPoint = (i: number) => isLong || pairs[i]?.join() === [from, to].join();
 
-  test.each([
-    ['rollback-fence', true, '2'],
-    ['admit', true, '3'],
-    ['unfence', false, '2'],
-  ] as const)('ends a rollback that died in %s [CUT-5]', async (phase, writes, lastIndex) => {
-    const { dieIn, recover, write, end } = await machineWith([from, to]);
-    await dieIn(phase, { writes });
-    if (phase !== 'rollback-fence') await write();
-    expect(await recover('--rollback')).toMatchObject({ code: 0 });
-    expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex });
-  });
-});
+    test('continues from the fence, and then rolls back with a later write', async () => {
+      const { dieIn, recover, write, end } = await machineWith([from, to]);
+      await dieIn('fence');
+      expect(await recover()).toMatchObject({ code: 0 });
+      expect(await end()).toEqual({ is: 'soak', family: to, lastIndex: '1' });
+      await write();
+      expect(await recover('--rollback')).toMatchObject({ code: 0 });
+      expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex: '2' });
+    });
+
+    test.runIf(hasPoint(0))(
+      'rolls back with a write on a target whose admission the record lacks [I10]',
+      async () => {
+        const { dieIn, recover, write, end } = await machineWith([from, to]);
+        await dieIn('admit');
+        await write();
+        expect(await recover('--rollback')).toMatchObject({ code: 0 });
+        expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex: '2' });
+      },
+    );
+
+    const points = [
+      ['rollback-fence', true, '2'],
+      ['admit', true, '3'],
+      ['unfence', false, '2'],
+    ] as const;
+    test.each(points.filter((_, i) => hasPoint(i + 1)))(
+      'ends a rollback that died in %s [CUT-5]',
+      async (phase, writes, lastIndex) => {
+        const { dieIn, recover, write, end } = await machineWith([from, to]);
+        await dieIn(phase, { writes });
+        if (phase !== 'rollback-fence') await write();
+        expect(await recover('--rollback')).toMatchObject({ code: 0 });
+        expect(await end()).toEqual({ is: 'rolled-back', family: from, lastIndex });
+      },
+    );
+  },
+);

@@ -91,7 +91,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   };
 
   /** Some writes for each step; more would only take the machine from it. */
-  const write = () => new SteadyWriter(host.client, environment.replica.member, { pauseMs: 5 });
+  const write = () => new SteadyWriter(host.client, environment.replica.member, { pauseMs: 20 });
 
   const restartHost = async () => {
     await host.end('SIGKILL');
@@ -183,16 +183,6 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     });
   });
 
-  test('rolled back before the cutover: the mirror is gone, another migration may take its place', async () => {
-    const { client, replica } = environment;
-    await client.start(input('rocksdb', { policy: { approval: 'manual' } }));
-    await waiting('approval');
-    await client.rollback(replica, 'test');
-    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-    await client.start(input('rocksdb', { id: 'again' }));
-    expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
-  });
-
   test('the way back is lost in the soak: a rollback goes back into a fresh instance [DUAL-8] [CUT-5] [I3]', async () => {
     const { client, replica } = environment;
     const writer = write();
@@ -241,18 +231,13 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     await expectAll(last);
   });
 
-  test('appends are slower than the policy allows in the soak: it rolls back by itself [OPS-2]', async () => {
-    const { client } = environment;
-    const writer = write();
-    const policy = { probeEverySeconds: 1, probeFailures: 1, appendP99Ms: 0.001 } as const;
-    await client.start(input('rocksdb', { policy: { ...policy, finalize: 'manual' } }));
-    const { outcome, reason } = await environment.outcome();
-    expect([outcome, reason]).toEqual(['rolled-back', expect.stringContaining('append p99')]);
-    await expectAll(await writer.stop());
-  });
-
-  test('the proof is older than the policy allows: it is made anew before the cutover [EQ-2]', async () => {
+  test('rolled back before the cutover, another migration takes its place; its proof gets too old, and is made anew [EQ-2]', async () => {
     const { client, replica } = environment;
+    await client.start(input('rocksdb', { id: 'first', policy: { approval: 'manual' } }));
+    await waiting('approval');
+    await client.rollback(replica, 'test');
+    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
+
     const policy = { approval: 'manual', proofMaxAgeSeconds: 4 } as const;
     await client.start(input('rocksdb', { policy }));
     const { view } = await waiting('approval');
@@ -266,9 +251,19 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     expect([swaps?.[0], swaps?.at(-1)]).toEqual(['stale', 'done']);
   });
 
-  test('the probe fails in the soak: it rolls back by itself [OPS-2] [CUT-5]', async () => {
+  test('appends are slower than the policy allows in the soak, or the probe fails: it rolls back by itself [OPS-2] [CUT-5]', async () => {
     const { client, store } = environment;
     const writer = write();
+    const strict = { probeEverySeconds: 1, probeFailures: 1, appendP99Ms: 0.001 } as const;
+    const target = environment.uri('rocksdb', 'slow');
+    await client.start(
+      input('rocksdb', { id: 'slow', target, policy: { ...strict, finalize: 'manual' } }),
+    );
+    expect(await environment.outcome()).toMatchObject({
+      outcome: 'rolled-back',
+      reason: expect.stringContaining('append p99'),
+    });
+
     const policy = { finalize: 'manual', probeEverySeconds: 1, probeFailures: 2 } as const;
     await client.start(input('sqlite', { policy }));
     await waiting('finalize');

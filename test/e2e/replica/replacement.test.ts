@@ -47,7 +47,14 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     await environment.close();
   });
 
-  test('is replaced, with the agent killed in every phase: it serves with the new one and forgets nothing [ROLL-1] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
+  test('is replaced, with the agent killed in every phase: it serves with the new one and forgets nothing; a plan then needs no source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
+    const asked = ['--host', environment.host, '--binary'];
+    const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
+    expect(unknown).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/--source is required/),
+    });
+
     await arm('stop');
     await start();
     await killAgentIn(['stop', 'replace', 'start', 'probe']);
@@ -68,6 +75,21 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
       migration: null,
       lastEnded: { id: 'm1', result: 'finalized', leftAside: [] },
     });
+
+    const plan = await runCli(environment, ['plan', name, ...asked, '-o', 'json']);
+    expect(plan.code, plan.stderr).toBe(0);
+    expect(JSON.parse(plan.stdout)).toMatchObject({
+      mode: 'binary',
+      bytes: 0,
+      steps: ['stop', 'replace', 'start', 'probe', 'soak', 'finalize'],
+    });
+
+    const elsewhere = `local://${environment.data}/none`;
+    const wrong = await runCli(environment, ['plan', name, ...asked, '--source', elsewhere]);
+    expect(wrong.code).toBe(3);
+    expect(wrong.stdout).toMatch(/refused replica free: .*its primary is/);
+    expect(wrong.stdout).toMatch(/refused instance present: .*does not exist/);
+    expect(wrong.stdout).toContain('no data is copied');
   });
 
   test('is put back from the soak, with the agent killed in every phase: what was written since stays [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]', async () => {
@@ -120,34 +142,6 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     await servesAll('v1');
     await environment.start('agent');
     expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-  });
-
-  test('is asked for without a source once the record knows it; preflight names what is missing [ROLL-2]', async () => {
-    const asked = ['--host', environment.host, '--binary'];
-    const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
-    expect(unknown).toMatchObject({
-      code: 2,
-      stderr: expect.stringMatching(/--source is required/),
-    });
-
-    await start();
-    await soaks();
-    await environment.client.complete(environment.replica);
-    await environment.outcome();
-    const plan = await runCli(environment, ['plan', name, ...asked, '-o', 'json']);
-    expect(plan.code, plan.stderr).toBe(0);
-    expect(JSON.parse(plan.stdout)).toMatchObject({
-      mode: 'binary',
-      bytes: 0,
-      steps: ['stop', 'replace', 'start', 'probe', 'soak', 'finalize'],
-    });
-
-    const elsewhere = `local://${environment.data}/none`;
-    const wrong = await runCli(environment, ['plan', name, ...asked, '--source', elsewhere]);
-    expect(wrong.code).toBe(3);
-    expect(wrong.stdout).toMatch(/refused replica free: .*its primary is/);
-    expect(wrong.stdout).toMatch(/refused instance present: .*does not exist/);
-    expect(wrong.stdout).toContain('no data is copied');
   });
 
   async function makeProgram(version: string): Promise<void> {
