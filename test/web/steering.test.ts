@@ -17,7 +17,11 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
 
     beforeAll(async () => {
       [fleet, browser] = await Promise.all([
-        FleetEnvironment.create({ machines: 3, clusters: ['kv', 'orders', 'users'] }),
+        FleetEnvironment.create({
+          machines: 3,
+          clusters: ['kv', 'orders', 'users'],
+          withPrograms: ['kv'],
+        }),
         TestBrowser.start(),
       ]);
       await fleet.run([...fleet.processes, 'api']);
@@ -70,6 +74,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     };
 
     test('is approved, paused, resumed and, once its name is typed, finalized', async () => {
+      await fleet.leaveAtCutover('kv');
       await fleet.startCluster('kv', { approval: 'per-cluster' });
       const page = await open('/clusters/kv', 'approve');
       await act(page, 'Pause');

@@ -13,7 +13,11 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
   let environment: FleetEnvironment;
 
   beforeAll(async () => {
-    environment = await FleetEnvironment.create({ machines: 3, clusters: ['one', 'all'] });
+    environment = await FleetEnvironment.create({
+      machines: 3,
+      clusters: ['one', 'asks', 'all'],
+      withPrograms: ['one'],
+    });
     await environment.run([...environment.machines, storeless]);
   });
 
@@ -39,7 +43,8 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
     { timeout: 300_000 },
     async () => {
       const { clusters: client } = environment;
-      await start('one');
+      const hold = await environment.holdStop('one');
+      await environment.startCluster('one', {}, 'r1');
       const { waiting, members, rollout } = await until(
         'one',
         'it waits for the store',
@@ -77,11 +82,16 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
       expect(before[0]?.reason).toContain(JSON.stringify(rollout.policy.waves));
 
       await client.resume('one');
-      await until('one', 'a cutover waits', (status) => status.waiting?.kind === 'approval');
+      await hold.reached();
+      await start('asks');
+      await until('asks', 'approval', (status) => status.waiting?.kind === 'approval');
       await replace('control', storeless);
-      await client.approve('one');
-      const asked = await until('one', 'the approval is not on record', isAway);
+      await client.approve('asks');
+      const asked = await until('asks', 'the approval is not on record', isAway);
       expect(asked.actions).toContain('approve');
+      await client.abandon('asks', 'changed our minds');
+      await hold.release();
+      await until('one', 'the cutover is not on record', isAway);
       await client.rollback('one', { member: null, reason: 'changed our minds' });
       const back = await until('one', 'all are back', ({ members: all }) => {
         return all.every(({ stage }) => stage === 'rolled-back' || stage === 'skipped');
@@ -94,12 +104,15 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
       expect(all.slice(before.length).map(told)).toEqual([
         'resume by test: ',
         'stop-member by quorumshift: n2 (r1-s1)',
-        'approve by test: ',
+        expect.stringContaining('cutover by quorumshift: n2 (r1-s1)'),
         'rollback by test: changed our minds',
         'take-back by test: n2 (r1-s1): changed our minds',
         'end by quorumshift: r1: rolled-back: changed our minds',
       ]);
       expect(new Set(all.map(({ digests }) => digests[0])).size).toBe(1);
+      await client.result('asks');
+      const actions = (await linesOf('asks')).map(({ action }) => action);
+      expect(actions).toEqual(['start', 'approve', 'abandon', 'end']);
     },
   );
 

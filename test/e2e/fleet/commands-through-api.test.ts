@@ -26,7 +26,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
   const ended = new AbortController();
 
   beforeAll(async () => {
-    environment = await FleetEnvironment.create({ machines: 3, clusters: ['a', 'b'] });
+    environment = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
     await environment.run([...environment.processes, 'api']);
     const made = roles.map(async (role) => {
       const text = await environment.cli('token', 'create', role, '--role', role, '-o', 'json');
@@ -191,7 +191,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const tree = await as('view', 'fleet', 'status', 'f');
       expect(tree.text).toMatch(/1 cluster: 1 in progress/);
       expect(tree.text).toMatch(/n1 on m\d: /);
-      const members = ['waiting-rollout', 'pending', 'pending'].map((state) => ({
+      const members = ['pending', 'pending', 'pending'].map((state) => ({
         headline: { state },
       }));
       expect(await json('view', 'fleet', 'status', 'f')).toMatchObject({

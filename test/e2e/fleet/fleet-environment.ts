@@ -5,6 +5,7 @@
  * member would say of its group.
  */
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,7 +13,7 @@ import { promisify } from 'node:util';
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../../client/temporal/migration-client.ts';
-import type { ReplicaName } from '../../../core/ids.ts';
+import { clusterWorkflowId, type ReplicaName } from '../../../core/ids.ts';
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
@@ -20,15 +21,31 @@ import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { program } from '../../cli/run-cli.ts';
 import { KillableServer } from '../../soak/killable-server.ts';
+import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
 
 const members = ['n1', 'n2', 'n3'] as const;
+/** A rollout begins with it, because n1 leads. */
+const firstMember = 'n2';
 const entries = 10;
 
 /** A control worker that runs workflows alone: where it runs by itself, no store answers. */
 export const storeless = 'workflows';
 
 type FleetServer = Pick<KillableServer, 'address' | 'namespace' | 'kill' | 'restart' | 'close'>;
+
+interface FleetShape {
+  readonly machines: number;
+  readonly clusters: readonly string[];
+  /** Those of them whose members have programs that can be stopped and replaced. */
+  readonly withPrograms?: readonly string[];
+  /** Those of them in which only n2 is not on its target yet, for tests of what is above a cluster. */
+  readonly withOneLeft?: readonly string[];
+  /** Which release's command a process is, by its name; `cli` for the commands of operators. */
+  readonly commandOf?: (name: string) => string;
+  /** Instead of a development server. */
+  readonly server?: FleetServer;
+}
 
 export class FleetEnvironment extends ProductEnvironment {
   readonly machines: readonly string[];
@@ -37,22 +54,14 @@ export class FleetEnvironment extends ProductEnvironment {
   readonly migrations: MigrationClient;
   readonly #server: FleetServer;
   readonly #withPrograms: readonly string[];
+  readonly #withOneLeft: readonly string[];
   readonly #commandOf: (name: string) => string;
   readonly #placed = new Map<string, Record<string, string>>();
   /** Of the last process whose name begins with `api` that was named to {@link run}. */
   apiUrl = '';
 
   /** With these clusters, of three members each, spread over the machines; nothing runs yet. */
-  static async create(given: {
-    readonly machines: number;
-    readonly clusters: readonly string[];
-    /** Those of them whose members have programs that can be replaced. */
-    readonly withPrograms?: readonly string[];
-    /** Which release's command a process is, by its name; `cli`: what {@link cli} runs. */
-    readonly commandOf?: (name: string) => string;
-    /** Instead of a development server. */
-    readonly server?: FleetServer;
-  }): Promise<FleetEnvironment> {
+  static async create(given: FleetShape): Promise<FleetEnvironment> {
     const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
     const server = given.server ?? (await KillableServer.start(bin));
     const environment = new FleetEnvironment(await begin('fleet', server), server, given);
@@ -61,18 +70,11 @@ export class FleetEnvironment extends ProductEnvironment {
     return environment;
   }
 
-  private constructor(
-    beginnings: Beginnings,
-    server: FleetServer,
-    given: {
-      readonly machines: number;
-      readonly withPrograms?: readonly string[];
-      readonly commandOf?: (name: string) => string;
-    },
-  ) {
+  private constructor(beginnings: Beginnings, server: FleetServer, given: FleetShape) {
     super(beginnings);
     this.#server = server;
     this.#withPrograms = given.withPrograms ?? [];
+    this.#withOneLeft = given.withOneLeft ?? [];
     this.#commandOf = given.commandOf ?? (() => program);
     this.machines = Array.from({ length: given.machines }, (_, i) => `m${i + 1}`);
     const options = { client: this.temporal, identity: 'test' };
@@ -98,6 +100,35 @@ export class FleetEnvironment extends ProductEnvironment {
     await rm(this.path('broken', cluster));
   }
 
+  /** The stop hooks of a cluster with programs do not end until they are released. */
+  async holdStop(cluster: string) {
+    const hold = this.path(`hold-${cluster}`);
+    await mkdir(hold);
+    return {
+      reached: () => eventually('a stop hook', async () => existsSync(join(hold, 'reached'))),
+      release: () => rm(hold, { recursive: true }),
+    };
+  }
+
+  /**
+   * Terminates an approved rollout of a cluster with programs, so that its first member waits at
+   * the cutover. A rollout that runs would not leave it there (AVAIL-5).
+   */
+  async leaveAtCutover(cluster: string, rolloutId?: string) {
+    const hold = await this.holdStop(cluster);
+    await this.startCluster(cluster, { approval: 'per-cluster' }, rolloutId);
+    await this.untilCluster(cluster, 'approval', ({ waiting }) => waiting?.kind === 'approval');
+    await this.clusters.approve(cluster);
+    await hold.reached();
+    await this.workflow(clusterWorkflowId(cluster)).terminate('test');
+    await hold.release();
+    const replica = { cluster, member: firstMember };
+    const { view } = await this.untilReplica(replica, 'the cutover', ({ phase, waiting }) => {
+      return phase === 'swap' && waiting?.kind === 'approval';
+    });
+    return { replica, proof: view?.proof ?? { digest: '', generation: 0 } };
+  }
+
   /** What the cluster's members say from now on, whoever leads. */
   async changeViews(cluster: string, change: object): Promise<void> {
     for (const leader of [...members, 'now']) {
@@ -119,10 +150,10 @@ export class FleetEnvironment extends ProductEnvironment {
     return new RecordStore({ files: nodeFileLayer, stateDir, replica, now: () => new Date() });
   }
 
-  /** Where each member's record says that it lies. */
+  /** Where the record of each member that is to migrate says that it lies. */
   async primaries(cluster: string): Promise<(string | null)[]> {
     return Promise.all(
-      members.map(async (member) => {
+      this.#toMigrate(cluster).map(async (member) => {
         const record = await this.storeOf(cluster, member).read();
         return record?.migration === null ? record.primary.uris.log : null;
       }),
@@ -130,11 +161,11 @@ export class FleetEnvironment extends ProductEnvironment {
   }
 
   targets(cluster: string): string[] {
-    return members.map((member) => this.target(cluster, member));
+    return this.#toMigrate(cluster).map((member) => this.target(cluster, member));
   }
 
   sources(cluster: string): string[] {
-    return members.map((member) => this.#source(cluster, member));
+    return this.#toMigrate(cluster).map((member) => this.#source(cluster, member));
   }
 
   /** The last index of each member's state at its target. */
@@ -359,7 +390,9 @@ export class FleetEnvironment extends ProductEnvironment {
     const views = this.path('views', cluster);
     const transfer = `cp ${views}/"$QUORUMSHIFT_TO"/* ${views}/now/`;
     const nothing = { exec: ['true'] };
-    const program = { stop: nothing, replace: nothing, start: nothing };
+    const wait = '[ ! -d "$0" ] || touch "$0/reached"; while [ -d "$0" ]; do sleep 0.1; done';
+    const stop = { exec: ['sh', '-c', wait, this.path(`hold-${cluster}`)] };
+    const program = { stop, replace: nothing, start: nothing };
     const probe = { exec: ['test', '!', '-e', this.path('broken', cluster)] };
     return {
       hooks: { probe, ...(this.#withPrograms.includes(cluster) && program) },
@@ -373,7 +406,12 @@ export class FleetEnvironment extends ProductEnvironment {
 
   /** A database that opens without a thread of its own: a migration opens it many times. */
   #source(cluster: string, member: string): string {
+    if (!this.#toMigrate(cluster).includes(member)) return this.target(cluster, member);
     return `rocksdb://${this.path('data', this.#hostOf(cluster, member), `${cluster}-${member}`)}`;
+  }
+
+  #toMigrate(cluster: string): readonly string[] {
+    return this.#withOneLeft.includes(cluster) ? [firstMember] : members;
   }
 
   #hostOf(cluster: string, member: string): string {

@@ -1,5 +1,4 @@
 import { readFile } from 'node:fs/promises';
-import { isDeepStrictEqual } from 'node:util';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -27,7 +26,7 @@ function named(prefix: string, count: number): string[] {
 
 describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow', () => {
   const first = named('a', most);
-  const second = named('b', 3);
+  const second = named('b', 2);
   const third = named('c', 3);
   const inTwoSteps = named('d', isLong ? 3 : 0);
   /**
@@ -35,7 +34,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
    * them always.
    */
   const nightly = named('e', isLong ? 3 : 0);
-  const again = named('f', 2);
+  const again = named('f', 1);
   let environment: FleetEnvironment;
   /** The window that the fleet `night` waits for, while the other tests run. */
   let opensMs = 0;
@@ -44,7 +43,13 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   beforeAll(async () => {
     const clusters = [...first, ...second, ...third, ...inTwoSteps, ...nightly, ...again];
     const withPrograms = inTwoSteps;
-    environment = await FleetEnvironment.create({ machines: 3, clusters, withPrograms });
+    const withOneLeft = [...first.slice(1), ...third, ...again];
+    environment = await FleetEnvironment.create({
+      machines: 3,
+      clusters,
+      withPrograms,
+      withOneLeft,
+    });
     await environment.run();
     if (isLong) await startNight();
   });
@@ -110,7 +115,9 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       expect(await environment.outcome('prod')).toBe('finalized');
       for (const cluster of first) {
         expect(await environment.primaries(cluster)).toEqual(environment.targets(cluster));
-        expect(await environment.lastIndexes(cluster)).toEqual([10n, 10n, 10n]);
+        expect(await environment.lastIndexes(cluster)).toEqual(
+          environment.targets(cluster).map(() => 10n),
+        );
       }
       const store = await openControlStore(environment);
       try {
@@ -134,23 +141,18 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     long,
     async () => {
       const { migrations } = environment;
-      const [alone = ''] = again;
-      await environment.startCluster(alone, { finalize: 'per-cluster' });
-      await eventually('one cluster is moved', async () => {
-        const primaries = await environment.primaries(alone);
-        return isDeepStrictEqual(primaries, environment.targets(alone));
-      });
+      const [migrated = ''] = first;
       const files = await environment.files({ finalize: 'per-cluster' });
-      const only = ['--clusters', ...again];
+      const only = ['--clusters', migrated, ...again];
       const planned = await environment.cli('fleet', 'plan', 'again', ...files, ...only);
       expect(planned).toContain('ready:');
       await environment.cli('fleet', 'start', 'again', ...files, ...only);
       expect(await environment.outcome('again')).toBe('finalized');
-      for (const cluster of again) {
+      for (const cluster of [migrated, ...again]) {
         expect(await environment.primaries(cluster)).toEqual(environment.targets(cluster));
       }
-      const moved = { cluster: alone, member: 'n1' };
-      expect((await migrations.status(moved)).migrationId).toContain(`r-${alone}`);
+      const moved = { cluster: migrated, member: 'n1' };
+      expect((await migrations.status(moved)).migrationId).toBe('r1-s1');
     },
   );
 
@@ -160,7 +162,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     async () => {
       const { client, temporal } = environment;
       const files = await environment.files({
-        waves: [{ clusters: 2 }, { clusters: '100%' }],
+        waves: [{ clusters: 1 }, { clusters: '100%' }],
         approval: 'per-wave',
         finalize: 'manual',
       });
@@ -170,11 +172,11 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const asks = await environment.until('two', 'the second wave waits', ({ waiting }) => {
         return waiting?.kind === 'wave-approval';
       });
-      expect(asks.counts).toMatchObject({ begun: 2, soaking: 2 });
+      expect(asks.counts).toMatchObject({ begun: 1, soaking: 1 });
       await temporal.workflow.getHandle(fleetWorkflowId('two')).terminate('a drill');
       await start();
       await environment.until('two', 'the first wave is known again', ({ waiting, counts }) => {
-        return waiting?.kind === 'wave-approval' && counts.soaking === 2;
+        return waiting?.kind === 'wave-approval' && counts.soaking === 1;
       });
       await client.approve('two');
       await environment.until('two', 'all soak', ({ waiting }) => waiting?.kind === 'finalize');
@@ -237,7 +239,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       }
       expect(await environment.outcome('more')).toBe('partly');
       expect((await client.result('more')).counts).toMatchObject({ finalized: 2, skipped: 1 });
-      expect(await environment.primaries(three)).toEqual([null, null, null]);
+      expect(await environment.primaries(three)).toEqual([null]);
       const store = await openControlStore(environment);
       try {
         const lines = await store.audit.page({ limit: 500, subject: fleetWorkflowId('more') });

@@ -15,7 +15,11 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
 
   beforeAll(async () => {
     const clusters = ['a', 'b', 'c', 'f'];
-    environment = await FleetEnvironment.create({ machines: 3, clusters });
+    environment = await FleetEnvironment.create({
+      machines: 1,
+      clusters,
+      withPrograms: ['a', 'c'],
+    });
     await environment.run();
   });
 
@@ -52,10 +56,8 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
   };
 
   test('a member that cannot be told anything is adopted [OPS-6]', long, async () => {
-    await start('a', { approval: 'per-cluster' });
-    await untilOneWaits('a');
     // The run that has started it would hear of its end.
-    await workflow(clusterWorkflowId('a')).terminate('test');
+    await environment.leaveAtCutover('a');
     await start('a', { approval: 'per-cluster' });
     const member = await untilOneWaits('a');
     await memberOf('a', member).terminate('test');
@@ -117,9 +119,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     long,
     async () => {
       const { clusters } = environment;
-      await start('c', { approval: 'per-cluster' });
-      const member = await untilOneWaits('c');
-      await workflow(clusterWorkflowId('c')).terminate('test');
+      const { member } = (await environment.leaveAtCutover('c')).replica;
       const other = ['n1', 'n2', 'n3'].find((name) => name !== member) ?? '';
       const inTheWay = environment.target('c', other).slice('rocksdb://'.length);
       await mkdir(inTheWay, { recursive: true });

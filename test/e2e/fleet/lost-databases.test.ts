@@ -20,7 +20,11 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
   let schedules: ScheduleClient;
 
   beforeAll(async () => {
-    environment = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd'] });
+    environment = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a', 'b', 'c', 'd'],
+      withOneLeft: ['a', 'b', 'c'],
+    });
     schedules = new ScheduleClient({ client: environment.temporal });
     await environment.run();
   });

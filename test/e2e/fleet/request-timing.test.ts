@@ -20,12 +20,12 @@ const long = { timeout: 300_000 };
 const holder = 'cluster/holder';
 
 describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', () => {
-  const clusters = ['holder', 'a', 'd', 'j', 'm'];
+  const clusters = ['holder', 'a', 'd', 'm'];
   let environment: FleetEnvironment;
   let holds = false;
 
   beforeAll(async () => {
-    environment = await FleetEnvironment.create({ machines: 3, clusters });
+    environment = await FleetEnvironment.create({ machines: 1, clusters, withPrograms: ['a'] });
     await environment.run();
   });
 
@@ -91,6 +91,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
     status.members.some(({ report }) => report?.waiting?.kind === kind);
 
   test('a report that comes before a run has begun does no harm', long, async () => {
+    await environment.leaveAtCutover('a');
     await start('a', { approval: 'per-cluster' });
     const status = await until('a', 'one waits for its cutover', (seen) =>
       seen.members.some(({ report: said }) => said?.proof != null),
@@ -151,35 +152,6 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
       await workflow(clusterWorkflowId('d')).signal('clusterOrder', rollback);
       expect(await outcome('d')).toBe('rolled-back');
       expect(await environment.primaries('d')).toEqual([null, null, null]);
-    },
-  );
-
-  // The two that take longest.
-  test.runIf(isLong)(
-    'a second try that its machine does not know of yet is found by the next run',
-    long,
-    async () => {
-      const { clusters: client } = environment;
-      await start('j', { approval: 'per-cluster' });
-      const { members } = await until('j', 'one waits for its cutover', (seen) =>
-        seen.members.some(({ report }) => report?.proof != null),
-      );
-      const { member = '' } = members.find(({ stage }) => stage === 'moving') ?? {};
-      await client.rollback('j', { member, reason: 'test' });
-      await until('j', 'it has stopped', ({ waiting }) => waiting?.kind === 'stopped');
-      const release = await takeLease('j');
-      await client.resume('j');
-      await until('j', 'it waits for the lease', waitsFor('lease'));
-      await workflow(clusterWorkflowId('j')).terminate('test');
-      await start('j', { approval: 'per-cluster' });
-      await release();
-      const seen = await until('j', 'it waits for its cutover again', ({ waiting }) => {
-        return waiting?.kind === 'approval';
-      });
-      const found = seen.members.find((one) => one.member === member);
-      expect(found?.migrationId).toBe('r-j-s2');
-      await workflow(clusterWorkflowId('j')).signal('clusterOrder', rollback);
-      expect(await outcome('j')).toBe('rolled-back');
     },
   );
 

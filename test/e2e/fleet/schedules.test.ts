@@ -33,11 +33,16 @@ function nextSunday(which: 'first' | 'last', month: number): Date {
 describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () => {
   let environment: FleetEnvironment;
   let schedules: ScheduleClient;
+  /** It becomes due while the other tests run. */
+  let once: { at: string; made: ScheduleReport };
 
   beforeAll(async () => {
-    environment = await FleetEnvironment.create({ machines: 3, clusters: ['a', 'b', 'c'] });
+    const clusters = ['a', 'b', 'c'];
+    environment = await FleetEnvironment.create({ machines: 1, clusters, withOneLeft: clusters });
     schedules = new ScheduleClient({ client: environment.temporal });
     await environment.run();
+    const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 30_000).toISOString();
+    once = { at, made: await create('once', '--fleet', 'one', '--clusters', 'a', '--at', at) };
   });
 
   afterAll(async () => environment.close());
@@ -57,18 +62,6 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
   }
 
   const runsOf = async (name: string) => (await schedules.describe(name)).recent;
-
-  test('once, at a set time: the rollout is called after that time', long, async () => {
-    const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 30_000).toISOString();
-    const made = await create('once', '--fleet', 'one', '--clusters', 'a', '--at', at);
-    expect(made).toMatchObject({ when: { at }, next: [at], missed: 0 });
-    await eventually('its run has begun', async () => (await runsOf('once')).length > 0);
-    expect(await environment.outcome('one')).toBe('finalized');
-    const { rolloutId } = await environment.client.status('one');
-    expect(rolloutId).toBe(`s${at.replace(/\.\d+/, '').replaceAll(/[-:]/g, '')}`);
-    expect(await schedules.describe('once')).toMatchObject({ next: [], recent: [{ rolloutId }] });
-    expect(await environment.primaries('a')).toEqual(environment.targets('a'));
-  });
 
   test(
     'a run that is due while the fleet is rolled out is left out, and told of; paused, it says why',
@@ -199,6 +192,17 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       expect(thatYear).toHaveLength(runs);
     },
   );
+
+  test('once, at a set time: the rollout is called after that time', long, async () => {
+    const { at, made } = once;
+    expect(made).toMatchObject({ when: { at }, next: [at], missed: 0 });
+    await eventually('its run has begun', async () => (await runsOf('once')).length > 0);
+    expect(await environment.outcome('one')).toBe('finalized');
+    const { rolloutId } = await environment.client.status('one');
+    expect(rolloutId).toBe(`s${at.replace(/\.\d+/, '').replaceAll(/[-:]/g, '')}`);
+    expect(await schedules.describe('once')).toMatchObject({ next: [], recent: [{ rolloutId }] });
+    expect(await environment.primaries('a')).toEqual(environment.targets('a'));
+  });
 
   test.runIf(isLong)(
     'a run that was due while the server was away is missed, and told of',

@@ -17,7 +17,11 @@ describe.skipIf(missing('temporal') || missing('postgres'))('two control planes,
     async () => {
       const postgres = await PostgresServer.start();
       onTestFinished(() => postgres.close());
-      const environment = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
+      const environment = await FleetEnvironment.create({
+        machines: 1,
+        clusters: ['a', 'b'],
+        withOneLeft: ['a'],
+      });
       onTestFinished(() => environment.close());
       const file = environment.path('control.json');
       const url = await postgres.createDatabase('control');
@@ -79,7 +83,7 @@ describe.skipIf(missing('temporal') || missing('postgres'))('two control planes,
       expect(await verifyStore(store)).toMatchObject({ ok: true });
       const lines = (filter: object) => store.audit.page({ ...filter, limit: 99 });
       expect(await lines({ action: 'approve', subject: 'fleet/prod' })).toHaveLength(1);
-      expect(await lines({ action: 'cutover' })).toHaveLength(6);
+      expect(await lines({ action: 'cutover' })).toHaveLength(4);
       const notices = await eventually('the last notification', async () => {
         const text = await readFile(environment.path('notices'), 'utf8');
         return text.includes('has ended') && text;

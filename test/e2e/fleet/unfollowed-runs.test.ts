@@ -8,7 +8,11 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
   let fleet: FleetEnvironment;
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd', 'e'] });
+    fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a', 'b', 'c', 'd', 'e'],
+      withPrograms: ['d'],
+    });
     await fleet.run();
   });
 
@@ -52,20 +56,11 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
   });
 
   test('by a member whose rollout was terminated', async () => {
-    await fleet.startCluster('d', { approval: 'per-cluster' });
-    const { members } = await fleet.untilCluster(
-      'd',
-      'approval',
-      ({ waiting }) => waiting?.kind === 'approval',
-    );
-    const { member = '', report } = members.find(({ stage }) => stage === 'moving') ?? {};
-    const replica = { cluster: 'd', member };
-    await fleet.workflow('cluster/d').terminate();
+    const { replica, proof } = await fleet.leaveAtCutover('d');
     await fleet.breakProbe('d');
     await fleet.migrations.pause(replica);
     await fleet.untilReplica(replica, 'the pause', ({ waiting }) => waiting?.kind === 'paused');
     await fleet.migrations.resume(replica);
-    const proof = report?.proof ?? { digest: '', generation: 0 };
     await expect.poll(() => fleet.migrations.approve(replica, proof)).toBeDefined();
     await fleet.untilNotified(/^replica\/d\/n\d failed: .*probe/);
   });

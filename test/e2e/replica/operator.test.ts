@@ -131,7 +131,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
       machine: { record: { migration: { phase: 'copy' } }, problem: null },
     });
     const brief = (await cli(here)).stdout.toString();
-    expect(brief).toMatch(/^\S+ {2}paused {2}migration throttled/);
+    expect(brief).toMatch(/^\S+ {2}the node is down: paused {2}migration throttled/);
     expect(brief).toContain(`next     quorumshift resume ${replicaText(replica)}\n`);
     expect(brief).not.toMatch(/token|revision|rollback would/);
     const text = (await cli([...here, '--verbose'])).stdout.toString();

@@ -14,7 +14,11 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     fleet.untilCluster(cluster, kind, ({ waiting }) => waiting?.kind === kind);
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd', 'e'] });
+    fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a', 'b', 'c', 'd', 'e'],
+      withOneLeft: ['c', 'd', 'e'],
+    });
     await enforceSigning(fleet);
     await fleet.run();
   });

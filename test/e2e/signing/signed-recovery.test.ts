@@ -19,7 +19,11 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     fleet.until(name, 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c'] });
+    fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a', 'b', 'c'],
+      withOneLeft: ['a'],
+    });
     await enforceSigning(fleet);
     await fleet.run([...fleet.processes, 'api']);
   });

@@ -25,7 +25,12 @@ describe.skipIf(missing('temporal'))('signed rollouts [OPS-8]', long, () => {
     );
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c'] });
+    fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a', 'b', 'c'],
+      withOneLeft: ['b'],
+      withPrograms: ['c'],
+    });
     await enforceSigning(fleet);
     await fleet.run();
   });
@@ -76,8 +81,20 @@ describe.skipIf(missing('temporal'))('signed rollouts [OPS-8]', long, () => {
     const start = ['fleet', 'start', 'g', '--id', 'r', '--clusters', 'c', ...files];
     await fleet.cli(...start);
     await fleet.untilCluster('c', 'approval', ({ waiting }) => waiting?.kind === 'approval');
-    await enforce(true);
+    const hold = await fleet.holdStop('c');
     await fleet.clusters.approve('c');
+    await hold.reached();
+    await fleet.clusters.pause('c');
+    const first = { cluster: 'c', member: 'n2' };
+    await fleet.untilReplica(first, 'the pause', ({ paused }) => paused);
+    await hold.release();
+    await fleet.untilReplica(
+      first,
+      'it waits',
+      ({ phase, waiting }) => phase !== 'stop' && waiting?.kind === 'paused',
+    );
+    await enforce(true);
+    await fleet.clusters.resume('c');
     const { members } = await untilRefused('c', 'migrate');
     expect(members.map(({ stage }) => stage)).toContain('soaking');
 

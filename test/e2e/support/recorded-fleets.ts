@@ -119,15 +119,11 @@ const goneRuns = {
 async function recordGone(environment: FleetEnvironment): Promise<void> {
   const { clusters } = environment;
   const [cluster, member] = Object.values(goneRuns).map((id) => environment.workflow(id));
-  const start = async () => {
-    await environment.startCluster('a', { approval: 'per-cluster' }, 'gone');
-    await environment.untilCluster('a', 'one waits', ({ members, waiting }) => {
-      return waiting?.kind === 'approval' && members.some(({ report }) => report?.proof != null);
-    });
-  };
-  await start();
-  await cluster?.terminate('recorded');
-  await start();
+  await environment.leaveAtCutover('a', 'gone');
+  await environment.startCluster('a', { approval: 'per-cluster' }, 'gone');
+  await environment.untilCluster('a', 'one waits', ({ members, waiting }) => {
+    return waiting?.kind === 'approval' && members.some(({ report }) => report?.proof != null);
+  });
   await member?.terminate('recorded');
   await clusters.approve('a');
   await environment.untilCluster('a', 'all members have soaked', ({ waiting }) => {
@@ -182,7 +178,7 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
     runs: { 'fleet-in-batches': fleetWorkflowId('recorded') },
   },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
-  'what was gone': { clusters: ['a'], withPrograms: [], record: recordGone, runs: goneRuns },
+  'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
 

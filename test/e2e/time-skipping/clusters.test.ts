@@ -21,7 +21,7 @@ describe.skipIf(missing('time-skipping'))('days of a cluster', () => {
   let time: SkippedTime;
 
   beforeAll(async () => {
-    time = await SkippedTime.start(['soaks', 'waits', 'late', 'detached', 'leased']);
+    time = await SkippedTime.start(['soaks', 'waits', 'late', 'leased']);
   });
 
   afterAll(async () => time.close());
@@ -97,44 +97,24 @@ describe.skipIf(missing('time-skipping'))('days of a cluster', () => {
     }
   });
 
-  test('at its deadline what is not cut over goes back, and nothing else begins', async () => {
-    const deadlineSeconds = (8 * hourMs) / 1000;
-    const policy = { deadlineSeconds, approval: 'per-cluster', replica: quiet };
+  test('a rollout that nobody approves stops no member in its window, and ends at its deadline [AVAIL-5]', async () => {
+    const deadlineMs = 2 * dayMs;
+    const policy = {
+      windows: [{ from: '02:00', to: '04:00' }],
+      deadlineSeconds: deadlineMs / 1000,
+      approval: 'per-cluster',
+      replica: quiet,
+    };
     await time.clusters.start(rolloutOf('late', policy));
     const { outcome, members: ended } = await time.clusters.result('late');
     expect(outcome).toBe('rolled-back');
     expect(Object.values(ended).every((stage) => stage === 'skipped')).toBe(true);
+    expect(await time.ofMembers('late')).toEqual([]);
     const cluster = await time.happenings(clusterWorkflowId('late'));
     const [startMs = 0] = timesOf(cluster, 'run');
     const [endMs = 0] = timesOf(cluster, 'end');
-    const turned = timesOf(await time.ofMembers('late'), 'decideRollback');
-    expect(turned).toHaveLength(1);
-    for (const atMs of [...turned, endMs]) {
-      expect(atMs - startMs).toBeGreaterThanOrEqual(8 * hourMs);
-      expect(atMs - startMs - 8 * hourMs).toBeLessThan(slackMs);
-    }
-  });
-
-  test('as its window ends a member that waits for approval goes back, and waits for the next one', async () => {
-    const opensMs = dayOf(await time.nowMs()) + dayMs + 2 * hourMs;
-    const rollout = rolloutOf('detached', {
-      windows: [{ from: '02:00', to: '04:00' }],
-      atWindowEnd: 'detach',
-      approval: 'per-cluster',
-      deadlineSeconds: Math.ceil((opensMs + 12 * hourMs - (await time.nowMs())) / 1000),
-      replica: quiet,
-    });
-    await time.clusters.start(rollout);
-    expect(await time.clusters.result('detached')).toMatchObject({ outcome: 'rolled-back' });
-    const events = await time.ofMembers('detached');
-    const hours = (what: string) => timesOf(events, what).map((atMs) => (atMs - opensMs) / hourMs);
-    const begun = hours('stop');
-    const turned = hours('decideRollback');
-    expect(begun.map(Math.floor)).toEqual([0]);
-    // At four o'clock.
-    expect(turned.map(Math.floor)).toEqual([2]);
-    const slackHours = slackMs / hourMs;
-    for (const at of [...begun, ...turned]) expect(at - Math.floor(at)).toBeLessThan(slackHours);
+    expect(endMs - startMs).toBeGreaterThanOrEqual(deadlineMs);
+    expect(endMs - startMs - deadlineMs).toBeLessThan(slackMs);
   });
 
   test('a lease whose workflow was terminated is given to nobody new for half an hour', async () => {
