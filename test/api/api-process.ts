@@ -12,6 +12,7 @@ import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';
 import { eventually } from '../e2e/support/migration-environment.ts';
 import type { SharedTemporal } from '../setup/shared-temporal.ts';
+import { lightNode } from '../setup/process-environment.ts';
 
 export interface ApiAnswer<Body = unknown> {
   readonly status: number;
@@ -100,7 +101,7 @@ export class ApiProcess {
 
   async #spawn(command: 'api' | 'control', isReady: RegExp) {
     const args = [resolve('bin/quorumshift.mjs'), command, '--config', this.#configFile];
-    const child = spawn(process.execPath, args, {
+    const child = spawn(process.execPath, [...lightNode, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         ...process.env,

@@ -2,6 +2,8 @@
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 
+import { lightNode } from '../setup/process-environment.ts';
+
 export const program = resolve('bin/quorumshift.mjs');
 
 export interface CliResult {
@@ -25,7 +27,7 @@ export function runCli(
   const env = { ...process.env, NO_COLOR: '1', ...options.env };
   const { signal, cwd, entry = program } = options;
   const given = { env, ...(signal && { signal }), ...(cwd !== undefined && { cwd }) };
-  const child = spawn(process.execPath, [entry, ...args], given);
+  const child = spawn(process.execPath, [...lightNode, entry, ...args], given);
   const stdout: Buffer[] = [];
   let stderr = '';
   child.stdout.on('data', (bytes: Buffer) => stdout.push(bytes));

@@ -3,6 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 
 import { program } from '../cli/run-cli.ts';
+import { lightNode } from '../setup/process-environment.ts';
 
 export interface CommandResult {
   /** Null when it was killed. */
@@ -18,7 +19,7 @@ export class OperatorCommand {
 
   constructor(args: readonly string[]) {
     const env = { ...process.env, NO_COLOR: '1' };
-    this.#process = spawn(process.execPath, [program, ...args, '-o', 'jsonl'], {
+    this.#process = spawn(process.execPath, [...lightNode, program, ...args, '-o', 'jsonl'], {
       env,
       stdio: ['ignore', 'pipe', 'pipe'],
     });

@@ -23,6 +23,7 @@ import { program } from '../../cli/run-cli.ts';
 import { KillableServer } from '../../soak/killable-server.ts';
 import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
+import { lightNode } from '../../setup/process-environment.ts';
 
 const members = ['n1', 'n2', 'n3'] as const;
 /** A rollout begins with it, because n1 leads. */
@@ -206,9 +207,13 @@ export class FleetEnvironment extends ProductEnvironment {
 
   async cli(...args: readonly string[]): Promise<string> {
     const command = this.#commandOf('cli');
-    const { stdout } = await promisify(execFile)(process.execPath, [command, ...args], {
-      env: { ...process.env, ...this.env },
-    });
+    const { stdout } = await promisify(execFile)(
+      process.execPath,
+      [...lightNode, command, ...args],
+      {
+        env: { ...process.env, ...this.env },
+      },
+    );
     return stdout;
   }
 

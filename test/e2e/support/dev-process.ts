@@ -9,6 +9,7 @@ import { onTestFinished } from 'vitest';
 
 import { program, runCli, type CliResult } from '../../cli/run-cli.ts';
 import { freePorts } from '../../setup/free-ports.ts';
+import { lightNode } from '../../setup/process-environment.ts';
 
 /** A directory for one machine's `dev`, and the ports that it takes each time. */
 export interface DevPlace {
@@ -50,7 +51,7 @@ export async function startDev(place: DevPlace, env: NodeJS.ProcessEnv = {}): Pr
   const { TEMPORAL_ADDRESS: _shared, ...rest } = process.env;
   const child = spawn(
     process.execPath,
-    [program, 'dev', '--config', join(root, 'agent.json'), ...ports],
+    [...lightNode, program, 'dev', '--config', join(root, 'agent.json'), ...ports],
     { env: { ...rest, ...env }, stdio: ['ignore', 'ignore', 'pipe'] },
   );
   const ended = once(child, 'close');

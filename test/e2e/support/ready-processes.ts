@@ -2,6 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 
 import { program } from '../../cli/run-cli.ts';
+import { lightNode } from '../../setup/process-environment.ts';
 
 /** Of what they printed, enough to see why one failed. */
 const shownCharacters = 4000;
@@ -20,7 +21,7 @@ export class ReadyProcesses {
     env: NodeJS.ProcessEnv,
     command = program,
   ): Promise<string> {
-    const child = spawn(process.execPath, [command, ...args], {
+    const child = spawn(process.execPath, [...lightNode, command, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
     });

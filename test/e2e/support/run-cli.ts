@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 
 import type { MigrationEnvironment } from './migration-environment.ts';
+import { lightNode } from '../../setup/process-environment.ts';
 
 export interface CliAnswer {
   readonly code: number | null;
@@ -16,7 +17,7 @@ export async function runCli(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<CliAnswer> {
-  const child = spawn(process.execPath, [resolve('bin/quorumshift.mjs'), ...args], {
+  const child = spawn(process.execPath, [...lightNode, resolve('bin/quorumshift.mjs'), ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       ...process.env,

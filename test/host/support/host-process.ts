@@ -10,6 +10,7 @@ import { credentials } from '@grpc/grpc-js';
 
 import { StorageHostClient } from '../../../host/proto/gen/storage_host.ts';
 import { program } from '../../cli/run-cli.ts';
+import { lightNode } from '../../setup/process-environment.ts';
 
 export interface HostProcess {
   readonly child: ChildProcess;
@@ -65,7 +66,7 @@ export async function startHost(
   given: { readonly env?: NodeJS.ProcessEnv; readonly command?: readonly string[] } = {},
 ): Promise<HostProcess> {
   const { env, command = [program, 'host', '--config', config] } = given;
-  const child = spawn(process.execPath, command, {
+  const child = spawn(process.execPath, [...lightNode, ...command], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'inherit', 'pipe'],
   });
