@@ -24,6 +24,7 @@ import { requestLine } from './audit-lines.ts';
 import {
   canBeSkipped,
   canGoBack,
+  isAdopted,
   isBeginning,
   isOpen,
   isSpent,
@@ -77,6 +78,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         // Its machine may have refused to finalize, and would refuse the same order again.
         if (state.signed !== undefined && member.report?.phase === 'soak') member.final = null;
+        // The storage that was adopted may be its target already.
+        if (isAdopted(member.report)) state.isChecked = false;
         const isLeftOpen = member.isRecorded === 'yes' && !isSpent(member.report);
         const isInTheWay = isLeftOpen && !isOpen(member);
         if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
