@@ -19,7 +19,7 @@ import {
   type Inspection,
 } from './copy-findings.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
-import { changedByHand, signOfRepair } from './repair-checks.ts';
+import { adoptionOffer, changedByHand, signOfRepair } from './repair-checks.ts';
 
 /**
  * @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice`,
@@ -66,7 +66,10 @@ async function requireTarget(inspection: Inspection): Promise<void> {
   const doubt =
     (await locationDoubt(inspection, 'target')) ?? (await stampDoubt(inspection, 'target'));
   if (doubt === null || hasAccepted(migration, 'target-behind')) return;
-  const states = migration.mode === 'stopped' ? await bothStates(inspection) : [];
+  const more =
+    migration.mode === 'stopped'
+      ? [...(await bothStates(inspection)), adoptionOffer(inspection)]
+      : [];
   const { replica } = migration.input;
-  throw needsChoice({ replica, found: [doubt, ...states], choices: ['target-behind'] });
+  throw needsChoice({ replica, found: [doubt, ...more], choices: ['target-behind'] });
 }

@@ -20,7 +20,12 @@ export function changedByHand(
   return fail('replica.changed-by-hand', { replica: replicaText(replica), found, adopt });
 }
 
-export function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
+/** For a choice between losses, none of which suits storage that was repaired. */
+export function adoptionOffer({ context, migration }: Inspection): string {
+  return `If you have repaired the node by hand, run ${adoptCommand(context, migration.input.replica)}`;
+}
+
+function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
   return `"quorumshift adopt ${replicaText(replica)} --state-dir ${quoted(config.stateDir)}" on machine ${config.host}`;
 }
 

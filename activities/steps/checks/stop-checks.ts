@@ -12,7 +12,7 @@ import { inspect } from '../../step-runner/step-locations.ts';
 import type { StepBody } from '../../step-runner/step.ts';
 import { bothStates, copyOf, type Inspection } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
-import { adoptCommand, changedByHand, replacedTarget, signOfRepair } from './repair-checks.ts';
+import { adoptionOffer, changedByHand, replacedTarget, signOfRepair } from './repair-checks.ts';
 
 /** @throws `member.serves-again` */
 export function ifStillAbsent(stop: StepBody): StepBody {
@@ -70,10 +70,9 @@ async function askIfReplaced(inspection: Inspection): Promise<void> {
   const { replica } = migration.input;
   const reading = await readOutline(context, copyOf(migration, 'target'));
   const isUsable = 'outline' in reading || reading.isInUse === true;
-  const adopt = `If you have repaired the node by hand, run ${adoptCommand(context, replica)}`;
   throw needsChoice({
     replica,
-    found: [doubt, ...(await bothStates(inspection)), adopt],
+    found: [doubt, ...(await bothStates(inspection)), adoptionOffer(inspection)],
     choices: isUsable ? ['target-lost', 'target-behind'] : ['target-lost'],
   });
 }
