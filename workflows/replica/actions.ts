@@ -134,6 +134,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.mode = answer.mode;
     machine.plannedStopSeconds = answer.plannedStopSeconds;
     machine.isChecked = true;
+    machine.checkedMs = Date.now();
   },
 
   'check-stop': checkStop,

@@ -45,6 +45,9 @@ export type { ReplicaAction, ReplicaActions } from './action.ts';
 /** How often the workflow checks whether an operator's recovery has ended. */
 const recoveryEveryMs = 10_000;
 
+/** A preflight expires this long after its end. */
+const preflightMs = 60_000;
+
 export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.outcome !== null) return { do: 'end', outcome: state.outcome };
   const { view, machine, problem } = state;
@@ -117,7 +120,18 @@ function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
     machine.mode === 'live'
       ? untilLocked(state, nowMs)
       : untilSpared(state, { nowMs, isRollback: false });
-  return locking ?? untilAllowed(state, machine.mode, nowMs) ?? { do: 'own' };
+  return (
+    locking ??
+    untilAllowed(state, machine.mode, nowMs) ?? {
+      do: isPreflightOld(state, nowMs) ? 'preflight' : 'own',
+    }
+  );
+}
+
+/** The wait for the group may have taken hours, and no node is stopped in vain (AVAIL-3). */
+function isPreflightOld(state: ReplicaState, nowMs: number): boolean {
+  const { mode, checkedMs = nowMs } = state.machine;
+  return mode !== 'live' && nowMs >= checkedMs + preflightMs && rules.repeatsPreflight(state);
 }
 
 /** After an operator's recovery, the migration continues from the record. */

@@ -13,6 +13,7 @@ const second = (state: ReplayedRules): boolean => !state.hasOldRules;
 
 export const rules = {
   checksBeforeStop: second,
+  repeatsPreflight: second,
   awaitsRejoining: second,
   restartsAfterRefusal: second,
   withdrawsRollback: second,

@@ -152,6 +152,8 @@ export class MachineState {
   /** `contested`: somebody has changed the record under this migration's fencing token. */
   ownership: 'none' | 'owned' | 'contested' = 'none';
   isChecked = false;
+  /** When the preflight ended. */
+  checkedMs?: number;
   /** As the preflight, or the record, says. */
   mode: MigrationMode = 'stopped';
   plannedStopSeconds?: number | undefined;

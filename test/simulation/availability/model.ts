@@ -36,6 +36,8 @@ class Seen {
   isAtRisk = false;
   /** When its migration last finished a step, or had no agent or workflow to do so. */
   progressMs = 0;
+  /** When a migration last took its replica. */
+  takenMs = 0;
   backupSinceMs = Infinity;
   /** A hook has stopped it, although the backup file had been there for a while. */
   isStoppedBlindly = false;
@@ -98,11 +100,14 @@ export class Model {
     }
   }
 
-  beforeHook(member: Member, { hook }: HookRun): void {
+  beforeHook(member: Member, { hook, env }: HookRun): void {
     const [world, seen] = [this.#world, this.of(member)];
     const stops = hook === 'stop' && member.hasProcess;
     if (hook === 'stop' && !member.isStopped) seen.progressMs = world.nowMs;
-    if (stops) seen.isStoppedBlindly = world.nowMs > seen.backupSinceMs + ownNewsMs;
+    // A migration looks before it takes the replica, and a rollback just before the stop.
+    const isBack = env['QUORUMSHIFT_DIRECTION'] === 'back';
+    const lookedMs = isBack ? world.nowMs - ownNewsMs : seen.takenMs - groupNewsMs;
+    if (stops) seen.isStoppedBlindly = seen.backupSinceMs < lookedMs;
     if (hook === 'start') seen.isStoppedBlindly = false;
     if (seen.isAltered && (stops || hook !== 'stop')) {
       world.violate('a repair by hand is disturbed', `the ${hook} hook of ${member.member} runs`);
