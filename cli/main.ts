@@ -14,6 +14,7 @@ import { logError, printError, type OutputFormat } from './text/output.ts';
 const firstSteps = `${purpose}
 
 To see a rollout without any setup: quorumshift demo
+To migrate Consul, Nomad or Vault:  quorumshift migrate --help
 
 To migrate node n1 of cluster kv on machine m1:
 

@@ -7,13 +7,14 @@ import {
   cpSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { machine, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 
@@ -49,6 +50,11 @@ await launch(async () => {
     renameSync(join(work, 'package'), tree);
     cpSync(join(root, 'package-lock.json'), join(tree, 'package-lock.json'));
     exec(tree, 'npm', 'ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund');
+    const bridges = join(tree, 'node_modules/@temporalio/core-bridge/releases');
+    for (const target of readdirSync(bridges)) {
+      if (target !== `${machine()}-unknown-linux-gnu`)
+        rmSync(join(bridges, target), { recursive: true });
+    }
     symlinkSync('quorumshift.mjs', join(tree, 'bin', 'quorumshift'));
     mkdirSync(output, { recursive: true });
     const owner = ['--owner=0', '--group=0', '--numeric-owner', '--mode=go-w,a+rX'];

@@ -30,7 +30,7 @@ export function clusterFiles(setup: ClusterSetup): NewFile[] {
   return [inventory, policy, ...setup.machines.flatMap((one) => machineFiles(setup, one))];
 }
 
-function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
+export function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
   const directory = `machines/${machine.member}`;
   const script = `${setup.cluster}-hooks`;
   const path = `${directory}/agent.json`;

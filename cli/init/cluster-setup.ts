@@ -107,7 +107,7 @@ export function clusterSetup(
 }
 
 /** With names that Quorumshift accepts, in their order. */
-function named(servers: readonly FoundServer[]): FoundServer[] {
+export function named(servers: readonly FoundServer[]): FoundServer[] {
   const renamed = servers
     .map((server) => ({ ...server, name: server.name.replaceAll(/[^\w.-]/g, '-').slice(0, 64) }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));

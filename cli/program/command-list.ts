@@ -23,6 +23,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
   [
     'A first migration:',
     [
+      ['migrate', 'migrate a cluster over SSH, in one command', () => import('./migrate.ts')],
       ['demo', 'watch and approve a fleet rollout on this machine', () => import('./demo.ts')],
       ['dev', 'run all components on this machine, for trying it out', processes],
       ['plan', 'run every check of a migration; changes nothing', () => import('./plan.ts')],

@@ -71,4 +71,15 @@ export const agentErrors = {
     message: 'Cannot {action}: no control worker answered within {waitedMs} ms',
     remedy: 'Start a control worker ("quorumshift control" or "quorumshift dev").',
   },
+  'migrate.unreachable': {
+    ...away,
+    message: 'Cannot run commands as root on {machine}: {reason}',
+    remedy:
+      'Check that "ssh <destination> sudo -n true" works, and run the command again. --ssh <server>=<destination> gives a server another SSH name.',
+  },
+  'migrate.refused': {
+    ...refused,
+    message: 'Cannot migrate on {machine}: {reason}',
+    remedy: 'Correct that, and run the command again. See docs/operate/migrate.md.',
+  },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -9,6 +9,9 @@ import { Reader } from './reader.ts';
 /** The pages require that the program is installed. */
 async function followAll(reader: Reader, program: ProgramName, store: RegExp): Promise<void> {
   await reader.run(`export PATH='${pathWith(program)}'`);
+  await reader.follow('Prepare');
+  // The page tells a reader with Nomad to set these.
+  if (program === 'nomad') await reader.run('program=nomad raft=data/server/raft');
   const listed = await reader.follow(program === 'vault' ? 'Migrate' : 'Compact');
   expect(listed.match(store)).toHaveLength(3);
   const checked = await reader.follow('Check that no write was lost');
@@ -22,7 +25,7 @@ describe.skipIf(missing('temporal'))('the tutorial', { timeout: 600_000 }, () =>
   });
 
   test.skipIf(missing('nomad'))('of Nomad compacts three servers', async () => {
-    await followAll(await Reader.open('docs/tutorials/nomad.md'), 'nomad', /raft\.db$/gm);
+    await followAll(await Reader.open('docs/tutorials/consul.md'), 'nomad', /raft\.db$/gm);
   });
 
   test.skipIf(missing('vault'))('of Vault migrates three servers to WAL, and back', async () => {

@@ -16,6 +16,9 @@ const notCommands = ['text', 'json', 'yaml'];
  */
 const runByTheGate = ['npm ci && npm run build', 'npm run demo', 'npm run quickstart', 'npm test'];
 
+/** It needs servers with sshd, on which test/e2e/machines/ runs it. */
+const runOnMachines = /^quorumshift migrate .*--ssh /;
+
 const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
 const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;
 const fenced = /^ *(?<fence>```+|~~~+)(?<language>.*)\n(?<script>[^]*?)^ *\k<fence>/.source;
@@ -51,5 +54,7 @@ function requireNoCommands({ language, script }: { language: string; script: str
 
 function isRunByTheGate(script: string): boolean {
   const commands = script.trim().split('\n');
-  return commands.every((line) => runByTheGate.includes(line.replace(/ +#.*/, '')));
+  return commands.every(
+    (line) => runOnMachines.test(line) || runByTheGate.includes(line.replace(/ +#.*/, '')),
+  );
 }

@@ -69,7 +69,8 @@ export const gateAndAll: readonly string[] = [
   'e2e/hashicorp/outages.test.ts',
   'e2e/hashicorp/vault.test.ts',
   'e2e/in-place/',
-  'e2e/machines/',
+  'e2e/machines/migrate.test.ts',
+  'e2e/machines/production.test.ts',
   'e2e/replay.test.ts',
   'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',
@@ -187,6 +188,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
   'e2e/fleet/unfollowed-runs.test.ts':
     'Needs five failing rollouts. e2e/signing/signed-recovery has one that notifies by itself',
+  'e2e/machines/migrate-faults.test.ts':
+    'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

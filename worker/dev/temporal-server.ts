@@ -255,7 +255,7 @@ export function isFreePort(port: number): Promise<boolean> {
  * another server's response is not mistaken for this one's. Another process may still take the port
  * before the server does.
  */
-async function freePort(wanted: number): Promise<number> {
+export async function freePort(wanted: number): Promise<number> {
   const server = createServer();
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);

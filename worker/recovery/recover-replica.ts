@@ -55,6 +55,8 @@ export interface RecoveryRun {
   /** Aborts the running step. The next recovery continues from there. */
   readonly signal: AbortSignal;
   readonly onProgress: (progress: StepProgress) => void;
+  /** Ends the recovery before a step, by throwing. */
+  readonly beforeStep?: (phase: StepPhase) => Promise<void>;
 }
 
 /**
@@ -141,6 +143,7 @@ class Recovery {
     else if (action.do === 'change-direction') {
       await this.#step((request, attempt) => this.#decide(action.to, request, attempt));
     } else if (action.do === 'step') {
+      await this.#given.run.beforeStep?.(action.phase);
       await this.#step((request, attempt) => this.#runPhase(action.phase, request, attempt));
     } else {
       assert(action.do === 'wait', `a recovery takes no part in "${action.do}"`);

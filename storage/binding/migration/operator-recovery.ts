@@ -18,6 +18,9 @@ export interface OperatorRecovery {
   readonly isRunning: boolean;
 }
 
+/** Stands for the operator in a recovery that an agent runs by itself (AVAIL-6). */
+export const rescuer = 'the disconnected agent';
+
 const prefix = 'recovery by ';
 
 /** Identifies one request for ownership of the replica. */

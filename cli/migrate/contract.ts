@@ -1,0 +1,119 @@
+/** What `migrate` keeps on a machine, and the calls between the two. */
+import { z } from 'zod';
+
+import type { FoundCluster } from '../../activities/members/adapters/server-program.ts';
+import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
+import type { ServerAccess } from '../../schemas/agent-config.ts';
+import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { nameSchema } from '../../schemas/names.ts';
+import type { NewFile } from '../init/cluster-files.ts';
+
+/** Only root can enter it. It is not below /var, which hardened machines mount with `noexec`. */
+export const home = '/opt/quorumshift-migrate';
+export const agentConfigFile = `${home}/agent.json`;
+export const sessionSocket = `${home}/session.sock`;
+export const agentUnit = 'quorumshift-migrate.service';
+
+/**
+ * A confirmed migration. Every machine has a copy, from which the command continues. It has no
+ * hooks, so that one machine cannot have its commands run on another.
+ */
+export const jobSchema = z.object({
+  rollout: clusterRolloutSchema,
+  /** What the command line asked for, such as `vault --to wal`. */
+  goal: z.string(),
+  /** The SSH host of each machine. */
+  addresses: z.record(nameSchema, z.string()),
+  bytesBefore: z.record(nameSchema, z.number()),
+  operator: z.string(),
+  /** The directory, in the operator's state directory, with the keys and Temporal's database. */
+  runId: z.string().regex(/^[0-9a-f]{12}$/),
+  isRollingBack: z.boolean(),
+});
+
+export type Job = z.infer<typeof jobSchema>;
+
+export const secretNames = ['tokenFile', 'caFile', 'certFile', 'keyFile'] as const;
+
+/** The contents of these files. */
+export type Secrets = Partial<Record<(typeof secretNames)[number], string>>;
+
+export const overrideNames = ['url', 'serverName', 'unit', 'raftDir', 'serverConfig'] as const;
+
+export type Overrides = Partial<Record<(typeof overrideNames)[number], string>>;
+
+export interface Discovered {
+  readonly raftId: string;
+  readonly unit: string;
+  readonly serverConfig: string;
+  readonly raftDir: string;
+  readonly from: LogStore;
+  readonly access: ServerAccess;
+  readonly cluster: FoundCluster;
+}
+
+/** What a machine's records say about its member in one rollout. */
+export interface MemberRecord {
+  readonly member: string;
+  /** The newest migration; null if none has begun. */
+  readonly migrationId: string | null;
+  /** `untouched`, `at-target` from the beginning, `open`, or the result of that migration. */
+  readonly state: string;
+  /** The agent has rolled it back by itself. */
+  readonly isRescued: boolean;
+  readonly isSealed: boolean;
+  readonly storage: string;
+  readonly bytes: number;
+  readonly downtimeMs: number;
+  readonly proof: string | null;
+  readonly kept: readonly string[];
+}
+
+export interface MachineCalls {
+  /** Takes the machine for this connection. It precedes every other call. @returns its job */
+  claim(operator: string): Promise<unknown>;
+  keepSecrets(secrets: Secrets): Promise<void>;
+  discover(given: Overrides & { readonly program: ProgramName }): Promise<Discovered>;
+  configure(files: readonly NewFile[]): Promise<void>;
+  /** Starts the agent, which obeys only this key. @returns the machine's public key */
+  startAgent(orderKey: string): Promise<string>;
+  /** Lets the agent connect, and resolves when it polls. */
+  admitAgent(namespace: string): Promise<void>;
+  keepJob(job: Job): Promise<void>;
+  records(rollout: ClusterRollout): Promise<MemberRecord[]>;
+  /** Removes everything but the records. It is refused while the job has an open migration. */
+  uninstall(): Promise<void>;
+}
+
+/** The calls of Temporal that an agent needs. The tunnel carries no others. */
+export const agentMethods = [
+  'GetSystemInfo',
+  'DescribeNamespace',
+  'PollActivityTaskQueue',
+  'RecordActivityTaskHeartbeat',
+  'RespondActivityTaskCompleted',
+  'RespondActivityTaskFailed',
+  'RespondActivityTaskCanceled',
+  'RecordWorkerHeartbeat',
+] as const;
+
+export interface TemporalCall {
+  readonly method: string;
+  /** Protobuf in base64, like the answer. */
+  readonly body: string;
+  readonly timeoutMs: number;
+}
+
+export type TemporalAnswer = string | { readonly code: number; readonly details: string };
+
+export interface OperatorCalls {
+  temporal(call: TemporalCall): Promise<TemporalAnswer>;
+  /** The agent has exited, so its polls must not take any more tasks. */
+  hangUp(): Promise<void>;
+}
+
+/** What the agent asks of the session on its machine. */
+export interface SessionCalls extends Pick<OperatorCalls, 'temporal'> {
+  namespace(): Promise<string>;
+  ready(): Promise<void>;
+}

@@ -1,0 +1,101 @@
+/** Prepares a rollout from the user's inventory, policy, and agent configuration with its hooks. */
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+import {
+  readInventory,
+  readPolicy,
+  type DeclaredInventory,
+} from '../../control/inventory/inventory-file.ts';
+import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
+import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { identity } from '../connection/identity.ts';
+import type { NewFile } from '../init/cluster-files.ts';
+import { textTable } from '../text/text-table.ts';
+import { home } from './contract.ts';
+import { readGiven, requireKnownNames, usage, type MigrateOptions } from './options.ts';
+
+/** A migration that has not been confirmed. */
+export interface Draft {
+  readonly inventory: DeclaredInventory;
+  readonly rollout: ClusterRollout;
+  readonly hasWork: boolean;
+  readonly addresses: Readonly<Record<string, string>>;
+  /** The agent's configuration and hooks, by machine. */
+  readonly files: ReadonlyMap<string, readonly NewFile[]>;
+  readonly description: string;
+}
+
+export function draftOf(
+  inventory: DeclaredInventory,
+  policy: RolloutPolicy,
+  { cluster, soak = policy.soakSeconds }: MigrateOptions,
+): Pick<Draft, 'inventory' | 'rollout'> {
+  const [rollout, other] = clusterRollouts(families, {
+    inventory,
+    policy: { ...policy, soakSeconds: soak },
+    selection: cluster === undefined ? {} : { clusters: [cluster] },
+    name: { rolloutId: `r-${randomUUID().slice(0, 8)}`, requestedBy: identity() },
+  });
+  if (rollout !== undefined && other === undefined) return { inventory, rollout };
+  throw usage('the inventory has several clusters: choose one with --cluster');
+}
+
+export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
+  const { inventory: file, policy, agentConfig } = options;
+  if (file === undefined || policy === undefined)
+    throw usage('name a program, as in "migrate vault --to wal", or give --inventory and --policy');
+  const inventory = await readInventory(families, file);
+  const { rollout } = draftOf(inventory, await readPolicy(families, policy), options);
+  const { shape, windows, deadlineSeconds } = rollout.policy;
+  if (rollout.members.length < 3 && (shape !== 'storage' || windows.length > 0 || deadlineSeconds))
+    throw usage('windows, deadlines and program upgrades need a cluster of three members or more');
+  const hosts = [...new Set(rollout.members.map(({ host }) => host))];
+  requireKnownNames(options, hosts);
+  if (hosts.length > 1 && options.ssh === undefined)
+    throw usage(`the cluster has several machines: add --ssh <user>@${hosts[0]}`);
+  const files = new Map<string, NewFile[]>();
+  for (const host of hosts) {
+    const own = join(dirname(file), 'machines', host, 'agent.json');
+    const usual = existsSync(own) ? own : join(dirname(file), 'agent.json');
+    files.set(host, await agentFiles(agentConfig?.replaceAll('{host}', host) ?? usual, host));
+  }
+  const rows = rollout.members.map(({ member, host, source, target }) => [
+    member,
+    host,
+    instanceText(source),
+    instanceText(target ?? source),
+  ]);
+  const description = textTable([['member', 'machine', 'source', 'target'], ...rows]);
+  const addresses = Object.fromEntries(hosts.map((host) => [host, host]));
+  return { inventory, rollout, hasWork: true, addresses, files, description };
+}
+
+/** A script beside the file goes with it, if a command names it as `./name` or as `init` does. */
+async function agentFiles(file: string, host: string): Promise<NewFile[]> {
+  const config = await readConfiguration(file, agentConfigSchema.partial({ host: true }));
+  const scripts = new Set<string>();
+  const moved = (word: string) => {
+    const name = /^(?:\.|\/etc\/quorumshift)\/([^/]+)$/.exec(word)?.[1];
+    if (name === undefined) return word;
+    if (word.startsWith('/') && !existsSync(join(dirname(file), name))) return word;
+    scripts.add(name);
+    return `${home}/hook-${name}`;
+  };
+  const text = JSON.stringify({ ...config, host }, (key, value: unknown) =>
+    (key === 'exec' || key === 'check') && Array.isArray(value) ? value.map(moved) : value,
+  );
+  const files = [{ path: 'agent.json', text, mode: 0o600 }];
+  for (const name of scripts) {
+    const script = await readGiven(join(dirname(file), name));
+    if (script.includes('\0')) throw usage(`${name} is not a script: install it on the machines`);
+    files.push({ path: `hook-${name}`, text: script, mode: 0o700 });
+  }
+  return files;
+}

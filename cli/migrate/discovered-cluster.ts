@@ -1,0 +1,98 @@
+/** Prepares the rollout of Consul, Nomad or Vault: `init`, with each server asked on its machine. */
+import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
+import { assert, fail } from '../../core/errors.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { clusterFiles, machineFiles } from '../init/cluster-files.ts';
+import { clusterSetup, named } from '../init/cluster-setup.ts';
+import { oneLine } from '../text/output.ts';
+import { textTable } from '../text/text-table.ts';
+import { home, type Secrets } from './contract.ts';
+import { draftOf, type Draft } from './declared-cluster.ts';
+import type { Link } from './link.ts';
+import type { Machines } from './machines.ts';
+import {
+  firstDestination,
+  overridesOf,
+  requireKnownNames,
+  sshHostOf,
+  type MigrateOptions,
+} from './options.ts';
+
+type Options = MigrateOptions & { readonly program: ProgramName };
+
+/** Asks the first machine for the others, and connects to them. Without SSH there are no others. */
+export async function findServers(machines: Machines, first: Link, options: Options) {
+  const asked = sshHostOf(firstDestination(options));
+  const question = { program: options.program, ...overridesOf(options, asked) };
+  const { raftId, cluster } = await first.call('discover', question);
+  const all = named(cluster.servers);
+  const own = all.find((server) => server.raftId === raftId);
+  if (own === undefined) {
+    const reason = `its server ${oneLine(raftId)} is not in the cluster's Raft configuration`;
+    throw fail('migrate.refused', { machine: first.name, reason });
+  }
+  const servers = options.ssh === undefined ? [own] : all;
+  // If the first machine goes by its server's name, the user's SSH configuration knows such names.
+  const domain = `${asked}.`.startsWith(`${own.name}.`) ? asked.slice(own.name.length) : null;
+  const addresses = Object.fromEntries(
+    servers.map(({ name, host }) => [name, domain === null ? host : `${name}${domain}`]),
+  );
+  addresses[own.name] = asked;
+  requireKnownNames(options, Object.entries(addresses).flat());
+  machines.links.set(own.name, first);
+  await machines.openAll(options, addresses);
+  return { servers, addresses };
+}
+
+export async function discoveredCluster(
+  machines: Machines,
+  { servers, addresses }: Awaited<ReturnType<typeof findServers>>,
+  { secrets, ...options }: Options & { readonly secrets: Secrets },
+): Promise<Draft> {
+  const { program, cluster = program } = options;
+  const setups = await machines.each(async (link, host) => {
+    await link.call('keepSecrets', secrets);
+    const overrides = overridesOf(options, host, addresses[host] ?? '');
+    const found = await link.call('discover', { program, ...overrides });
+    const { access, from, raftDir, serverConfig, unit, raftId } = found;
+    const server = servers.find(({ name }) => name === host);
+    if (server?.raftId !== raftId) {
+      const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
+      throw fail('migrate.refused', { machine: link.name, reason });
+    }
+    const alone = { ...found.cluster, servers: [{ ...server, url: access.url }] };
+    const paths = { raftDir, serverConfig, unit, agentDir: home };
+    return clusterSetup(access, alone, { ...paths, cluster, from, to: options.to ?? from });
+  });
+  const all = setups
+    .flatMap((setup) => setup.machines.map((machine) => ({ ...machine, setup })))
+    .toSorted((a, b) => (a.member < b.member ? -1 : 1));
+  const moving = setups.find(({ from, to }) => from !== to);
+  const model = moving ?? setups[0];
+  assert(model !== undefined, 'a cluster has a server');
+  const canTransfer = setups.every((setup) => setup.canTransfer);
+  const [inventory, policy] = clusterFiles({ ...model, canTransfer, machines: all });
+  const rules = parsePolicy(families, policy?.text ?? '', 'policy');
+  // Without `compact`, a server that is at its target stays as it is.
+  const wanted = { ...rules, compact: options.compact === true };
+  const rows = all.map(({ member, setup, unit, serverConfig, raftDir }) => {
+    const change = options.compact ? `compact ${setup.from}` : `${setup.from} → ${setup.to}`;
+    return [member, setup.release, unit, serverConfig, raftDir, change].map(oneLine);
+  });
+  const hasWork = moving !== undefined || wanted.compact;
+  return {
+    ...draftOf(
+      parseInventory(families, inventory?.text ?? '', 'inventory'),
+      hasWork ? wanted : rules,
+      options,
+    ),
+    hasWork,
+    addresses,
+    files: new Map(all.map((machine) => [machine.member, machineFiles(machine.setup, machine)])),
+    description: textTable([
+      ['server', 'version', 'unit', 'configuration', 'data', 'change'],
+      ...rows,
+    ]),
+  };
+}

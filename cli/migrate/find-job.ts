@@ -1,0 +1,93 @@
+/** Connects to the machines, and finds their open migration or prepares a new one. */
+import { isDeepStrictEqual } from 'node:util';
+
+import { fail } from '../../core/errors.ts';
+import { identity } from '../connection/identity.ts';
+import { oneLine } from '../text/output.ts';
+import type { Job } from './contract.ts';
+import { declaredCluster, type Draft } from './declared-cluster.ts';
+import { discoveredCluster, findServers } from './discovered-cluster.ts';
+import type { Link } from './link.ts';
+import type { Machines } from './machines.ts';
+import { firstDestination, goalOf, readSecrets, usage, type MigrateOptions } from './options.ts';
+import { hasRun } from './run-directory.ts';
+
+export async function findJob(machines: Machines, options: MigrateOptions): Promise<Job | Draft> {
+  const { program } = options;
+  const secrets = await readSecrets(options);
+  if (program === undefined) {
+    const draft = await declaredCluster(options);
+    await machines.openAll(options, draft.addresses);
+    const job = await commonJob(machines, options);
+    if (job === null) return draft;
+    const { rolloutId, requestedBy } = job.rollout;
+    const isSame = isDeepStrictEqual({ ...draft.rollout, rolloutId, requestedBy }, job.rollout);
+    const isDecided = options.finalize === true || options.rollback === true;
+    if (isSame || (isDecided && job.rollout.cluster === draft.rollout.cluster)) return job;
+    throw usage(
+      `a migration of ${job.rollout.cluster} with another inventory or policy is open: continue with those, or add --finalize or --rollback`,
+    );
+  }
+  const first = await machines.openFirst(firstDestination(options));
+  if (first.job === null) {
+    requireStart(options);
+    await first.call('keepSecrets', secrets);
+    const servers = await findServers(machines, first, { ...options, program });
+    await commonJob(machines, options);
+    return discoveredCluster(machines, servers, { ...options, program, secrets });
+  }
+  const { job } = first;
+  requireOwn(first, options);
+  // A stopped server cannot be asked who it is.
+  const [own] = await first.call('records', job.rollout);
+  machines.links.set(own?.member ?? '', first);
+  await machines.openAll(options, job.addresses);
+  await commonJob(machines, options);
+  await machines.each((link) => link.call('keepSecrets', secrets));
+  return job;
+}
+
+function requireStart({ finalize, rollback, to, compact, program }: MigrateOptions): void {
+  if (finalize === true || rollback === true)
+    throw usage('no migration is open, so there is nothing to finalize or roll back');
+  if (program !== undefined && to === undefined && compact !== true)
+    throw usage('no migration is open: start one with --to wal, --to boltdb or --compact');
+}
+
+function requireOwn({ job, name }: Link, options: MigrateOptions): void {
+  const reason = job && whyNotOwn(job, options);
+  if (reason !== null) throw fail('migrate.refused', { machine: name, reason: oneLine(reason) });
+}
+
+/** Why this command may not continue the job; null if it may. */
+export function whyNotOwn(
+  { goal, operator, runId }: Pick<Job, 'goal' | 'operator' | 'runId'>,
+  options: MigrateOptions,
+): string | null {
+  const open = `"migrate ${goal}" of ${operator} is open there`;
+  if (!goal.startsWith(goalOf(options))) return `${open}; finalize it or roll it back first`;
+  const isOwn = operator === identity() || options.takeOver === true || hasRun(options, runId);
+  return isOwn ? null : `${open}; to continue in that operator's place, add --take-over`;
+}
+
+/** The job that all machines have, so that none of them can make one up; null if none has one. */
+async function commonJob(machines: Machines, options: MigrateOptions): Promise<Job | null> {
+  const links = [...machines.links.values()];
+  const holders = links.filter(({ job }) => job !== null);
+  const job = holders[0]?.job ?? null;
+  if (job === null) requireStart(options);
+  for (const link of holders) requireOwn(link, options);
+  const other = links.find((link) => !isDeepStrictEqual(link.job?.rollout, job?.rollout));
+  if (job === null || other === undefined) return job;
+  // A command was killed while it wrote or removed the copies, unless a migration is open.
+  const records = await Promise.all(
+    holders.map((link) => link.call('records', (link.job ?? job).rollout)),
+  );
+  const open = records.flat().find(({ state }) => state === 'open');
+  if (open === undefined) for (const link of holders) link.job = null;
+  const reason =
+    open === undefined
+      ? 'an interrupted command had left files on the other machines, which are now removed'
+      : `it has no part in the open migration of ${oneLine(open.member)}; finish that with the command that began it`;
+  throw fail('migrate.refused', { machine: other.name, reason });
+}

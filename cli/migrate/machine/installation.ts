@@ -1,0 +1,143 @@
+/** The files and the unit of `migrate` on a machine. They are durable before a server is stopped. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { chmod, readFile, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+import {
+  createSigningKey,
+  readSigningKey,
+  signingKeyFile,
+  trustedKeysFile,
+} from '../../../control/signing/key-directory.ts';
+import { publicKeyOf } from '../../../control/signing/signatures.ts';
+import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import { knownReplicas } from '../../../storage/binding/record/named-instances.ts';
+import { writeDurably } from '../../../storage/files/durable-files.ts';
+import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
+import { rolloutIdOf } from '../../../workflows/cluster/member-input.ts';
+import type { NewFile } from '../../init/cluster-files.ts';
+import {
+  agentConfigFile,
+  agentUnit,
+  home,
+  jobSchema,
+  secretNames,
+  type Job,
+  type Secrets,
+} from '../contract.ts';
+
+const jobFile = `${home}/job.json`;
+const unitFile = `/etc/systemd/system/${agentUnit}`;
+
+/** Says that the machine had no state directory before. */
+const firstUseFile = `${home}/first-use`;
+
+const run = promisify(execFile);
+const systemctl = (...args: string[]) => run('systemctl', args);
+const beside = (path: string) => fileURLToPath(new URL(path, import.meta.url));
+
+const unitText = `[Unit]
+Description=Quorumshift's agent, until "quorumshift migrate" has finished
+After=network.target remote-fs.target
+StartLimitIntervalSec=0
+
+[Service]
+User=root
+ExecStart=${process.execPath} ${beside('agent-main.js')}
+Restart=always
+RestartSec=1
+# Steps survive a kill, and a node that a hook has started must outlive the agent.
+KillSignal=SIGKILL
+SuccessExitStatus=SIGKILL
+KillMode=process
+
+[Install]
+WantedBy=multi-user.target
+`;
+
+async function write(path: string, text: string, mode = 0o600): Promise<void> {
+  await writeDurably(nodeFileLayer, path, Buffer.from(text));
+  await chmod(path, mode);
+}
+
+export async function readJob(): Promise<Job | null> {
+  return existsSync(jobFile) ? jobSchema.parse(JSON.parse(await readFile(jobFile, 'utf8'))) : null;
+}
+
+export async function keepJob(job: Job): Promise<void> {
+  await run('sync', ['-f', home, unitFile]);
+  await write(jobFile, JSON.stringify(job, null, 2));
+}
+
+export async function keepSecrets(secrets: Secrets): Promise<void> {
+  for (const name of secretNames) {
+    const text = secrets[name];
+    if (text !== undefined) await write(join(home, name), text);
+  }
+}
+
+/** The paths of those that the operator has given. */
+export function secretFiles(): Secrets {
+  const given = secretNames.filter((name) => existsSync(join(home, name)));
+  return Object.fromEntries(given.map((name) => [name, join(home, name)]));
+}
+
+export async function configure(files: readonly NewFile[]): Promise<void> {
+  await removeUnit();
+  for (const { path, text, mode } of files) await write(join(home, basename(path)), text, mode);
+  const config = await readAgentConfig(agentConfigFile);
+  // A soak may last longer than the default age of an order, and these keys end with the job.
+  const signing = { keyDir: home, enforce: true, maxOrderAgeDays: 366 };
+  await write(agentConfigFile, JSON.stringify({ ...config, signing }, null, 2));
+  if (!existsSync(config.stateDir)) await write(firstUseFile, '');
+}
+
+export async function startAgent(orderKey: string): Promise<string> {
+  if (!existsSync(signingKeyFile(home))) await createSigningKey(home);
+  await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
+  const command = `#!/bin/sh\nexec ${process.execPath} ${beside('../../main.js')} "$@"\n`;
+  await write(`${home}/quorumshift`, command, 0o700);
+  const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
+  if (!isCurrent) await write(unitFile, unitText, 0o644);
+  await systemctl('enable', agentUnit);
+  await systemctl(isCurrent ? 'start' : 'restart', agentUnit);
+  return publicKeyOf(await readSigningKey(home));
+}
+
+/** The replicas that a migration of the job owns. */
+export async function openReplicas(): Promise<ReplicaName[]> {
+  const job = await readJob();
+  if (job === null) return [];
+  const { cluster, rolloutId } = job.rollout;
+  const { stateDir } = await readAgentConfig(agentConfigFile);
+  const open: ReplicaName[] = [];
+  for (const store of await knownReplicas(nodeFileLayer, stateDir)) {
+    const record = store.replica.cluster === cluster ? await store.read() : null;
+    if (rolloutIdOf(record?.migration?.id ?? '') === rolloutId) open.push(store.replica);
+  }
+  return open;
+}
+
+export async function uninstall(): Promise<void> {
+  const [open] = await openReplicas();
+  if (open !== undefined) throw new Error(`the migration of ${replicaText(open)} is still open`);
+  await rm(jobFile, { force: true });
+  await removeUnit();
+  if (existsSync(firstUseFile)) {
+    const { stateDir } = await readAgentConfig(agentConfigFile);
+    const isUnused = (await knownReplicas(nodeFileLayer, stateDir)).length === 0;
+    if (isUnused) await rm(stateDir, { recursive: true, force: true });
+  }
+  await run('rm', ['-rf', home]);
+}
+
+async function removeUnit(): Promise<void> {
+  if (!existsSync(unitFile)) return;
+  await systemctl('disable', '--now', '--no-reload', agentUnit);
+  await rm(unitFile);
+  await systemctl('daemon-reload');
+}

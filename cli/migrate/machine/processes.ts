@@ -1,0 +1,18 @@
+/** The processes of this machine, from /proc. Any of them may end while it is read. */
+import { readdir, readFile, readlink } from 'node:fs/promises';
+
+export function procText(pid: number, name: string): Promise<string> {
+  return readFile(`/proc/${pid}/${name}`, 'utf8').catch(() => '');
+}
+
+export async function processes(): Promise<{ pid: number; argv: string[] }[]> {
+  const found = [];
+  for (const pid of (await readdir('/proc')).map(Number).filter(Number.isInteger))
+    found.push({ pid, argv: (await procText(pid, 'cmdline')).split('\0').slice(0, -1) });
+  return found;
+}
+
+export async function openPaths(pid: number): Promise<string[]> {
+  const names = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  return Promise.all(names.map((name) => readlink(`/proc/${pid}/fd/${name}`).catch(() => '')));
+}

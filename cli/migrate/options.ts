@@ -1,0 +1,104 @@
+/** The options of `migrate`, and what they mean for one machine. */
+import { readFile } from 'node:fs/promises';
+
+import { fail, messageOf } from '../../core/errors.ts';
+import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
+import type { OutputFormat } from '../text/output.ts';
+import { overrideNames, secretNames, type Overrides, type Secrets } from './contract.ts';
+import type { Destination } from './root-shell.ts';
+
+/** Each value is for all machines, or has the form `<name>=<value>`. */
+type PerMachine = Partial<Record<keyof Overrides | 'ssh', readonly string[]>>;
+
+export interface MigrateOptions extends PerMachine, Secrets {
+  readonly program?: ProgramName | undefined;
+  readonly to?: LogStore;
+  readonly compact?: boolean;
+  readonly soak?: number;
+  readonly cluster?: string;
+  readonly inventory?: string;
+  readonly policy?: string;
+  readonly agentConfig?: string;
+  readonly stateDir?: string;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly finalize?: boolean;
+  readonly rollback?: boolean;
+  readonly takeOver?: boolean;
+  readonly output: OutputFormat;
+}
+
+export function usage(reason: string): Error {
+  return fail('usage.invalid', { reason });
+}
+
+/** By name, and under "" for all machines. */
+function byName(values: readonly string[] = []): Map<string, string> {
+  const parts = values.map((text) => /^(?:([\w.-]+)=)?(.*)$/s.exec(text) ?? []);
+  return new Map(parts.map(([, name = '', value = '']) => [name, value]));
+}
+
+/** @param names the member's, and its SSH host */
+export function overridesOf(options: PerMachine, ...names: string[]): Overrides {
+  const chosen = overrideNames.flatMap((option) => {
+    const values = byName(options[option]);
+    const value = [...names, ''].map((name) => values.get(name)).find(Boolean);
+    return value === undefined ? [] : [[option, value] as const];
+  });
+  return Object.fromEntries(chosen);
+}
+
+/** @throws `usage.invalid` if an option is for a machine that is not among these */
+export function requireKnownNames(options: PerMachine, names: readonly string[]): void {
+  const given = [...overrideNames, 'ssh' as const].flatMap((it) => [...byName(options[it]).keys()]);
+  const unknown = given.find((name) => name !== '' && !names.includes(name));
+  if (unknown === undefined) return;
+  throw usage(`an option names "${unknown}", which is none of ${[...new Set(names)].join(', ')}`);
+}
+
+/** The machine that is asked first. */
+export function firstDestination({ ssh }: PerMachine): Destination {
+  const given = byName(ssh);
+  return given.get('') ?? [...given.values()][0] ?? null;
+}
+
+function partsOf(destination: string) {
+  const pattern = destination.startsWith('ssh://')
+    ? /^(ssh:\/\/(?:.*@)?)(.*?)(:\d+)?$/s
+    : /^(.*@)?(.*)$/s;
+  const [, before = '', host = '', after = ''] = pattern.exec(destination) ?? [];
+  return { before, host, after };
+}
+
+export function sshHostOf(destination: Destination): string {
+  return partsOf(destination ?? '').host;
+}
+
+/** Unless `--ssh` names the machine, it has the user and the port of the first one. */
+export function destinationOf(options: PerMachine, name: string, address: string): Destination {
+  const first = firstDestination(options);
+  if (first === null) return null;
+  const { before, after } = partsOf(first);
+  return byName(options.ssh).get(name) ?? `${before}${address.replaceAll(/^\[|\]$/g, '')}${after}`;
+}
+
+/** Such as `vault --to wal`; only its beginning if the options do not say more. */
+export function goalOf({ program, to, compact }: MigrateOptions): string {
+  const words = [program ?? '--inventory', to && `--to ${to}`, compact && '--compact'];
+  return words.filter(Boolean).join(' ');
+}
+
+export function readGiven(file: string): Promise<string> {
+  return readFile(file, 'utf8').catch((cause: unknown) => {
+    throw usage(`${file} cannot be read: ${messageOf(cause)}`);
+  });
+}
+
+export async function readSecrets(options: Secrets): Promise<Secrets> {
+  const secrets: Secrets = {};
+  for (const name of secretNames) {
+    const file = options[name];
+    if (file !== undefined) secrets[name] = await readGiven(file);
+  }
+  return secrets;
+}

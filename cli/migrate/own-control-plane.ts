@@ -1,0 +1,118 @@
+/** The control plane of `dev`, for as long as the command runs, with the machines' agents. */
+import { appendFileSync, existsSync, openSync } from 'node:fs';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+
+import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import {
+  appendKeys,
+  createSigningKey,
+  readSigningKey,
+  signingKeyFile,
+  trustedKeysFile,
+} from '../../control/signing/key-directory.ts';
+import { publicKeyOf } from '../../control/signing/signatures.ts';
+import { assert } from '../../core/errors.ts';
+import { controlTaskQueue } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { startDev } from '../../worker/dev/dev.ts';
+import { portHolder } from '../../worker/dev/port-holder.ts';
+import { resolveTemporalServer } from '../../worker/dev/temporal-server-source.ts';
+import { freePort } from '../../worker/dev/temporal-server.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import { serveApi } from '../commands/api.ts';
+import { processToken } from '../commands/token.ts';
+import { identity } from '../connection/identity.ts';
+import type { Machines } from './machines.ts';
+import { usage } from './options.ts';
+import { temporalGateway } from './temporal-gateway.ts';
+
+export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
+
+/** Resolves when every agent polls. */
+export async function startControlPlane(machines: Machines, directory: string, say: Log) {
+  // A first use downloads the server, which the user should see.
+  const wanted = { env: process.env, install: true, external: true, log: say };
+  if ((await resolveTemporalServer(wanted)).kind === 'external') await requireOwnNamespace();
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await enroll(machines, directory);
+  const control = controlConfigSchema.parse({
+    controlDir: join(directory, 'control'),
+    keyDir: directory,
+    api: { listen: '127.0.0.1:0' },
+  });
+  const logFile = openSync(join(directory, 'log'), 'a');
+  const dev = await startDev({
+    config: agentConfigSchema.parse({ host: 'operator', stateDir: directory, roots: [directory] }),
+    agent: false,
+    control,
+    port: await serverPort(directory),
+    log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
+  });
+  const client = await connectClient(dev);
+  const [api] = await Promise.all([
+    serveApi(dev, control),
+    machines.each((link, host) => link.admitAgent(temporalGateway(client, host), dev.namespace)),
+  ]);
+  const reason = 'for the web page, while migrate runs';
+  const token = await processToken(api.store, { name: 'migrate-page', role: 'admin', reason });
+  return {
+    clientOptions: { client, keyDir: directory },
+    namespace: dev.namespace,
+    page: `${api.url}/#token=${token.secret}`,
+    ended: dev.ended,
+    showOnPage: (inventory: DeclaredInventory) => api.store.inventories.put(inventory, identity()),
+    stop: async () => {
+      await token.revoke();
+      await api.close();
+      await client.connection.close();
+      await dev.stop();
+    },
+  };
+}
+
+/** Each private key is made where it is used, and never leaves that machine. */
+async function enroll(machines: Machines, keyDir: string): Promise<void> {
+  if (!existsSync(signingKeyFile(keyDir))) await createSigningKey(keyDir);
+  const own = publicKeyOf(await readSigningKey(keyDir));
+  const keys = await machines.each(async (link, name) => {
+    const key = await link.call('startAgent', own);
+    assert(/^[0-9a-f]{64}$/.test(key), 'a machine answers with its public key');
+    return { role: 'machine', name, key, isRevoked: false } as const;
+  });
+  await rm(trustedKeysFile(keyDir), { force: true });
+  await appendKeys(keyDir, [
+    { role: 'orders', name: 'operator', key: own, isRevoked: false },
+    ...keys,
+  ]);
+}
+
+/** The port of the server that a killed command has left, which `dev` then ends, or a free one. */
+async function serverPort(directory: string): Promise<number> {
+  const file = join(directory, 'port');
+  const last = Number(await readFile(file, 'utf8').catch(() => 0));
+  if ((await portHolder(last))?.command.some((word) => word.startsWith(directory))) return last;
+  const port = await freePort(0);
+  await writeFile(file, String(port));
+  return port;
+}
+
+/** Two control planes would take each other's tasks, without each other's keys and audit log. */
+async function requireOwnNamespace(): Promise<void> {
+  const { workflowService, connection, options } = await connectClient();
+  const { namespace } = options;
+  const { pollers } = await workflowService
+    .describeTaskQueue({ namespace, taskQueue: { name: controlTaskQueue } })
+    .finally(() => connection.close());
+  const other = pollers.find((poller) => {
+    const [, pid, computer] = /(\d+)@([\w.-]+)/.exec(poller.identity ?? '') ?? [];
+    return computer !== hostname() || existsSync(`/proc/${pid}`);
+  });
+  if (other === undefined) return;
+  throw usage(
+    `the Temporal namespace ${namespace} has had a control worker in the last minutes (${other.identity}): set TEMPORAL_NAMESPACE to another one, or unset TEMPORAL_ADDRESS`,
+  );
+}

@@ -1,0 +1,115 @@
+/**
+ * Calls in both directions over a pair of streams, as lines of JSON. Everything between the command
+ * and a machine uses the standard streams of one `ssh`, so sshd need not allow any forwarding.
+ */
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+
+import { z } from 'zod';
+
+import { messageOf } from '../../core/errors.ts';
+
+type Calls<T> = Record<keyof T, (given: never) => Promise<unknown>>;
+
+const messageSchema = z.object({
+  id: z.int(),
+  call: z.string().optional(),
+  value: z.unknown().optional(),
+  error: z.string().optional(),
+});
+
+type Message = z.infer<typeof messageSchema>;
+
+const beatMs = 1_000;
+
+/** Beats are counted instead of time, so that a stall of this process is not held against a peer. */
+const silentBeats = 20;
+
+export const silenceMs = beatMs * silentBeats;
+
+export class Disconnected extends Error {}
+
+export class Peer<Remote extends Calls<Remote>> {
+  /** Resolves when the other side has ended, or has fallen silent after its first message. */
+  readonly closed: Promise<void>;
+  readonly #output: Writable;
+  readonly #waiting = new Map<number, (answer: Message | null) => void>();
+  readonly #closing = new AbortController();
+  #lastId = 0;
+
+  constructor(input: Readable, output: Writable, served: object) {
+    this.#output = output;
+    let missed = -Infinity;
+    const beat = setInterval(() => {
+      missed += 1;
+      if (missed > silentBeats) this.close();
+      else this.#send({ id: 0 });
+    }, beatMs);
+    this.closed = new Promise((resolve) => {
+      this.#closing.signal.addEventListener('abort', () => {
+        clearInterval(beat);
+        for (const answer of this.#waiting.values()) answer(null);
+        output.end();
+        resolve();
+      });
+    });
+    const lines = createInterface({ input });
+    for (const source of [lines, input, output] as NodeJS.EventEmitter[])
+      source.on('error', () => this.close()).on('close', () => this.close());
+    lines.on('line', (line) => {
+      const message = parsed(line);
+      if (message === null || !this.isOpen) return;
+      missed = 0;
+      if (message.call === undefined) this.#waiting.get(message.id)?.(message);
+      else void this.#serve(served, message);
+    });
+  }
+
+  get isOpen(): boolean {
+    return !this.#closing.signal.aborted;
+  }
+
+  /** @throws Disconnected, or an Error with the other side's message */
+  async call<Name extends keyof Remote & string>(
+    call: Name,
+    ...[value]: Parameters<Remote[Name]>
+  ): Promise<Awaited<ReturnType<Remote[Name]>>> {
+    const id = (this.#lastId += 1);
+    const answer = await new Promise<Message | null>((resolve) => {
+      if (this.isOpen) this.#waiting.set(id, resolve);
+      else resolve(null);
+      this.#send({ id, call, value });
+    });
+    this.#waiting.delete(id);
+    if (answer === null) throw new Disconnected('the connection was lost');
+    if (answer.error !== undefined) throw new Error(answer.error);
+    return answer.value as Awaited<ReturnType<Remote[Name]>>;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #serve(served: object, { id, call = '', value }: Message): Promise<void> {
+    try {
+      if (!Object.hasOwn(served, call)) throw new Error(`there is no call "${call}"`);
+      const handler = Reflect.get(served, call) as (given: unknown) => Promise<unknown>;
+      this.#send({ id, value: await handler(value) });
+    } catch (error) {
+      this.#send({ id, error: messageOf(error) });
+    }
+  }
+
+  #send(message: Message): void {
+    if (this.isOpen) this.#output.write(`\n${JSON.stringify(message)}\n`);
+  }
+}
+
+/** Null for other text, such as the greeting of a login script. */
+function parsed(line: string): Message | null {
+  try {
+    return line === '' ? null : messageSchema.parse(JSON.parse(line));
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,105 @@
+/** Makes the requests that an operator would make to a cluster's rollout. */
+import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
+import { hasCode } from '../../core/errors.ts';
+import { clusterView } from '../../core/view/cluster-view.ts';
+import type { Wait } from '../../core/view/run-view.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
+import { watchedCluster } from '../watch/watched-cluster.ts';
+import type { MemberRecord } from './contract.ts';
+import { memberNews, waitNews } from './migrate-text.ts';
+
+export type Decision = 'finalize' | 'rollback';
+
+export interface Standing {
+  readonly state: 'working' | 'soaked' | 'stuck' | 'ended';
+  readonly news: readonly string[];
+  /** When it began to wait. */
+  readonly sinceMs?: Wait['sinceMs'] | undefined;
+}
+
+export interface Driver {
+  plan(): Promise<{ readonly plan: object; readonly text: string; readonly isRefused: boolean }>;
+  /** Makes the next request if one is due. It is called again and again. */
+  advance(decision: Decision | null): Promise<Standing>;
+  /** Tries again what has failed. */
+  resume(decision: Decision | null): Promise<void>;
+}
+
+export interface Driven {
+  readonly clientOptions: ClientOptions;
+  readonly rollout: ClusterRollout;
+  readonly records: () => Promise<MemberRecord[]>;
+}
+
+export const rollbackReason = 'requested with quorumshift migrate';
+
+export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driver {
+  const client = new ClusterClient(clientOptions);
+  const { cluster, rolloutId, policy } = rollout;
+  const isAnyOpen = async () => (await records()).some(({ state }) => state === 'open');
+  let isStarted = false;
+  let sent: Decision | null = null;
+
+  /** A start would migrate the members of a rollout again that has been rolled back. */
+  async function isOver(decision: Decision | null): Promise<boolean> {
+    const report = await client.status(cluster).catch((error: unknown) => {
+      if (hasCode(error, 'rollout.not-found')) return null;
+      throw error;
+    });
+    const run = report?.rolloutId === rolloutId ? report.run : null;
+    if (run === 'running' || (await isAnyOpen())) return false;
+    return run === 'completed' || decision === 'rollback';
+  }
+
+  return {
+    async plan() {
+      const plan = await client.plan(rollout);
+      const text = clusterPlanText(plan, policy.replica.bytesPerSecond);
+      return { plan, text, isRefused: isRefused(plan) };
+    },
+
+    async advance(decision) {
+      if (!isStarted) {
+        if (await isOver(decision)) return { state: 'ended', news: [] };
+        await client.start(rollout);
+        isStarted = true;
+      }
+      const report = await client.status(cluster);
+      const { members, waiting, actions } = clusterView(report);
+      const news = [...members.flatMap(memberNews), ...waitNews(waiting, report.failure)];
+      if (report.run !== 'running') return { state: 'ended', news };
+      const isSoaking = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
+      if (decision === 'rollback' && sent !== decision && actions.includes('rollback')) {
+        await client.rollback(cluster, { member: null, reason: rollbackReason });
+        sent = decision;
+      } else if (
+        decision === 'rollback' &&
+        waiting !== null &&
+        waiting.kind !== 'member' &&
+        !(await isAnyOpen())
+      ) {
+        await client.abandon(cluster, 'no member is left to roll back');
+      } else if (decision === 'finalize' && sent !== decision && isSoaking) {
+        await client.finalize(cluster);
+        sent = decision;
+      } else if (waiting?.kind === 'approval') {
+        // The operator has confirmed the plan.
+        await client.approve(cluster);
+      } else {
+        // A staged rollout soaks a second time.
+        if (sent === 'finalize' && report.status?.stage === 'moving') sent = null;
+        const { needsOperator, awaitsComplete } = watchedCluster(report);
+        if (needsOperator) return { state: 'stuck', news, sinceMs: waiting?.sinceMs };
+        if (awaitsComplete && decision === null) return { state: 'soaked', news };
+      }
+      return { state: 'working', news };
+    },
+
+    async resume() {
+      await client.resume(cluster);
+      sent = null;
+    },
+  };
+}

@@ -1,0 +1,68 @@
+/** `quorumshift migrate`: migrates one cluster over SSH, or this machine's server. */
+import { Argument, Option, type Command } from 'commander';
+
+import { programNames } from '../../core/raft/programs.ts';
+import { outputOption, parseSeconds } from '../text/output.ts';
+import { onDemand } from './on-demand.ts';
+
+const run = onDemand(() => import('../commands/migrate.ts'));
+
+const help = `
+The servers need systemd, sshd, and root or sudo without a password. You can interrupt the command
+at any time, and run it again to continue. --ssh and the options that override what is found can
+be repeated as <server>=<value>. The files of tokens and certificates are on this machine.
+
+Examples:
+  quorumshift migrate vault --to wal --ssh admin@vault-1 --token-file token
+  quorumshift migrate consul --compact
+  quorumshift migrate --inventory kv.yaml --policy policy.yaml --ssh admin@m1`;
+
+const repeated = (value: string, earlier: string[] = []) => [...earlier, value];
+
+const ofProgram =
+  'to compact tokenFile caFile certFile keyFile url serverName unit raftDir serverConfig';
+
+export function addCommands(program: Command): void {
+  program
+    .command('migrate')
+    .description(
+      'migrate a whole cluster over SSH, or this machine’s server, with nothing to install',
+    )
+    .addArgument(new Argument('[program]', 'the cluster’s program').choices(programNames))
+    .addOption(new Option('--to <family>', 'the new log store').choices(['boltdb', 'wal']))
+    .addOption(
+      new Option('--compact', 'rewrite each log store without its free space').conflicts('to'),
+    )
+    .option(
+      '--ssh <destination>',
+      'one server, as user@host; without it, only this machine',
+      repeated,
+    )
+    .option('--soak <time>', 'how long to watch the migrated servers; by default 1h', parseSeconds)
+    .option('-y, --yes', 'ask nothing, and exit after the soak')
+    .option('--dry-run', 'show the plan, and remove the agents again')
+    .addOption(new Option('--finalize', 'finalize the open migration').conflicts('rollback'))
+    .option('--rollback', 'roll the open migration back')
+    .option('--take-over', 'continue the migration of an operator who is not connected')
+    .option('--token-file <file>', 'file with the ACL token')
+    .option('--ca-file <file>', 'CA certificates of the servers')
+    .option('--cert-file <file>', 'client certificate')
+    .option('--key-file <file>', 'key of the client certificate')
+    .option('--url <url>', 'override: API of the server, as seen from its machine', repeated)
+    .option('--server-name <name>', 'override: name in the server’s certificate', repeated)
+    .option('--unit <name>', 'override: systemd unit', repeated)
+    .option('--raft-dir <dir>', 'override: directory of raft.db or wal/', repeated)
+    .option('--server-config <path>', 'override: configuration file or directory', repeated)
+    .addOption(
+      new Option('--inventory <file>', 'instead of a program: the inventory').conflicts(
+        ofProgram.split(' '),
+      ),
+    )
+    .option('--policy <file>', 'with --inventory: the rollout’s policy')
+    .option('--agent-config <file>', 'with --inventory: hooks and adapter; {host} is the machine')
+    .option('--cluster <name>', 'name of the cluster; by default the program’s, or the only one')
+    .option('--state-dir <dir>', 'keys and history; by default ~/.local/state/quorumshift')
+    .addOption(outputOption())
+    .addHelpText('after', help)
+    .action(run(({ migrate }) => migrate));
+}

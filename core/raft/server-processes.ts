@@ -1,0 +1,70 @@
+/** The part of a program's description (programs.ts) that tells how its process was set up. */
+import type { ProgramName } from './programs.ts';
+
+/** By path in the configuration (`ports/http`), flag (`-client`) or environment variable. */
+type Settings = ReadonlyMap<string, string>;
+
+export interface Listener {
+  /** As configured, so it may be empty, a wildcard or a template. */
+  readonly host: string;
+  readonly port: number;
+  readonly tls?: { readonly caFile: string; readonly certFile: string };
+}
+
+interface ServerProcess {
+  readonly executable: RegExp;
+  readonly configFlags: readonly string[];
+  /** Where its API may be. `blocks` has the same settings, apart for each block. */
+  readonly listeners: (settings: Settings, blocks: readonly Settings[]) => Listener[];
+  /** Where its Raft id is, if its API does not tell. The file is relative to the Raft directory. */
+  readonly ownId?: { readonly settings: readonly string[]; readonly file: string };
+}
+
+function first(settings: Settings, ...names: string[]): string {
+  return names.map((name) => settings.get(name)).find(Boolean) ?? '';
+}
+
+const isOn = (value: string) => /^(1|t|true)$/i.test(value);
+
+export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
+  consul: {
+    executable: /^consul/,
+    configFlags: ['-config-dir', '-config-file'],
+    listeners: (settings) => {
+      const at = (scheme: string, usual: number) => ({
+        host: first(settings, `addresses/${scheme}`, '-client', 'client_addr'),
+        port: Number(first(settings, `-${scheme}-port`, `ports/${scheme}`) || usual),
+      });
+      const file = (key: string) => first(settings, `tls/https/${key}`, `tls/defaults/${key}`, key);
+      const tls = { caFile: file('ca_file'), certFile: file('cert_file') };
+      return [at('http', 8500), { ...at('https', -1), tls }].filter(({ port }) => port > 0);
+    },
+  },
+  nomad: {
+    executable: /^nomad/,
+    configFlags: ['-config'],
+    listeners: (settings) => {
+      const get = (...names: string[]) => first(settings, ...names);
+      const host = get('addresses/http', '-bind', 'bind_addr');
+      const tls = { caFile: get('tls/ca_file'), certFile: get('tls/cert_file') };
+      const port = Number(get('ports/http') || 4646);
+      return [{ host, port, ...(isOn(get('tls/http')) && { tls }) }];
+    },
+  },
+  vault: {
+    executable: /^(vault|bao)/,
+    configFlags: ['-config'],
+    listeners: (_settings, blocks) =>
+      blocks.flatMap((block) => {
+        const get = (key: string) => first(block, `listener/tcp/${key}`);
+        const [, host = '', port = 8200] = /^(.*):(\d+)$/.exec(get('address')) ?? [];
+        const tls = { caFile: get('tls_client_ca_file'), certFile: get('tls_cert_file') };
+        if (isOn(get('tls_disable'))) return { host, port: Number(port) };
+        return tls.certFile === '' ? [] : { host, port: Number(port), tls };
+      }),
+    ownId: {
+      settings: ['VAULT_RAFT_NODE_ID', 'BAO_RAFT_NODE_ID', 'storage/raft/node_id'],
+      file: '../node-id',
+    },
+  },
+};

@@ -1,0 +1,106 @@
+/** `migrate` with Consul: a cut connection, a reboot, and the other two forms of the command. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { missing, toolchains } from '../../setup/toolchain.ts';
+import { InstalledCluster } from './installed-cluster.ts';
+import type { Machine } from './machine.ts';
+import {
+  expectUninstalled,
+  holdNext,
+  patienceMs,
+  startMigrate,
+  underWrites,
+  untilRescued,
+} from './migrate-journey.ts';
+
+const command = 'consul --compact --ssh admin@consul-1 --soak 1 --yes';
+const isMissing = missing('machines') || missing('temporal') || missing('consul');
+
+describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
+  let cluster: InstalledCluster;
+  let last: Machine;
+
+  beforeAll(async () => {
+    const shared = {
+      '/srv/quorumshift': process.cwd(),
+      '/srv/node': process.execPath,
+      '/srv/temporal': process.env[toolchains.temporal] ?? '',
+    };
+    cluster = await InstalledCluster.start('consul', { shared });
+    last = cluster.servers[2] as Machine;
+    await last.run(String.raw`
+      systemctl disable --now consul
+      mv /opt/consul '/opt/a b;$(c)'
+      mv /etc/consul.d /etc/kv.d
+      sed -i 's|/opt/consul|/opt/a b;$(c)|' /etc/kv.d/consul.hcl
+      sed -i 's|/consul\.d/|/kv.d/|' /usr/lib/systemd/system/consul.service
+      systemctl enable --now consul`);
+    await last.until('curl -sf localhost:8500/v1/operator/autopilot/health');
+  }, patienceMs);
+  afterAll(() => cluster.network.close());
+
+  test('refuses a machine with an installed agent, and leaves nothing behind', async () => {
+    await last.run('systemd-run -u quorumshift-agent sleep infinity');
+    const { code, text } = await startMigrate(cluster, command).ended;
+    await last.run('systemctl stop quorumshift-agent');
+    expect([code, text]).toEqual([
+      3,
+      expect.stringContaining('consul-3: it has an installed agent'),
+    ]);
+    await expectUninstalled(cluster);
+  });
+
+  test('compacts servers that differ, through a cut connection and a reboot [AVAIL-6]', async () => {
+    const { network } = cluster;
+    const expectUnharmed = underWrites(cluster);
+    const untilStopped = await holdNext(cluster, 'ExecStopPost');
+    const migrate = startMigrate(cluster, command);
+    const cut = await migrate.before(untilStopped());
+    await network.setReachable(cut, false);
+    await cut.run('rm /run/hold');
+    await untilRescued(cut);
+    await cut.run('systemctl is-active consul');
+
+    const untilStarting = await holdNext(cluster, 'ExecStartPre');
+    await network.setReachable(cut, true);
+    const rebooted = await migrate.before(untilStarting());
+    // Only the agent can start it then.
+    await rebooted.run('systemctl disable consul');
+    await Promise.all([migrate.kill(), rebooted.reboot()]);
+    await untilRescued(rebooted);
+    await rebooted.run('systemctl is-active consul');
+
+    expect((await startMigrate(cluster, command).result()).outcome).toBe('soaked');
+    const { outcome, members } = await startMigrate(cluster, `${command} --finalize`).result();
+    expect(outcome).toBe('finalized');
+    expect(members[2]?.kept.join()).toContain('/opt/a b;$(c)/raft.quorumshift-retired');
+    await expectUninstalled(cluster);
+    await expectUnharmed();
+  });
+
+  test('compacts this machine’s server, and asks on a terminal', async () => {
+    const local =
+      '/srv/node /srv/quorumshift/bin/quorumshift.mjs migrate consul --compact --soak 1';
+    const said = await last.run(`
+      answer() { until grep -qsE "$1|Script done" /tmp/screen; do sleep 0.5; done; echo $2; }
+      export QUORUMSHIFT_TEMPORAL_BIN=/srv/temporal
+      { answer yes/no yes; answer /later finalize; } | script -fec '${local}' /tmp/screen`);
+    expect(said).toMatch(/web page: http.*consul-3 +boltdb .*Finalized/s);
+    await expectUninstalled(cluster);
+    await expect.poll(() => cluster.lostKeys()).toEqual([]);
+  });
+
+  test('follows an inventory and a policy, with the hooks beside them', async () => {
+    await cluster.network.operator.run(`
+      node ${process.cwd()}/bin/quorumshift.mjs init consul --url http://consul-1:8500 --dir kv
+      sed -i '/"consul-3":/,$ s|/opt/consul|/opt/a b;$(c)|' kv/inventory.yaml
+      sed -i 's|/opt/consul|/opt/a b;$(c)|' kv/machines/consul-3/agent.json
+      sed -i 's/finalize: manual/finalize: per-cluster/' kv/policy.yaml`);
+    await last.until('curl -sf localhost:8500/v1/operator/autopilot/health');
+    const files = '--inventory kv/inventory.yaml --policy kv/policy.yaml';
+    const migrate = startMigrate(cluster, `${files} --ssh admin@consul-1 --soak 1 --yes`);
+    expect((await migrate.result()).outcome).toBe('finalized');
+    await expectUninstalled(cluster);
+    await expect.poll(() => cluster.lostKeys()).toEqual([]);
+  });
+});

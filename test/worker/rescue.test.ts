@@ -1,0 +1,101 @@
+/** A disconnected agent, at every step of a migration and of its rollback. */
+import { expect, test } from 'vitest';
+
+import type { AgentContext } from '../../activities/agent-context.ts';
+import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
+import { phaseNames, type Phase } from '../../core/phases.ts';
+import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
+import { rescueOf, rescueReplica } from '../../worker/recovery/rescue.ts';
+import {
+  machineContext,
+  MachineDriver,
+  migrationInput,
+  replica,
+} from '../activities/steps/machine-driver.ts';
+import { recordStoreOf } from '../activities/steps/machine-invariants.ts';
+import {
+  dumpOf,
+  makeSource,
+  stateBefore,
+  stateWritten,
+  uriA,
+  uriB,
+  writesAt,
+} from '../activities/steps/machine-scenarios.ts';
+
+const copying = ['copy', 'publish', 'validate', 'digest-again', 'swap'] as const;
+const starting = ['repoint', 'admit', 'start'] as const;
+
+async function disconnectedAt(phase: Phase, { isBack = false } = {}) {
+  const files = new CrashFileLayer(1);
+  await makeSource(files);
+  const context = machineContext(files);
+  const input = migrationInput('m1', { source: uriA, target: uriB });
+  const driver = new MachineDriver(context, {
+    name: phase,
+    input,
+    rollbackAt: 'soak',
+    duringSoak: writesAt(uriB),
+  });
+  while (driver.memory.view?.phase !== phase || driver.memory.view.rollingBack !== isBack)
+    await driver.perform(await driver.next());
+  return { files, context, driver, record: () => recordStoreOf(files).read() };
+}
+
+/** The node is up from this question on. */
+function withNode(context: AgentContext, upFrom: number): AgentContext {
+  let asked = 0;
+  const view = () => Promise.reject((asked += 1) < upFrom ? new Error('down') : new Sealed());
+  return { ...context, memberAdapter: () => ({ view, transferLeadership: null }) };
+}
+
+test.for(['stop', 'fence', 'stop-again', 'look', ...copying] as const)(
+  'rolls back at %s [AVAIL-6]',
+  async (phase) => {
+    const { files, context, record } = await disconnectedAt(phase);
+    await rescueReplica(context, replica);
+    expect((await record())?.lastEnded?.result).toBe('rolled-back');
+    expect(await dumpOf(files, uriA)).toEqual(stateBefore);
+  },
+);
+
+test.for(starting)('continues from %s to the soak, under a new fencing token', async (phase) => {
+  const { files, context, driver, record } = await disconnectedAt(phase);
+  await rescueReplica(context, replica);
+  const soaking = await record();
+  expect(soaking).toMatchObject({ lease: 2, migration: { phase: 'soak' } });
+  expect(await dumpOf(files, uriB)).toEqual(stateBefore);
+  await driver.perform(await driver.next()).catch(() => {});
+  await rescueReplica(context, replica);
+  expect(await record()).toEqual(soaking);
+});
+
+test.for(['rollback-stop', 'rollback-fence', 'rollback-digest', ...copying, ...starting] as const)(
+  'finishes a rollback from %s with the writes to the target',
+  async (phase) => {
+    const { files, context, record } = await disconnectedAt(phase, { isBack: true });
+    await rescueReplica(context, replica);
+    expect((await record())?.lastEnded?.result).toBe('rolled-back');
+    expect(await dumpOf(files, uriA)).toEqual(stateWritten);
+  },
+);
+
+test.for(['rollback-stop', 'rollback-fence'] as const)(
+  'leaves a node alone that runs at %s, or starts meanwhile',
+  async (phase) => {
+    const { context, record } = await disconnectedAt(phase, { isBack: true });
+    const before = await record();
+    await rescueReplica(withNode(context, 1), replica);
+    expect(await record()).toEqual(before);
+    await expect(rescueReplica(withNode(context, 2), replica)).rejects.toThrow('is running');
+    expect((await record())?.migration?.phase).toBe(phase);
+  },
+);
+
+test('leaves a live migration and a finalize to the operator', () => {
+  const direction = 'forward';
+  expect(phaseNames.filter((phase) => rescueOf({ phase, direction, mode: 'live' }, false))).toEqual(
+    [],
+  );
+  expect(rescueOf({ phase: 'finalize', direction }, false)).toBeNull();
+});
