@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 
 import { freePorts } from '../setup/free-ports.ts';
+import { registryEnvironment } from '../setup/process-environment.ts';
 import { shellBlocks, type ShellBlock } from './page-blocks.ts';
 
 const firstPagePort = 8100;
@@ -50,8 +51,9 @@ export class Reader {
     this.#blocks = blocks;
     this.#root = root;
     this.#firstPort = firstPort;
+    const installs = blocks.some(({ script }) => script.includes('npm install'));
     const env = {
-      ...process.env,
+      ...(installs ? registryEnvironment() : process.env),
       TMPDIR: join(root, 'tmp'),
       TEMPORAL_ADDRESS: `127.0.0.1:${firstPort + pagePortCount}`,
     };
