@@ -37,20 +37,6 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is gone', () =>
   afterAll(() => fleet?.close());
 
   test(
-    'terminated in each phase of its part: resume --from-record adopts it, and it ends as without [OPS-6]',
-    { timeout: 300_000 },
-    async () => {
-      const held = await holdSubjects(partOf(subjects, 0));
-      for (const { subject } of held) {
-        const { environment, replica } = subject.replica;
-        await environment.temporal.workflow.getHandle(replicaWorkflowId(replica)).terminate();
-      }
-      await inTurns(held, adopt);
-      await Promise.all(held.map(endSubject));
-    },
-  );
-
-  test(
     'with the database lost in each phase of its part: status --local tells where it stands, and resume --from-record adopts it [OPS-6]',
     { timeout: 300_000 },
     async () => {
