@@ -61,6 +61,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/fleet/last-report.test.ts',
   'e2e/fleet/late-runs.test.ts',
   'e2e/fleet/lost-databases.test.ts',
+  'e2e/fleet/request-timing.test.ts',
   'e2e/fleet/schedules.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
@@ -183,8 +184,6 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits for the time-outs of lost orders, which simulation/rollout loses too',
   'e2e/fleet/long-waits.test.ts':
     'Soaks in real time. e2e/fleet/hand-over and e2e/replica/continued-as-new continue runs too',
-  'e2e/fleet/request-timing.test.ts':
-    'Waits for a check of the group to expire. The simulator delays requests too',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
   'e2e/fleet/unfollowed-runs.test.ts':
     'Needs five failing rollouts. e2e/signing/signed-recovery has one that notifies by itself',

@@ -62,7 +62,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
 
   test('signs in by an address, which keeps no token; shows what waits for a person, and why', async () => {
     const page = await signedIn();
-    await waiting(page).getByText('The node is down: needs approval', { exact: true }).waitFor();
+    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
     await waiting(page).getByText('the cutover needs approval of proof').waitFor();
     expect(page.url()).toBe(`${api.url}/#/`);
     expect(await accessibilityProblems(page)).toEqual([]);
@@ -79,13 +79,13 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
 
   test('follows changes, and goes on after the API was away', async () => {
     const page = await signedIn();
-    await waiting(page).getByText('The node is down: needs approval', { exact: true }).waitFor();
+    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
     await api.end('SIGKILL');
     await page.getByText('Connection lost, reconnecting').waitFor();
     expect(await waiting(page).count()).toBe(1);
     await api.run();
     await environment.client.pause(environment.replica);
-    await waiting(page).getByText('The node is down: paused', { exact: true }).waitFor();
+    await waiting(page).getByText('Paused', { exact: true }).waitFor();
     await page.getByText('Live', { exact: true }).waitFor();
     await environment.client.resume(environment.replica);
   });

@@ -19,7 +19,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       [fleet, browser] = await Promise.all([
         FleetEnvironment.create({
           machines: 3,
-          clusters: ['kv', 'orders', 'users'],
+          clusters: ['kv', 'users'],
           withPrograms: ['kv'],
         }),
         TestBrowser.start(),
@@ -141,6 +141,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       const page = await open('/start/cluster/users', 'operate');
       const button = (name: string) => page.getByRole('button', { name, exact: true });
       await page.getByLabel('Target URI').fill('sqlite:///outside/{member}');
+      await page.getByLabel('Soak').first().fill('0s');
       await page.getByLabel('Throttle').fill('1536KiB');
       expect(await accessibilityProblems(page)).toEqual([]);
       await button('Run the checks').click();
@@ -164,6 +165,8 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       await page.getByText('Throttle: accepted').waitFor({ state: 'detached' });
       await page.getByRole('link', { name: 'Overview' }).first().click();
       await page.getByText('0 of 3 members migrated to sqlite').waitFor();
+      await fleet.clusters.approve('users');
+      await fleet.untilCluster('users', 'it soaks', ({ stage }) => stage === 'soaking');
       await page.getByRole('link', { name: 'Machines' }).click();
       await page
         .getByRole('link', { name: /^users\/n/ })
@@ -173,19 +176,18 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     });
 
     test('is rolled back, with the reason in the audit log; who may not sees why', async () => {
-      await fleet.startCluster('orders');
-      const viewer = await open('/clusters/orders', 'view');
+      const viewer = await open('/clusters/users', 'view');
       await viewer.getByText('Your role is view, which does not allow').waitFor();
       const button = viewer.getByRole('button', { name: 'Roll back', exact: true });
       await button.waitFor();
       expect(await button.isDisabled()).toBe(true);
 
-      const page = await open('/clusters/orders', 'admin');
+      const page = await open('/clusters/users', 'admin');
       await page.getByText('Finalize or roll back').waitFor();
       await act(page, 'Roll back', { Reason: `the disk isn't <b>faster</b>` });
-      await fleet.untilCluster('orders', 'it is back', ({ outcome }) => outcome === 'rolled-back');
-      expect(await fleet.primaries('orders')).toEqual(fleet.sources('orders'));
-      const log = await fleet.cli('audit', 'list', '--subject', 'cluster/orders', '-o', 'jsonl');
+      await fleet.untilCluster('users', 'it is back', ({ outcome }) => outcome === 'rolled-back');
+      expect(await fleet.primaries('users')).toEqual(fleet.sources('users'));
+      const log = await fleet.cli('audit', 'list', '--subject', 'cluster/users', '-o', 'jsonl');
       expect(log).toContain(`the disk isn't <b>faster</b>`);
     });
   },

@@ -16,7 +16,7 @@ interface SmallFleet {
   readonly settings?: Readonly<Record<string, number | boolean>>;
 }
 
-/** Fleet `f`, one cluster at a time, once it is as `holds` says. The disks of `doomed` are full. */
+/** Fleet `f`, one cluster at a time, once it is as `holds` says. The stops of `doomed` fail. */
 export async function rollOut(
   { names, doomed, settings = {} }: SmallFleet,
   holds: (status: FleetStatus) => boolean,

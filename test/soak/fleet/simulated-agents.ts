@@ -4,7 +4,7 @@
  *
  * What is simulated: the machines' disks and Raft processes; and a preflight finding is left out,
  * since what lies in memory is rightly refused on a real machine. What fails is injected here: a
- * share of the attempts, before their work or after it; and the disks of doomed clusters are full.
+ * share of the attempts, before their work or after it; and the stops of doomed clusters.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -195,11 +195,12 @@ export class SimulatedAgents {
         const findings = answer.findings.filter(({ check }) => check !== 'places durable');
         return { ...answer, findings };
       },
-      copy: async (request) => {
+      // A failed copy would roll back by itself (AVAIL-3). A failed hook waits for an operator.
+      stop: async (request) => {
         if (this.#isDoomed(request.replica)) {
-          throw ApplicationFailure.nonRetryable('the disk is full', 'io.failed');
+          throw ApplicationFailure.nonRetryable('the node does not stop', 'hook.failed');
         }
-        return real.copy(request);
+        return real.stop(request);
       },
     };
   }

@@ -91,7 +91,7 @@ export class SimulatedFleet {
   static async start(given: {
     readonly bin: string;
     readonly machines: Omit<SimulatedMachines, 'logFile' | 'doomedFile'>;
-    /** Clusters whose disks are full until {@link mend}. */
+    /** Clusters whose stops fail until {@link mend}. */
     readonly doomed: readonly string[];
     /** Of the server, besides those of many machines. */
     readonly settings?: Readonly<Record<string, number | boolean>>;
