@@ -3,12 +3,13 @@
  * of its own. It uploads agents, runs the control plane of `dev`, and makes an operator's requests.
  */
 import { randomBytes } from 'node:crypto';
-import { rm } from 'node:fs/promises';
+import { rmSync } from 'node:fs';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { isName } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
+import { temporalFailure, temporalTarget } from '../../worker/temporal/temporal-connection.ts';
 import { identity } from '../connection/identity.ts';
 import type { Job, MemberRecord } from '../migrate/contract.ts';
 import type { Draft } from '../migrate/declared-cluster.ts';
@@ -99,6 +100,11 @@ async function run(command: Command, found: Job | Draft): Promise<void> {
     command.write(`\n${found.description}\n`);
     await machines.each((link, host) => link.call('configure', found.files.get(host) ?? []));
   }
+  // Ctrl-C at the question leaves nothing behind either.
+  process.once('exit', () => {
+    if (!isContinued && !jobs().some(Boolean))
+      rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  });
   let plane: OwnControlPlane | undefined;
   let hasEnded = false;
   try {
@@ -110,11 +116,12 @@ async function run(command: Command, found: Job | Draft): Promise<void> {
     if (!isContinued) await propose(running, found);
     const [job] = jobs();
     if (job) hasEnded = await carryOut(running, job, isContinued);
+  } catch (error) {
+    throw temporalFailure(plane ?? temporalTarget(), error);
   } finally {
     await machines.close();
     await plane?.stop();
     if (hasEnded) await keepOnlyLogs(directory);
-    if (!jobs().some(Boolean)) await rm(directory, { recursive: true, force: true });
   }
 }
 

@@ -23,7 +23,12 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
     const { rolloutId, requestedBy } = job.rollout;
     const isSame = isDeepStrictEqual({ ...draft.rollout, rolloutId, requestedBy }, job.rollout);
     const isDecided = options.finalize === true || options.rollback === true;
-    if (isSame || (isDecided && job.rollout.cluster === draft.rollout.cluster)) return job;
+    if (isSame || (isDecided && job.rollout.cluster === draft.rollout.cluster)) {
+      // The operator may have repaired a hook.
+      if (options.dryRun !== true)
+        await machines.each((link, host) => link.call('configure', draft.files.get(host) ?? []));
+      return job;
+    }
     throw usage(
       `a migration of ${job.rollout.cluster} with another inventory or policy is open: continue with those, or add --finalize or --rollback`,
     );
@@ -38,6 +43,8 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   }
   const { job } = first;
   requireOwn(first, options);
+  if (options.ssh === undefined && job.rollout.members.length > 1)
+    throw usage('a migration of the whole cluster is open: continue it with --ssh');
   // A stopped server cannot be asked who it is.
   const [own] = await first.call('records', job.rollout);
   machines.links.set(own?.member ?? '', first);

@@ -20,6 +20,13 @@ export function memberNews(
   return lines.map((line) => `${member}: ${line}`);
 }
 
+export function soakNews(endsMs: number | null): string[] {
+  if (endsMs === null) return [];
+  return [
+    `the soak ends at ${new Date(endsMs).toLocaleString('sv')}; you can press Ctrl-C, and return later`,
+  ];
+}
+
 export function waitNews(waiting: Wait | null, failure: string | null = null): string[] {
   if (failure !== null) return [`failed: ${failure}`];
   // The members' own lines say more than a rollout that waits for one of them.

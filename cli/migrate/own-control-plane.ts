@@ -61,6 +61,7 @@ export async function startControlPlane(machines: Machines, directory: string, s
   const token = await processToken(api.store, { name: 'migrate-page', role: 'admin', reason });
   return {
     clientOptions: { client, keyDir: directory },
+    address: dev.address,
     namespace: dev.namespace,
     page: `${api.url}/#token=${token.secret}`,
     ended: dev.ended,

@@ -8,7 +8,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
 import type { MemberRecord } from './contract.ts';
-import { memberNews, waitNews } from './migrate-text.ts';
+import { memberNews, soakNews, waitNews } from './migrate-text.ts';
 
 export type Decision = 'finalize' | 'rollback';
 
@@ -67,8 +67,11 @@ export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driv
         isStarted = true;
       }
       const report = await client.status(cluster);
-      const { members, waiting, actions } = clusterView(report);
-      const news = [...members.flatMap(memberNews), ...waitNews(waiting, report.failure)];
+      const { members, waiting, actions, soakEndsMs } = clusterView(report);
+      const news = [
+        ...members.flatMap(memberNews),
+        ...(waiting?.kind === 'soak' ? soakNews(soakEndsMs) : waitNews(waiting, report.failure)),
+      ];
       if (report.run !== 'running') return { state: 'ended', news };
       const isSoaking = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
       if (decision === 'rollback' && sent !== decision && actions.includes('rollback')) {

@@ -14,6 +14,7 @@ import {
 } from '../../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../../control/signing/signatures.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import { knownReplicas } from '../../../storage/binding/record/named-instances.ts';
 import { writeDurably } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
@@ -86,14 +87,23 @@ export function secretFiles(): Secrets {
   return Object.fromEntries(given.map((name) => [name, join(home, name)]));
 }
 
+/** The agent reads its configuration only when it starts. */
+let isReconfigured = false;
+
 export async function configure(files: readonly NewFile[]): Promise<void> {
-  await removeUnit();
-  for (const { path, text, mode } of files) await write(join(home, basename(path)), text, mode);
-  const config = await readAgentConfig(agentConfigFile);
+  const own = files.find(({ path }) => basename(path) === basename(agentConfigFile));
+  const config = agentConfigSchema.parse(JSON.parse(own?.text ?? ''));
+  const { stateDir } = existsSync(jobFile) ? await readAgentConfig(agentConfigFile) : config;
+  if (stateDir !== config.stateDir)
+    throw new Error(`stateDir must stay ${stateDir} while a migration is open`);
+  for (const { path, text, mode } of files.filter((file) => file !== own))
+    await write(join(home, basename(path)), text, mode);
   // A soak may last longer than the default age of an order, and these keys end with the job.
   const signing = { keyDir: home, enforce: true, maxOrderAgeDays: 366 };
+  await rm(firstUseFile, { force: true });
   await write(agentConfigFile, JSON.stringify({ ...config, signing }, null, 2));
-  if (!existsSync(config.stateDir)) await write(firstUseFile, '');
+  if (!existsSync(stateDir)) await write(firstUseFile, '');
+  isReconfigured = true;
 }
 
 export async function startAgent(orderKey: string): Promise<string> {
@@ -104,7 +114,7 @@ export async function startAgent(orderKey: string): Promise<string> {
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);
   await systemctl('enable', agentUnit);
-  await systemctl(isCurrent ? 'start' : 'restart', agentUnit);
+  await systemctl(isCurrent && !isReconfigured ? 'start' : 'restart', agentUnit);
   return publicKeyOf(await readSigningKey(home));
 }
 
