@@ -3,16 +3,17 @@
  */
 import type { Clusters } from '../client/control-plane.ts';
 import { messageOf } from '../core/errors.ts';
-import { isMovedAlready } from '../core/migration/already-migrated.ts';
+import { isLeftAlone } from '../core/migration/compaction.ts';
 import { planWaves } from '../core/migration/fleet-plan.ts';
 import type { Refusal } from '../core/raft/quorum.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { FleetPlan } from './text/fleet-text.ts';
 import { bytesText } from './text/output.ts';
-import { planEstimateMs } from './text/plan-text.ts';
+import { rolloutEstimateMs } from './text/plan-text.ts';
 
 interface Measured {
   readonly bytes: number | null;
+  readonly estimateMs?: number;
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -58,10 +59,11 @@ export async function planFleet(given: {
 
   /** Clusters of a wave share the window; the wave ends with the last one's soak. */
   function estimateMs({ from, to }: { readonly from: number; readonly to: number }): number {
-    const limit = policy?.replica.bytesPerSecond ?? null;
+    const knownMs = [...measured.values()].flatMap((one) => one.estimateMs ?? []);
+    const meanMs = knownMs.reduce((sum, ms) => sum + ms, 0) / Math.max(1, knownMs.length);
     const movesMs = rollouts
       .slice(from, to)
-      .reduce((sum, rollout) => sum + planEstimateMs(bytesOf(rollout), limit), 0);
+      .reduce((sum, { cluster }) => sum + (measured.get(cluster)?.estimateMs ?? meanMs), 0);
     const atOnce = Math.min(to - from, policy?.concurrency.clusters ?? 1);
     return movesMs / atOnce + (policy?.soakSeconds ?? 0) * 1000;
   }
@@ -72,7 +74,8 @@ async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Prom
     const { members, refusals, warnings = [] } = await clusters.plan(rollout);
     const sizes = members.map(({ size }) => size?.bytes ?? null);
     const isWhole = sizes.every((size) => size !== null);
-    const left = members.filter(({ findings: found }) => !isMovedAlready(found));
+    const left = members.filter((plan) => !isLeftAlone(plan));
+    const limit = rollout.policy.replica.bytesPerSecond;
     const findings = left.flatMap(({ member, problem, findings: found }) => [
       ...(problem === null ? [] : [`${member}: ${problem}`]),
       ...found
@@ -81,6 +84,12 @@ async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Prom
     ]);
     return {
       bytes: isWhole ? sizes.reduce((sum, size) => sum + size, 0) : null,
+      ...(isWhole && {
+        estimateMs: rolloutEstimateMs(
+          left.flatMap(({ size }) => size ?? []),
+          limit,
+        ),
+      }),
       refusals: [...refusals.map(lineOf), ...findings],
       warnings: warnings.map(lineOf),
     };

@@ -155,6 +155,11 @@ const replicaSchema = z.strictObject({
   schemes: schemesSchema.describe("Used instead of the agent's schemes."),
   hooks: hooksSchema.exactOptional().describe("Used instead of the agent's hooks."),
   adapter: adapterSchema.exactOptional().describe("Used instead of the cluster's adapter."),
+  vaultDb: z
+    .string()
+    .startsWith('/')
+    .exactOptional()
+    .describe("Vault's vault.db, beside the Raft directory. A compaction then includes it."),
   process: nameSchema
     .exactOptional()
     .describe('Replicas of this machine with the same process stop together.'),
@@ -198,7 +203,9 @@ export const agentConfigSchema = z.strictObject({
     .int()
     .min(0)
     .default(1024 * 1024 * 1024)
-    .describe('Free space in bytes that a migration leaves on each file system.'),
+    .describe(
+      'Free space in bytes that a migration leaves on each file system. A compaction may use most of it.',
+    ),
   plannedStopSeconds: z
     .number()
     .int()

@@ -83,6 +83,8 @@ const migrationStateSchema = z.strictObject({
    */
   targetTag: z.string(),
   sourceTag: z.string(),
+  /** The path of a `vault.db` that is compacted too (CUT-17). */
+  vaultDb: z.string().exactOptional(),
   leftAside: z.array(leftAsideSchema),
   results: z.array(stepResultSchema),
   proof: proofRefSchema.nullable(),
@@ -118,7 +120,8 @@ const formerMirrorSchema = z.strictObject({
 });
 
 export const bindingRecordSchema = z.strictObject({
-  format: z.literal('quorumshift-binding/1'),
+  /** It is 2 only while the migration has `vaultDb`, so that earlier releases refuse just that. */
+  format: z.enum(['quorumshift-binding/1', 'quorumshift-binding/2']),
   replica: replicaNameSchema,
   revision: counter,
   generation: counter,

@@ -46,6 +46,8 @@ const ofRollout = {
   finalize: written(shape.finalize, perCluster('auto')),
 };
 
+const threshold = written(shape.minReclaimable.unwrap(), [size]);
+
 const ofReplica = {
   probeEverySeconds: seconds(replica.probeEverySeconds, zero),
   validateEverySeconds: seconds(replica.validateEverySeconds, zero),
@@ -68,6 +70,7 @@ export const policyFileSchema = z
   .strictObject({
     ...shape,
     ...inForm(ofRollout, 'read'),
+    minReclaimable: threshold.read.exactOptional(),
     replica: z.preprocess(
       (given) => (given === undefined ? {} : given),
       z.strictObject({ ...replica, ...inForm(ofReplica, 'read') }),
@@ -80,5 +83,6 @@ export const policyFileSchema = z
 export const describedPolicySchema = z.strictObject({
   ...shape,
   ...inForm(ofRollout, 'described'),
+  minReclaimable: threshold.described.exactOptional(),
   replica: z.strictObject({ ...replica, ...inForm(ofReplica, 'described') }).prefault({}),
 });

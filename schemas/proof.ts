@@ -12,8 +12,8 @@ const digestText = z.string().regex(/^[0-9a-f]{64}$/);
 const provenSideSchema = z.strictObject({ uris: instanceUrisSchema, digest: digestText });
 
 export const proofSchema = z.strictObject({
-  /** Format 2 has `digestVersion`. It is written only where needed, as older releases refuse it. */
-  format: z.enum(['quorumshift-proof/1', 'quorumshift-proof/2']),
+  /** 2 adds `digestVersion`, 3 `vaultDb`. The lowest is written, as older releases refuse others. */
+  format: z.enum(['quorumshift-proof/1', 'quorumshift-proof/2', 'quorumshift-proof/3']),
   /** 2: the digests cover unlisted or absent snapshot files. Absent: 1, which covers neither. */
   digestVersion: z.literal(2).exactOptional(),
   migrationId: z.string().min(1),
@@ -23,6 +23,15 @@ export const proofSchema = z.strictObject({
   target: provenSideSchema,
   /** Digests of the parts, the same on both sides. */
   parts: z.strictObject({ log: digestText, meta: digestText, snapshot: digestText }),
+  /** Every bucket, sequence, key and value of a `vault.db`, the same before and after (CUT-17). */
+  vaultDb: z
+    .strictObject({
+      path: z.string(),
+      digest: digestText,
+      buckets: z.number().int(),
+      keys: z.number().int(),
+    })
+    .exactOptional(),
   /** ISO 8601, UTC. */
   createdAt: z.string().min(1),
   /**

@@ -53,6 +53,15 @@ export const rolloutPolicySchema = z
       .default(null),
     /** Rewrite a member that is at its target already. Without a target, that is every member. */
     compact: z.boolean().exactOptional(),
+    /** A member is compacted only if that frees this many bytes, or this share of its files. */
+    minReclaimable: z
+      .union([
+        z.number().int().min(0),
+        z
+          .string()
+          .regex(/^(100|\d{1,2}(\.\d+)?)%$/, 'must be a size or a percentage such as "30%"'),
+      ])
+      .exactOptional(),
     /**
      * Members that go first, in this order. Learners always precede voters, and the leader is
      * always last.
@@ -125,6 +134,10 @@ export const rolloutPolicySchema = z
   .refine(({ shape, compact }) => shape !== 'binary' || compact !== true, {
     path: ['compact'],
     message: 'has no meaning for shape "binary", which moves no storage: remove it',
+  })
+  .refine(({ compact, minReclaimable }) => compact === true || minReclaimable === undefined, {
+    path: ['minReclaimable'],
+    message: 'applies only to a compaction: add "compact: true", or remove it',
   })
   .refine(({ shape, target, compact }) => shape === 'binary' || target !== null || compact, {
     path: ['target'],

@@ -458,4 +458,9 @@ export interface Family {
    * may fail if the files change meanwhile. Absent if its files hold little unused space.
    */
   compactedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
+  /**
+   * Likewise, the bytes that writing it anew would free for good. That leaves out what the program
+   * soon takes again, such as an older snapshot. If absent, all freed bytes count.
+   */
+  unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
 }

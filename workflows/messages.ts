@@ -7,6 +7,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 
 import type { ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
+import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
@@ -274,7 +275,7 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 
 export type ClusterReport = FleetStatus['clusters'][number];
 
-export interface SentClusterReport extends ClusterReport, OfSlot {
+export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
   /** The machines of its members; only if it waits for a slot, or its members have changed. */
   readonly hosts?: readonly string[];
 }

@@ -25,6 +25,7 @@ import type {
   OwnActivityRequest,
   OwnAnswer,
 } from '../contract.ts';
+import { includedVaultDb } from '../preflight/compaction-checks.ts';
 import { modeOf } from '../steps/live/storage-host-calls.ts';
 
 /**
@@ -51,6 +52,7 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
     ...request,
     families,
     mode: await modeOf(context, input),
+    vaultDb: await includedVaultDb(context, input),
     naming: (write) =>
       namingAlone(files, context.config.stateDir, async () => {
         await requireFree(context, input);

@@ -1,6 +1,7 @@
 /** The messages with which a workflow takes a replica and runs its steps. */
 import type { ReplicaName } from '../../core/ids.ts';
 import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
+import type { Space } from '../../core/migration/compaction.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
@@ -48,6 +49,8 @@ export interface PreflightAnswer {
   readonly findings: readonly Finding[];
   readonly entries: string;
   readonly bytes: number;
+  /** Only for a compaction. */
+  readonly space?: Space;
   /** How the replica would be migrated. */
   readonly mode: MigrationMode;
   /** As in the agent's configuration. Absent from earlier releases. */

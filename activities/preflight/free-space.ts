@@ -15,6 +15,14 @@ export const spareInodes = 32;
 /** No family splits a log into smaller files than braft's segments. */
 const bytesPerLogFile = 8 * 1024 * 1024;
 
+/**
+ * A compaction is the way out of a full disk, so it may use the reserve except for this. bbolt
+ * grows a file by 16 MiB, Vault has two, and a log of another family may add a 64 MiB segment.
+ */
+function roomToRestart({ name }: { readonly name: string }): number {
+  return (name === 'boltdb' ? 32 : 96) * 1024 * 1024;
+}
+
 /** @param options.bytes the size of the state */
 export async function checkSpace(
   { files, families, config }: AgentContext,
@@ -22,7 +30,8 @@ export async function checkSpace(
 ): Promise<void> {
   const parents = () =>
     Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
-  const needed = bytes + config.reserveBytes;
+  const reserve = input.policy.compact ? roomToRestart(families.familyOf(input.target)) : Infinity;
+  const needed = bytes + Math.min(config.reserveBytes, reserve);
   await check('free space', `at least ${bytesText(needed)}`, async () =>
     requireFreeBytes(await parents(), needed),
   );

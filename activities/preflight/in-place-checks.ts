@@ -4,7 +4,6 @@ import { basename, join } from 'node:path';
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { MigrationMode } from '../../core/phases.ts';
-import { bytesText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import {
   familiesBetween,
@@ -18,7 +17,6 @@ import type { AgentContext } from '../agent-context.ts';
 import { namesBeside } from '../steps/checks/uncopied-files.ts';
 import { unchecked, type Check } from './findings.ts';
 import { readRunning } from './running-checks.ts';
-import { fileBytes } from './state-size.ts';
 
 interface InPlace {
   readonly input: MigrationInput;
@@ -108,14 +106,5 @@ export async function usedBytes(
   return null;
 }
 
-/** @param bytes the estimated size of the state */
-export async function reportCompaction(
-  { files, families }: AgentContext,
-  { input, bytes }: { readonly input: MigrationInput; readonly bytes: number },
-  check: Check,
-): Promise<void> {
-  await check('compaction', 'nothing', async () => {
-    const before = await fileBytes(files, innerPaths(families, input.source));
-    return `${bytesText(before)} now, about ${bytesText(Math.min(before, bytes))} afterwards`;
-  });
-}
+/** Its place in earlier releases. @public */
+export { reportCompaction } from './compaction-checks.ts';

@@ -26,6 +26,7 @@ import {
   requireServed,
   servedSource,
 } from '../steps/live/storage-host-calls.ts';
+import { checkVaultDb, reportCompaction } from './compaction-checks.ts';
 import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
@@ -38,7 +39,7 @@ import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
 import { checkState, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
-import { checkInPlace, compactedBytes, reportCompaction, usedBytes } from './in-place-checks.ts';
+import { checkInPlace, compactedBytes, usedBytes } from './in-place-checks.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -148,8 +149,13 @@ export async function preflight(
   await checkExternalSnapshot(context, input, check);
   await checkLogEnd(context, input, check);
   const size = await checkSource(context, input, check);
-  if (isCompaction) await reportCompaction(context, { input, bytes: size.bytes }, check);
-  return { findings, mode, ...size };
+  if (size === null) return { findings, ...nothing };
+  const vaultDb = await checkVaultDb(context, input, check);
+  const bytes = size.bytes + vaultDb.used;
+  await checkSpace(context, { input, bytes, check });
+  const space =
+    isCompaction && (await reportCompaction(context, { ...size, input, vaultDb }, check));
+  return { findings, mode, entries: size.entries, bytes, ...space };
 }
 
 /**
@@ -182,7 +188,7 @@ async function checkSource(
   context: AgentContext,
   input: MigrationInput,
   check: Check,
-): Promise<{ entries: string; bytes: number }> {
+): Promise<{ entries: string; bytes: number } | null> {
   const { files, families } = context;
   let source: Instance | undefined;
   let isRunning = false;
@@ -200,7 +206,7 @@ async function checkSource(
     return `${source.family}, entries ${firstIndex}..${lastIndex}`;
   });
   if (isRunning) return checkRunning(context, input, check);
-  if (source === undefined) return { entries: '0', bytes: 0 };
+  if (source === undefined) return null;
   const instance = source;
   try {
     const { firstIndex, lastIndex } = instance.state();
@@ -215,7 +221,6 @@ async function checkSource(
     const bytes = isSound
       ? ((await compactedBytes(context, input)) ?? (await stateBytes(instance)))
       : await fileBytes(files, ownPaths(families, input.source));
-    await checkSpace(context, { input, bytes, check });
     return { entries, bytes };
   } finally {
     await instance.close();
@@ -233,7 +238,6 @@ async function checkRunning(
   const bytes =
     (await usedBytes(context, input, check)) ??
     (await fileBytes(files, ownPaths(families, input.source)));
-  await checkSpace(context, { input, bytes, check });
   return { entries: String(await runningEntries(context, input.source)), bytes };
 }
 

@@ -40,26 +40,32 @@ import { rollbackDigest } from '../steps/rollback-digest.ts';
 import { swap, swapBack } from '../steps/swap.ts';
 import { unfence } from '../steps/unfence.ts';
 import { validate } from '../steps/validate.ts';
+import {
+  afterCopyingVaultDb,
+  afterFencingVaultDb,
+  afterUnfencingVaultDb,
+  ifVaultDbIsThere,
+} from '../steps/vault-db.ts';
 import type { StepBody } from './step.ts';
 
 const stop = hookStep('stop', 'source');
-const startBack = unlessRecovering(hookStep('start', 'source'));
-const start = unlessRecovering(hookStep('start', 'target'));
+const startBack = unlessRecovering(ifVaultDbIsThere(hookStep('start', 'source')));
+const start = unlessRecovering(ifVaultDbIsThere(hookStep('start', 'target')));
 const probeBack = hookStep('probe', 'source');
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   stop: unlessRecovering(ifStillAbsent(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
-  fence: unlessRecovering(fence),
+  fence: unlessRecovering(afterFencingVaultDb(fence)),
   'stop-again': stop,
   look: lookAtSource,
   mirror: beginMirror,
-  copy: whileCopyingBack(copy),
+  copy: whileCopyingBack(afterCopyingVaultDb(copy)),
   publish: whileCopyingBack(publish),
   validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
   'digest-again': whileCopyingBack(digestAgain),
   swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
   repoint: repoint('target'),
-  admit: ifPrimaryIsSound(admit),
+  admit: ifPrimaryIsSound(afterUnfencingVaultDb(admit)),
   replace: hookStep('replace', 'target'),
   start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) }),
   probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
@@ -74,7 +80,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'rollback-swap': byMode({ live: cutBack, stopped: swapBack }),
   discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
   'repoint-back': repoint('source'),
-  unfence: ifSourceIsWhole(unfence),
+  unfence: ifSourceIsWhole(afterUnfencingVaultDb(unfence)),
   'replace-back': hookStep('replace', 'source'),
   'start-back': byMode({ stopped: ifSourceIsThere(startBack), binary: ifNothingIsLost(startBack) }),
   'probe-back': byMode({

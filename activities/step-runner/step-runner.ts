@@ -28,6 +28,7 @@ import { logged } from '../agent-log.ts';
 import type { StepAnswer, StepRequest } from '../contract.ts';
 import { noteAttempt } from '../orphaned-attempts.ts';
 import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
+import { dropOldVaultDb } from '../steps/vault-db.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import type { Step, StepBody } from './step.ts';
@@ -80,6 +81,7 @@ async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
   await requireLocations(step);
   const ending = await body(step);
   const isLast = nextPhase(step.guard.migration, ending.outcome) === 'ended';
+  if (isLast) await dropOldVaultDb(step);
   if (isLast) await step.guard.effect(() => removeMarkers(inspect(step)));
   return ending;
 }

@@ -2,14 +2,17 @@
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { leaveGuards } from '../../storage/binding/fences/family-guards.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
+import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
+import { fileBytes } from '../preflight/state-size.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
 import { unfenceInstance } from './fence.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { isAtPath, isInPlace } from '../../storage/binding/migration/path-occupant.ts';
+import { vaultDbOf } from './vault-db.ts';
 
 export const admit: StepBody = async (step) => {
   const { target, targetTag } = step.guard.migration;
@@ -20,7 +23,12 @@ export const admit: StepBody = async (step) => {
   await unfenceInstance(step, target.uris, targetTag);
   return {
     outcome: 'done',
-    info: { admitted: target.uris.log, from: targetTag, generation } satisfies StepFacts['admit'],
+    info: {
+      admitted: target.uris.log,
+      from: targetTag,
+      generation,
+      ...(await saving(step)),
+    } satisfies StepFacts['admit'],
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },
@@ -28,6 +36,20 @@ export const admit: StepBody = async (step) => {
     }),
   };
 };
+
+async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
+  const { files, families } = context;
+  const { source, sourceTag, target, direction } = guard.migration;
+  if (!isInPlace(guard.migration) || direction === 'back') return {};
+  const before = ownPaths(families, source.uris).map((path) => parkedName(path, sourceTag));
+  const after = ownPaths(families, target.uris);
+  const vaultDb = vaultDbOf(guard.migration);
+  if (vaultDb !== null && (await files.stat(vaultDb.retired)) !== null) {
+    before.push(vaultDb.retired);
+    after.push(vaultDb.path);
+  }
+  return { savedBytes: (await fileBytes(files, before)) - (await fileBytes(files, after)) };
+}
 
 /**
  * Gives the files to the owner of the replica, before a process can find them. The engines made

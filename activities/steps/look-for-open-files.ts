@@ -12,6 +12,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { copyOf } from './checks/copy-findings.ts';
 import { lockingProcess } from '../../storage/binding/fences/program-lock.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { vaultDbOf } from './vault-db.ts';
 
 /** In characters. A result is one line for people to read, and stays in the workflow's history. */
 const longestText = 2000;
@@ -26,6 +27,8 @@ async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
     const { uris, tag } = copyOf(step.guard.migration, side);
     return ownPaths(step.context.families, uris).map((path) => parkedName(path, tag));
   });
+  const vaultDb = vaultDbOf(step.guard.migration);
+  if (vaultDb !== null) paths.push(vaultDb.parked);
   const { mayNotLook } = step.context.config;
   const holders = await step.context.findHolders(paths, { mayNotLook });
   const found = holders.length > 0 ? describeHolders(holders) : await describeLocks(step, at);
@@ -40,9 +43,11 @@ async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
 async function describeLocks({ context, guard }: Step, at: readonly Side[]): Promise<string> {
   const { files, families } = context;
   const found: string[] = [];
-  for (const side of at) {
+  const ofLogs = at.map((side) => {
     const { uris, tag } = copyOf(guard.migration, side);
-    const file = families.familyOf(uris).programLock?.(parkedUris(families, uris, tag));
+    return families.familyOf(uris).programLock?.(parkedUris(families, uris, tag));
+  });
+  for (const file of [...ofLogs, vaultDbOf(guard.migration)?.parked]) {
     const holder =
       file === undefined ? null : await unlessFailing(() => lockingProcess(files, file));
     if (holder !== null) found.push(`${holder}: lock on ${file}`);

@@ -20,10 +20,13 @@ import { underControl } from '../step-runner/bulk-work.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
+import { proveVaultDb, type ProvenVaultDb } from './vault-db.ts';
 
 export const validate: StepBody = async (step) => {
-  const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
-  if ('equal' in comparison && comparison.equal) return prove(step, comparison);
+  const comparison = await proveVaultDb(step)
+    .then(async (vaultDb) => ({ ...(await compareBoth(step)), vaultDb }))
+    .catch((error: unknown) => ({ error }));
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison, comparison.vaultDb);
   step.attempt.signal.throwIfAborted();
   // In a copy back, the fault may be in the instance that was copied from.
   const complete = await completeCopy(step);
@@ -66,6 +69,7 @@ type Comparison = Awaited<ReturnType<typeof compareInstances>>;
 async function prove(
   step: Step,
   comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'>,
+  vaultDb: ProvenVaultDb | null = null,
 ): Promise<StepEnding> {
   const { record, migration } = step.guard;
   const { generation } = record;
@@ -78,6 +82,7 @@ async function prove(
     generation,
     source: { uris: urisOf(migration.source), digest: comparison.a },
     target: { uris: urisOf(migration.target), digest: comparison.b },
+    vaultDb: vaultDb?.proof,
     createdAt: step.store.now(),
   });
   const path = join(step.store.directory.proofs, file);
@@ -88,7 +93,7 @@ async function prove(
   const digest = comparison.a.root;
   return {
     outcome: 'done',
-    info: { proof: digest, file } satisfies StepFacts['validate'],
+    info: { proof: digest, file, ...vaultDb?.facts } satisfies StepFacts['validate'],
     change: (current, state) => ({
       ...current,
       migration: { ...state, proof: { file, digest, generation } },

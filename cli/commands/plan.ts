@@ -5,7 +5,7 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import { withMigrations } from '../connection/connection.ts';
 import { bytesText, print } from '../text/output.ts';
-import { findingLines, planEndText, planEstimateText } from '../text/plan-text.ts';
+import { downtimeText, findingLines, planEndText, planEstimateText } from '../text/plan-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { migrationInput, type StartOptions } from './start.ts';
 
@@ -32,6 +32,9 @@ function workText({ mode, entries, bytes }: PlanAnswer, limit: number | null): s
   if (mode === 'binary') {
     return 'no data is copied; the replica is stopped while its program is replaced';
   }
-  const when = mode === 'live' ? 'while the replica runs' : 'with the replica stopped';
-  return `${entries} entries, ${bytesText(bytes)}; about ${planEstimateText(bytes, limit)} ${when}`;
+  const time =
+    mode === 'live'
+      ? `about ${planEstimateText(bytes, limit)} while the replica runs`
+      : downtimeText({ mode, bytes }, limit);
+  return `${entries} entries, ${bytesText(bytes)}; ${time}`;
 }

@@ -53,6 +53,11 @@ export async function verifyProof(
       `proof   ${digest} of ${firstIndex}..${lastIndex}, made ${proof.createdAt}`,
       `source  ${urisOf('source').log}: ${said[source]}`,
       `target  ${urisOf('target').log}: ${said[target]}`,
+      ...(proof.vaultDb
+        ? [
+            `also    ${proof.vaultDb.path}: ${proof.vaultDb.keys} keys were equal then; not read again`,
+          ]
+        : []),
     ].join('\n'),
   );
   if (source !== 'log-differs' && target !== 'log-differs') return;

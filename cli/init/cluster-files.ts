@@ -7,6 +7,7 @@ import { fail } from '../../core/errors.ts';
 import { programs, type LogStore } from '../../core/raft/programs.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
+import { vaultDbPath } from '../../storage/families/hashicorp/vault-index.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
 import { hookScript, probeSeconds } from './hook-script.ts';
@@ -48,7 +49,11 @@ export function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
 }
 
 /** The replica has its own entry, so that the files of two programs on a machine can be merged. */
-function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script: string): object {
+function agentConfig(
+  { program, cluster, hasWal }: ClusterSetup,
+  machine: Machine,
+  script: string,
+): object {
   const { member, stateDir, raftDir, access } = machine;
   const { timeoutSeconds: _default, ...adapter } = access;
   const hooks = {
@@ -61,6 +66,7 @@ function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script
       timeoutSeconds: probeSeconds + 30,
     },
   };
+  const vaultDb = program === 'vault' && { vaultDb: vaultDbPath(raftDir) };
   const schemes = hasWal ? ['boltdb', 'wal'] : ['boltdb'];
   return {
     host: member,
@@ -68,7 +74,7 @@ function agentConfig({ cluster, hasWal }: ClusterSetup, machine: Machine, script
     ...(stateDir !== null && { stateDir, hostAdminSocket: `${stateDir}/host-admin.sock` }),
     // A migration in place stages its copy beside the directory.
     roots: [posix.dirname(raftDir)],
-    replicas: { [`${cluster}/${member}`]: { schemes, adapter, hooks } },
+    replicas: { [`${cluster}/${member}`]: { schemes, ...vaultDb, adapter, hooks } },
   };
 }
 
@@ -92,7 +98,11 @@ function policyText(setup: ClusterSetup): string {
   const parts = [
     '# docs/reference/inventory-and-policy.md describes every setting.',
     from === to
-      ? '# Rewrites each store without its free space.\ncompact: true'
+      ? `# Rewrites each store without its free space. Finalizing deletes the old files, which frees it.
+compact: true
+replica: { deleteSource: true }
+# For a schedule: stop only the servers that have this much to gain.
+# minReclaimable: 30%`
       : `# {path} is the server's own Raft directory.\ntarget: ${scalar(uriOf(setup, to, '{path}'))}`,
     !canTransfer &&
       `# ${release} cannot transfer its leadership. The leader is stopped last, and writes fail

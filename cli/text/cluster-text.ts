@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { effectText, isLeftAlone } from '../../core/migration/compaction.ts';
 import { passedText } from '../../core/migration/warnings.ts';
 import { phaseDescription } from '../../core/phases.ts';
 import { countText } from '../../core/text/amount-text.ts';
@@ -10,7 +11,7 @@ import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
-import { planEstimateText } from './plan-text.ts';
+import { downtimeText, rolloutEstimateMs } from './plan-text.ts';
 import { attemptLines, isTroubled } from './status-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
 import {
@@ -70,6 +71,7 @@ function memberLines(
     `${pc.bold(member)} on ${host}: ${headlineText(headline)}${binary}${at}${how}`,
     ...(verbose && own !== undefined ? detailLines(view, own) : []),
     ...(reason === null || reason === waiting?.reason ? [] : [`because  ${oneLine(reason)}`]),
+    ...(view.effect ? [`result   ${effectText(view.effect)}`] : []),
     ...(progress === null ? [] : [`progress ${progress.text}`]),
     ...(migration && (verbose || isTroubled(migration)) ? attemptLines(migration) : []),
     ...waitingLines(waiting),
@@ -103,31 +105,34 @@ export function clusterPlanText(
     if (remedy !== undefined) lines.push(`         what to do: ${remedy}`);
   }
   for (const member of members) lines.push(...memberPlanLines(member, limit));
-  const sizes = members.flatMap(({ size }) => (size === null ? [] : [size]));
+  const sizes = members.flatMap((plan) => (isLeftAlone(plan) ? [] : (plan.size ?? [])));
   const bytes = sizes.reduce((sum, size) => sum + size.bytes, 0);
   lines.push(
     '',
-    `${bytesText(bytes)} in total; about ${planEstimateText(bytes, limit)} for one member at a time, plus each member's soak`,
+    `${bytesText(bytes)} in total; the rollout takes about ${durationText(rolloutEstimateMs(sizes, limit))}, plus the soak and any unsealing`,
   );
   return lines.join('\n');
 }
 
 function memberPlanLines(
-  { member, host, findings, size, problem }: MemberPlan,
+  { member, host, findings, size, problem, skipped }: MemberPlan,
   bytesPerSecond: number | null,
 ): string[] {
   const how =
     size === null
       ? ''
-      : `${size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, about ${planEstimateText(size.bytes, bytesPerSecond)}`;
+      : `${size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}`;
   if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
+  const space = findings
+    .filter(({ check }) => check === 'compaction')
+    .map(({ measured }) => `  ${measured}`);
+  if (skipped !== undefined)
+    return [`${pc.bold(member)} on ${host}: skipped, because ${skipped}`, ...space];
   const failed = findings.filter(({ ok }) => !ok);
   const passed = passedText(findings);
   return [
     `${pc.bold(member)} on ${host}: ${problem === null ? `${passed}; ${how}` : pc.red(problem)}`,
-    ...findings
-      .filter(({ check }) => check === 'compaction')
-      .map(({ measured }) => `  ${measured}`),
+    ...space,
     ...failed.flatMap(({ check, measured, limit, remedy }) => [
       `  ${pc.red('refused')} ${check}: ${measured} (needs: ${limit})`,
       `          what to do: ${remedy}`,
@@ -137,7 +142,7 @@ function memberPlanLines(
 
 /** Whether a start with this plan would wait, or be refused, at once. */
 export function isRefused({ refusals, members }: ClusterPlan): boolean {
-  const isWrong = ({ problem, findings }: MemberPlan) =>
-    problem !== null || (!isMovedAlready(findings) && findings.some(({ ok }) => !ok));
+  const isWrong = (plan: MemberPlan) =>
+    plan.problem !== null || (!isLeftAlone(plan) && plan.findings.some(({ ok }) => !ok));
   return refusals.length > 0 || members.some(isWrong);
 }

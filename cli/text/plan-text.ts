@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
 import { isWarning, passedText } from '../../core/migration/warnings.ts';
+import type { MigrationMode } from '../../core/phases.ts';
 import { durationText } from './output.ts';
 
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
@@ -27,6 +28,32 @@ export function planEstimateMs(bytes: number, limit: number | null): number {
 
 export function planEstimateText(bytes: number, limit: number | null): string {
   return durationText(planEstimateMs(bytes, limit));
+}
+
+/** For a member's hooks and the steps that move no data. A server's own start may take longer. */
+const restartMs = 5_000;
+
+/**
+ * Between two members: the checks, a leadership transfer, and the wait until the group rates a
+ * restarted server as healthy, which is 10 s at least with autopilot's defaults.
+ */
+const settleMs = 20_000;
+
+interface Sized {
+  readonly mode: MigrationMode;
+  readonly bytes: number;
+}
+
+export function downtimeText({ mode, bytes }: Sized, limit: number | null): string {
+  if (mode === 'live') return 'no downtime';
+  return `downtime about ${durationText(restartMs + planEstimateMs(bytes, limit))}`;
+}
+
+/** Until the last member is migrated, if nothing waits for an operator or a window. */
+export function rolloutEstimateMs(members: readonly Sized[], limit: number | null): number {
+  const memberMs = ({ mode, bytes }: Sized) =>
+    planEstimateMs(bytes, limit) + restartMs + (mode === 'live' ? 0 : settleMs);
+  return members.reduce((sum, member) => sum + memberMs(member), 0);
 }
 
 /** One line for a check that passed; a refusal and a warning also say what to do. */

@@ -2,7 +2,7 @@
 import pc from 'picocolors';
 
 import type { Headline, Tone } from '../../core/view/headlines.ts';
-import type { RunView, Wait } from '../../core/view/run-view.ts';
+import { resultText, type RunView, type Wait } from '../../core/view/run-view.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { actionsLine } from './request-text.ts';
 
@@ -79,8 +79,11 @@ export function soakLines(soakEndsMs: number | null): string[] {
 }
 
 /** The outcome or, while it runs, what an operator can do. */
-export function closingLines({ outcome, actions, next }: RunView): string[] {
+export function closingLines(view: RunView): string[] {
+  const { outcome, actions, next } = view;
+  const result = resultText(view);
   return [
+    ...(result === null ? [] : [`result   ${result}`]),
     ...(outcome === null ? [] : [`outcome  ${outcome}`]),
     ...(actions.length === 0 ? [] : [actionsLine(actions)]),
     ...(next === null ? [] : [`next     ${pc.bold(next)}`]),

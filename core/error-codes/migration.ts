@@ -34,6 +34,12 @@ export const migrationErrors = {
     remedy:
       'Nothing was written there. Mount the disk, then resume. If it is permanently lost and no rollback is offered, abandon the migration and replace the member through Raft’s membership change.',
   },
+  'vault-db.misplaced': {
+    ...needsOperator,
+    message: 'The current vault.db is not at "{path}": {found}',
+    remedy:
+      'Move the current file there, then resume. Never use a retired one, which is older than the log. If the file is lost, let the server join again with an empty data directory, and run "quorumshift adopt <replica>".',
+  },
   'target.damaged': {
     ...needsOperator,
     message:

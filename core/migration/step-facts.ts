@@ -37,15 +37,23 @@ interface Cutover {
   pauseMs: number;
 }
 
+interface Saving {
+  /** In place: the size of the old files less that of the new ones. */
+  savedBytes: number;
+}
+
 /** A phase is listed if code reads its facts. Those of the others are only for people. */
 interface FactsByPhase {
   look: Search;
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number };
-  validate: Comparison;
+  /** The size and time of each `vault.db` when it was read, and the old one's last transaction. */
+  validate: Comparison & { oldVaultDb: string; newVaultDb: string; vaultDbTransaction: string };
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
-  admit: { admitted: string; from: string; generation: number };
+  admit: { admitted: string; from: string; generation: number } & Saving;
+  /** `deleted`, `not found`, or where it is kept. */
+  finalize: { source: string };
   /** Null if the target's disk could not be written. */
   'rollback-fence': { parkedUnder: string | null };
   'rollback-look': Search;

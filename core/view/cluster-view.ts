@@ -1,4 +1,5 @@
 /** The view of a cluster's rollout (run-view.ts). */
+import type { Effect, WithEffect } from '../migration/compaction.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -33,6 +34,7 @@ interface ReportedMember {
     readonly phase: Phase | null;
     readonly rollingBack: boolean;
     readonly waiting: Wait | null;
+    readonly effect?: Effect;
   } | null;
 }
 
@@ -58,7 +60,7 @@ export interface ClusterReport extends ReportedRun<ReportedCluster> {
   readonly migrations: readonly ReplicaReport[];
 }
 
-export interface MemberView {
+export interface MemberView extends WithEffect {
   readonly member: string;
   readonly host: string;
   readonly headline: Headline;
@@ -85,8 +87,9 @@ export interface ClusterView extends RunView {
 }
 
 export function clusterView(report: ClusterReport): ClusterView {
-  const { status } = report;
-  if (status === null) return { ...bareView(report), members: [], moved: 0, soakEndsMs: null };
+  if (report.status === null)
+    return { ...bareView(report), members: [], moved: 0, soakEndsMs: null };
+  const status = { ...report.status, members: report.status.members.map(asShown) };
   const { rollout, order, stage } = status;
   const { policy } = rollout;
   const place = (one: ReportedMember) => (one.stage === 'pending' ? order.indexOf(one.member) : -2);
@@ -107,6 +110,12 @@ export function clusterView(report: ClusterReport): ClusterView {
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
     ...(isOpen(report) && whileOpen(status, downMembers(report))),
   };
+}
+
+/** A member below the threshold of a compaction is done for the rollout, but was not touched. */
+function asShown(member: ReportedMember): ReportedMember {
+  const isSpared = member.stage === 'finalized' && member.report === null && member.reason !== null;
+  return isSpared ? { ...member, stage: 'skipped' } : member;
 }
 
 function countAt({ members }: ReportedCluster, ...stages: string[]): number {
@@ -171,6 +180,7 @@ function memberView(
     progress: own?.progress ?? null,
     waiting: isSaid ? null : waiting,
     reason: ['failed', 'skipped', 'rolled-back'].includes(stage) ? reason : null,
+    ...(report?.effect && { effect: report.effect }),
     soakEndsMs: own?.soakEndsMs ?? null,
   };
 }

@@ -1,4 +1,5 @@
 /** What the views of clusters and fleets say about a rollout's policy. */
+import { thresholdText } from '../migration/compaction.ts';
 import { durationText } from '../text/amount-text.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { deletedAtFinalize, soakSetting, type RunView, type Setting } from './run-view.ts';
@@ -7,6 +8,7 @@ export interface ReportedPolicy {
   readonly shape: string;
   readonly target: string | Places | null;
   readonly compact?: boolean;
+  readonly minReclaimable?: number | string;
   readonly approval: string;
   readonly soakSeconds: number;
   readonly finalize: string;
@@ -23,10 +25,13 @@ export interface ReportedPolicy {
 
 /** The settings that an operator should know before an approval. */
 export function rolloutSettings(policy: ReportedPolicy): Setting[] {
-  const { shape, deadlineSeconds, windows, replica } = policy;
+  const { shape, deadlineSeconds, windows, replica, minReclaimable } = policy;
   return [
     ...(shape === 'storage' ? [] : [{ name: 'shape', value: shape }]),
     ...(policy.compact === true ? [{ name: 'compact', value: 'in place' }] : []),
+    ...(minReclaimable === undefined
+      ? []
+      : [{ name: 'threshold', value: `${thresholdText(minReclaimable)} reclaimable` }]),
     { name: 'approval', value: policy.approval },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: policy.finalize },

@@ -6,6 +6,7 @@
  * when the run does. Fields that workflows of earlier releases do not report are optional in the
  * reports, and the view then says less rather than guessing.
  */
+import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 
@@ -34,7 +35,7 @@ export interface Wait {
   readonly sinceMs: number | null;
 }
 
-export interface ReportedStatus {
+export interface ReportedStatus extends WithEffect {
   readonly waiting: Wait | null;
   readonly paused: boolean;
   readonly actions: readonly string[];
@@ -46,7 +47,7 @@ export interface Setting {
   readonly value: string;
 }
 
-export interface RunView {
+export interface RunView extends WithEffect {
   readonly headline: Headline;
   /** Null while it runs, and if it failed or was terminated. */
   readonly outcome: string | null;
@@ -90,6 +91,7 @@ export function bareView(report: ReportedRun<ReportedStatus>): RunView {
     waiting: null,
     actions: [],
     next: null,
+    ...(status?.effect && { effect: status.effect }),
   };
 }
 
@@ -174,4 +176,9 @@ export const deletedAtFinalize = 'deleted at finalize';
 
 export function soakSetting(soakSeconds: number): Setting {
   return { name: 'soak', value: soakSeconds === 0 ? 'none' : durationText(soakSeconds * 1000) };
+}
+
+/** The space that it has freed, and its downtime; null if neither is known. */
+export function resultText(view: WithEffect): string | null {
+  return 'steps' in view ? effectText(view.effect) : totalEffectText(view.effect);
 }

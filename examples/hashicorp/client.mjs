@@ -1,6 +1,7 @@
 // Writes to the cluster that cluster.sh has started in DIR, and checks that no write is lost.
 //
 //   client.mjs fill DIR COUNT   write so many keys as fast as possible
+//   client.mjs bloat DIR COUNT  write so many large values to Consul or Vault, and empty them again
 //   client.mjs write DIR        write five keys a second, until SIGTERM
 //   client.mjs check DIR        look for every acknowledged key, and print a line for each server
 //
@@ -59,10 +60,9 @@ async function call(port, path, body) {
 }
 
 /** Tries each server, because one may be stopped. Returns whether the write was acknowledged. */
-async function write() {
-  const key = randomUUID();
+async function write(key = randomUUID(), body = api.body) {
   for (const port of ports) {
-    if ((await call(port, api.put + key, api.body)) === null) continue;
+    if ((await call(port, api.put + key, body)) === null) continue;
     appendFileSync(join(dir, 'writes'), `${key}\n`);
     return true;
   }
@@ -85,6 +85,11 @@ if (command === 'fill') {
     while (left-- > 0) if (!(await write())) throw new Error('no server accepts a write');
   };
   await Promise.all(Array.from({ length: 16 }, fill));
+} else if (command === 'bloat') {
+  for (const bytes of [300_000, 0]) {
+    const body = JSON.stringify({ value: 'v'.repeat(bytes) });
+    for (let i = 0; i < Number(count); i += 1) await write(`large-${i}`, body);
+  }
 } else if (command === 'write') {
   const stopped = new AbortController();
   process.once('SIGTERM', () => stopped.abort());
@@ -96,5 +101,5 @@ if (command === 'fill') {
     if (result.lost > 0) process.exitCode = 1;
   }
 } else {
-  throw new Error('the command must be fill, write or check');
+  throw new Error('the command must be fill, bloat, write or check');
 }

@@ -13,7 +13,7 @@ import {
 import { nameSchema } from '../names.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
-import { migrationSummarySchema, stepOutcomeSchema } from './summary.ts';
+import { effectSchema, migrationSummarySchema, spaceSchema, stepOutcomeSchema } from './summary.ts';
 
 const count = z.number().int().min(0);
 const phase = z.enum(phaseNames);
@@ -204,6 +204,7 @@ const migrationStatusSchema = z
     reason: z.string().nullable().exactOptional(),
     /** A decision that has been accepted, and that the machine's record does not show yet. */
     requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),
+    effect: effectSchema.exactOptional(),
     /** When this workflow ran its steps. */
     timeline: z
       .array(
@@ -273,6 +274,7 @@ export const planSchema = z
     entries: z.string().describe('int64 as decimal digits'),
     bytes: z.number(),
     mode: migrationModeSchema,
+    space: spaceSchema.exactOptional(),
     steps: z.array(phase),
   })
   .meta({ id: 'Plan' });

@@ -20,7 +20,13 @@ import {
 } from './migration.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { pageOf } from './paging.ts';
-import { clusterSummarySchema, fleetSummarySchema, tallySchema } from './summary.ts';
+import {
+  clusterSummarySchema,
+  effectSchema,
+  fleetSummarySchema,
+  spaceSchema,
+  tallySchema,
+} from './summary.ts';
 
 const count = z.number().int();
 const rolloutId = clusterRolloutSchema.shape.rolloutId;
@@ -92,7 +98,12 @@ const refusalSchema = z
   })
   .meta({ id: 'Refusal', description: 'why the group cannot safely lose a member now' });
 
-const memberSizeSchema = z.object({ mode: migrationModeSchema, entries: z.string(), bytes: count });
+const memberSizeSchema = z.object({
+  mode: migrationModeSchema,
+  entries: z.string(),
+  bytes: count,
+  space: spaceSchema.exactOptional(),
+});
 
 /** The report that a replica's migration sends to the rollout that coordinates it. */
 const memberReportSchema = z.object({
@@ -110,6 +121,7 @@ const memberReportSchema = z.object({
   outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
   reason: z.string().nullable(),
   failed: z.boolean().exactOptional(),
+  effect: effectSchema.exactOptional(),
 });
 
 const rolloutWaitingSchema = z
@@ -186,6 +198,7 @@ const clusterStatusSchema = z
     bytesPerSecond: z.number().nullable().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
+    effect: effectSchema.exactOptional(),
   })
   .meta({ id: 'ClusterStatus' });
 
@@ -224,6 +237,7 @@ const clusterPlanSchema = z
         findings: z.array(findingSchema),
         size: memberSizeSchema.nullable(),
         problem: z.string().nullable(),
+        skipped: z.string().exactOptional().describe('why it is not worth a compaction'),
       }),
     ),
     warnings: z.array(z.object({ member: z.string(), reason: z.string() })).exactOptional(),
@@ -300,6 +314,8 @@ const fleetStatusSchema = z
     isLimitRemoved: z.boolean().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
+    /** Of the clusters that have ended since the rollout was last started. */
+    effect: effectSchema.exactOptional(),
   })
   .meta({ id: 'FleetStatus' });
 

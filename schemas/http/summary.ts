@@ -42,7 +42,20 @@ export const tallySchema = z
   })
   .meta({ id: 'Tally', description: 'the number of clusters in each state' });
 
+export const spaceSchema = z
+  .object({ usedBytes: count, reclaimableBytes: count })
+  .meta({ id: 'Space', description: 'an estimate, made only for a compaction' });
+
+export const effectSchema = z
+  .object({
+    downtimeMs: z.number().exactOptional().describe('from the stop to the passed probe'),
+    freedBytes: count.exactOptional(),
+    pendingBytes: count.exactOptional().describe('freed once the old copy is deleted'),
+  })
+  .meta({ id: 'Effect', description: 'of several members: the sums, and the longest downtime' });
+
 const runFields = {
+  effect: effectSchema.exactOptional(),
   headline,
   outcome: text,
   unanswered: text.describe('why the other fields are empty'),
@@ -91,6 +104,7 @@ export const clusterSummarySchema = z
         progress: progress.nullable(),
         waiting: wait.nullable(),
         reason: text,
+        effect: effectSchema.exactOptional(),
         soakEndsMs: moment,
       }),
     ),

@@ -11,7 +11,7 @@ import { refuseNewerFormat } from '../files/format-name.ts';
 import type { StateDigest } from '../image/state-section.ts';
 import { hasListing } from '../snapshots/snapshot-listing.ts';
 
-const newestFormat = 'quorumshift-proof/2';
+const newestFormat = 'quorumshift-proof/3';
 
 /** Bound on a proof file: a handful of digests and URIs. */
 export const maxProofBytes = 64 * 1024;
@@ -31,17 +31,19 @@ export interface ProofInput {
   readonly createdAt: string;
   /** The time of the oldest read. If absent, everything was read just before `createdAt`. */
   readonly readSince?: string;
+  readonly vaultDb?: Proof['vaultDb'];
 }
 
 /** The proof that both sides are equal; calling it with different digests is a bug. */
 export function makeProof(input: ProofInput): Proof {
-  const { migrationId, generation, source, target, createdAt, readSince } = input;
+  const { migrationId, generation, source, target, createdAt, readSince, vaultDb } = input;
   assert(source.digest.root === target.digest.root, 'a proof is of equal digests');
   const { range, parts, detail } = source.digest;
   return {
     ...(hasListing(detail.files)
-      ? { format: newestFormat, digestVersion: 2 }
+      ? { format: 'quorumshift-proof/2', digestVersion: 2 }
       : { format: 'quorumshift-proof/1' }),
+    ...(vaultDb && { format: newestFormat, vaultDb }),
     migrationId,
     generation,
     cut: {

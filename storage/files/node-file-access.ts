@@ -80,11 +80,12 @@ function closedBits({ mode }: Pick<Stats, 'mode'>, needed: number): number {
 
 /**
  * Who may use the directory's content: its owner and permissions, less those whom a directory above
- * it, or its files, keep out.
+ * it, or its files, keep out. A file has just its own.
  */
 export async function accessOf(directory: string): Promise<PathAccess> {
   const real = await realpath(directory);
   const top = seenAccess(real, await stat(real));
+  if (top.attributes?.file !== undefined) return { ...top, mode: top.mode & permissionBits };
   const { uid, gid, mode } = top;
   const above = await directoriesAbove(real);
   const inside = await contentOf(real);

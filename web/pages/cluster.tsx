@@ -1,4 +1,5 @@
 /** The rollout of a cluster: its members in their order, who is next, and why it waits. */
+import { effectText } from '../../core/migration/compaction.ts';
 import { phaseDescription } from '../../core/phases.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import type { MemberView } from '../../core/view/cluster-view.ts';
@@ -180,6 +181,7 @@ function Member({
           </p>
         )}
         {reason !== null && reason !== waiting?.reason && <p>{reason}</p>}
+        {view.effect && <p>{effectText(view.effect)}</p>}
         {report?.soakProblem != null && <p>{report.soakProblem}</p>}
         {waiting !== null && (
           <p>

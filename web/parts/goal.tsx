@@ -1,11 +1,11 @@
 import type { ComponentChildren } from 'preact';
 
 import { bytesText } from '../../core/text/amount-text.ts';
-import type { RunView } from '../../core/view/run-view.ts';
+import { resultText, type RunView } from '../../core/view/run-view.ts';
 import { capitalized, familyOf } from '../wording.ts';
 import { Facts } from './facts.tsx';
 
-export type GoalShown = Pick<RunView, 'from' | 'to' | 'policy' | 'bytesPerSecond'>;
+export type GoalShown = Pick<RunView, 'from' | 'to' | 'policy' | 'bytesPerSecond' | 'effect'>;
 
 /** From where to where a run migrates, and under which policy. */
 export function Goal({
@@ -26,6 +26,7 @@ export function Goal({
         To: to === null ? 'the same storage, with a new program' : <Uri text={to} />,
         ...Object.fromEntries(policy.map(({ name }) => [capitalized(name), valuesOf(name)])),
         Throttle: rateText(bytesPerSecond),
+        ...(summary.effect && { Result: resultText(summary) }),
         ...more,
       }}
     />

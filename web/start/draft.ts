@@ -22,6 +22,8 @@ export interface Draft {
   readonly cron: string;
   readonly timeZone: string;
   readonly change: 'move' | 'in-place' | 'compact' | 'binary';
+  /** Of a compaction: a size, a share, or `none`. */
+  readonly threshold: string;
   readonly family: string;
   /** Null while it follows the family. */
   readonly target: string | null;
@@ -56,6 +58,7 @@ export function firstDraft(names: readonly string[], clusters: readonly Cluster[
     cron: '0 22 * * sat',
     timeZone: ownTimeZone,
     change: 'move',
+    threshold: 'none',
     family: 'rocksdb',
     target: null,
     approval: firstApproval(kind),
@@ -105,11 +108,13 @@ export function targetOf({ change, family, target }: Draft): string | null {
 export function rolloutPolicyOf(draft: Draft) {
   const { kind, change, approval, finalize, onFailure, deleteSource, timeZone } = draft;
   const window = { from: draft.windowFrom, to: draft.windowTo, timeZone };
+  const minReclaimable = draft.threshold.endsWith('%') ? draft.threshold : bytesOf(draft.threshold);
   const shareOf = (text: string) => (text.includes('%') ? text.trim() : Number(text));
   return {
     shape: change === 'binary' ? 'binary' : 'storage',
     target: targetOf(draft),
     ...(change === 'compact' && { compact: true }),
+    ...(change === 'compact' && minReclaimable !== null && { minReclaimable }),
     approval,
     finalize,
     onFailure,

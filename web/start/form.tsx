@@ -27,6 +27,7 @@ const patterns = {
   count: /[1-9]\d*/,
   share: /\d+(\.\d+)?%|\d+/,
   shares: /(\d+(\.\d+)?%|\d+)(, *(\d+(\.\d+)?%|\d+))*/,
+  threshold: new RegExp(`none|\\d{1,2}%|${sizePattern.source}`),
   rate: new RegExp(`none|${sizePattern.source}`),
 };
 
@@ -173,6 +174,17 @@ function Target(form: Form) {
           ['binary', 'Program only', 'Runs the replace hook'],
         ]}
       />
+      {draft.change === 'compact' && draft.kind !== 'replica' && (
+        <div class="fields target">
+          <TextField
+            label="Least reclaimable space"
+            hint="Members below it are not stopped: 500MiB, 30% or none."
+            required
+            pattern={patterns.threshold}
+            {...bound(form, 'threshold')}
+          />
+        </div>
+      )}
       {target !== null && (
         <div class="fields target">
           <SelectField

@@ -1,5 +1,5 @@
 /** Asks the server for the plan of a draft. The plans of all kinds get one shape. */
-import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { isLeftAlone } from '../../core/migration/compaction.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { change, newKey, type Schemas } from '../api.ts';
 import { migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
@@ -40,10 +40,21 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
   const alone = { waves: [], left: [], times: null };
   if (draft.kind === 'cluster') return { ...alone, checked: [await check(draft, draft.cluster)] };
   if (draft.kind === 'replica') {
-    const { findings, mode, entries, bytes } = await resultOf<Schemas['Plan']>(planPath, body);
+    const { findings, mode, entries, bytes, space } = await resultOf<Schemas['Plan']>(
+      planPath,
+      body,
+    );
     const { cluster, member } = draft;
     const { host } = migrationOf(draft, clusters);
-    const members = [{ member, host, findings, size: { mode, entries, bytes }, problem: null }];
+    const members = [
+      {
+        member,
+        host,
+        findings,
+        size: { mode, entries, bytes, ...(space && { space }) },
+        problem: null,
+      },
+    ];
     return { ...alone, checked: [{ cluster, members, refusals: [], warnings: [] }] };
   }
   const plan = await resultOf<Schemas['FleetPlan'] | SchedulePlan>(planPath, body);
@@ -80,8 +91,9 @@ export async function check(draft: Draft, cluster: string): Promise<CheckedClust
 }
 
 /** A rollout skips a member that is on its target already. A single migration is refused. */
-export function verdictOf({ findings, problem }: MemberPlan, { kind }: Draft) {
-  if (kind !== 'replica' && isMovedAlready(findings)) return 'skipped';
+export function verdictOf(plan: MemberPlan, { kind }: Draft) {
+  const { findings, problem } = plan;
+  if (kind !== 'replica' && isLeftAlone(plan)) return 'skipped';
   return problem === null && findings.every(({ ok }) => ok) ? 'ready' : 'refused';
 }
 

@@ -136,16 +136,25 @@ function Checks({ checked, draft }: { readonly checked: CheckedCluster; readonly
                 <strong>{member}</strong>
                 <p class="meta">
                   <span>{host}</span>
+                  {size?.space && (
+                    <>
+                      <span>{bytesText(size.space.usedBytes)} used</span>
+                      <span>{bytesText(size.space.reclaimableBytes)} reclaimable</span>
+                    </>
+                  )}
                   {size !== null && verdict === 'ready' && (
                     <>
-                      <span>{bytesText(size.bytes)}</span>
+                      {!size.space && <span>{bytesText(size.bytes)}</span>}
                       <span>{modeTexts[size.mode]}</span>
                     </>
                   )}
                 </p>
               </div>
               <div>
-                <Mark {...verdicts[verdict]} />
+                <Mark
+                  {...verdicts[verdict]}
+                  {...(one.skipped && { text: `Skipped: ${one.skipped}` })}
+                />
                 {problem !== null && <p>{problem}</p>}
                 {verdict !== 'skipped' && <Findings findings={findings} />}
               </div>

@@ -1,7 +1,7 @@
 /** Plans a rollout: its order, the current reasons against it, and each member's checks. */
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
-import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { orderOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
@@ -20,6 +20,8 @@ export interface MemberPlan {
   /** Null if its agent did not respond; `problem` gives the reason. */
   readonly size: MemberSize | null;
   readonly problem: string | null;
+  /** Why it is not worth a compaction. */
+  readonly skipped?: string;
 }
 
 export interface ClusterPlan {
@@ -43,7 +45,7 @@ export async function planCluster(
   const members = await Promise.all(
     rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
   );
-  const left = members.filter(({ findings }) => !isMovedAlready(findings));
+  const left = members.filter((plan) => !isLeftAlone(plan));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
   const warnings = [...warningsOf(group.members, members), ...heldDown(rollout, left)];
@@ -112,10 +114,18 @@ export async function planMember(
     const { agentId } = await calls.ask.ping();
     const ofRollout = { ...scope, rollout: { stopLeader: rollout.policy.stopLeader === true } };
     const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };
-    const { findings, entries, bytes, mode } = await calls.measure.preflight(request);
-    const size = { mode, entries, bytes };
+    const { findings, entries, bytes, mode, space } = await calls.measure.preflight(request);
+    const size = { mode, entries, bytes, ...(space && { space }) };
+    const skipped = belowThreshold(space, rollout.policy.minReclaimable);
     const isAway = areOfHostAway(findings.filter(({ ok }) => !ok));
-    const plan = { member, host, size, problem: null, isAway };
+    const plan = {
+      member,
+      host,
+      size,
+      problem: null,
+      isAway,
+      ...(skipped !== null && { skipped }),
+    };
     if (isAway || rollout.policy.shape !== 'staged' || step === 'binary') {
       return { ...plan, findings };
     }

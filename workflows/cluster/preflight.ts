@@ -58,10 +58,11 @@ async function planOf(state: ClusterState, member: Member) {
   const { spec, step, attempt } = member;
   const scope = signedOf(state);
   const plan = await planMember(rolloutOf(state), spec.member, { step, attempt, scope });
-  const { findings, size, problem, isAway } = plan;
+  const { findings, size, problem, isAway, skipped = null } = plan;
   member.size = size;
-  if (isMovedAlready(findings) && rules.skipsMigratedMember()) {
-    Object.assign(member, { stage: 'finalized', movedAs: 0 });
+  const isUnneeded = skipped !== null && member.migrationId === null;
+  if (isUnneeded || (isMovedAlready(findings) && rules.skipsMigratedMember())) {
+    Object.assign(member, { stage: 'finalized', movedAs: 0, reason: skipped });
     return { problems: [], isAway: false };
   }
   const failed = findings.filter(({ ok }) => !ok);

@@ -12,7 +12,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-import { waitingOf } from './status.ts';
+import { clusterEffect, waitingOf } from './status.ts';
 
 /** @returns whether every report has been sent */
 export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolean {
@@ -82,6 +82,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     outcome: state.outcome,
     reason: state.reason ?? undecided?.reason ?? null,
     ...((state.paused || state.members.some(isWaitingPaused)) && { paused: true }),
+    ...(state.outcome !== null && clusterEffect(state)),
     ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };
 }

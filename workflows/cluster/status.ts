@@ -1,4 +1,5 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
+import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isWaitingPaused, memberStatus } from './members.ts';
@@ -19,7 +20,12 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     bytesPerSecond,
     actions: actionsOf(state),
     outcome,
+    ...clusterEffect(state),
   };
+}
+
+export function clusterEffect({ members }: ClusterState): WithEffect {
+  return totalEffect(members.map(({ report }) => report));
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
+import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import {
   type MigrateClusterRequest,
@@ -29,7 +30,7 @@ import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
 import { ClusterState, stageOf, unreadRollout } from './state.ts';
-import { waitingOf } from './status.ts';
+import { clusterEffect, waitingOf } from './status.ts';
 
 export async function migrateCluster(
   request: MigrateClusterRequest | { readonly state: ClusterState },
@@ -115,11 +116,22 @@ function notifyAbout(state: ClusterState): () => boolean {
     if (outcome === null) return waitEvent(waiting);
     const { rolloutId } = state.rollout ?? unreadRollout(state);
     const why = reason === null ? '' : ` (${reason})`;
-    const text = `the rollout ${rolloutId} has ended: ${outcome}${why}`;
+    const text = [
+      `the rollout ${rolloutId} has ended: ${outcome}${why}`,
+      ...effectLines(state),
+    ].join('; ');
     return { key: 'ended', kind: 'ended', text };
   };
   const subject = workflowInfo().workflowId;
   return keepNotifying((state.notified ??= {}), { topic: 'run', subject, event });
+}
+
+function effectLines(state: ClusterState): string[] {
+  const ofMembers = state.members.flatMap(({ spec, report, stage, reason }) => {
+    const text = stage === 'finalized' && report === null ? reason : effectText(report?.effect);
+    return text === null ? [] : `${spec.member}: ${text}`;
+  });
+  return [totalEffectText(clusterEffect(state).effect) ?? [], ofMembers].flat();
 }
 
 function showCluster(state: ClusterState): () => boolean {

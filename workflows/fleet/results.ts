@@ -1,5 +1,6 @@
 /** Applies the news from a fleet's clusters to the rollout's state. */
 import type { ClusterResult } from '../../activities/contract.ts';
+import { totalEffect } from '../../core/migration/compaction.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
@@ -78,9 +79,10 @@ export function isUnfollowed(state: FleetState, report: SentClusterReport): bool
 function receiveEnd(
   state: FleetState,
   member: FleetCluster,
-  { outcome, reason }: SentClusterReport,
+  report: SentClusterReport,
   nowMs: number,
 ): void {
+  const { outcome, reason } = report;
   if (outcome === null) return;
   const isBack =
     member.rollingBack && (outcome !== 'abandoned' || !rules.failsAbandonedRollback(state));
@@ -89,6 +91,7 @@ function receiveEnd(
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {
     endCluster(state, member, { outcome, reason });
+    Object.assign(state, totalEffect([state, report]));
     return;
   }
   member.absent = true;

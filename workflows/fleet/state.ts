@@ -3,6 +3,7 @@
  * ended, and the requests. Clusters that have ended are in the control plane's store.
  */
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
+import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type {
@@ -95,6 +96,8 @@ export class FleetState extends ReplayedRules {
   reachedWave?: number;
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
   hasPartlyMoved?: boolean;
+  /** Of the clusters that have ended. */
+  effect?: Effect;
   /** Skipped by name before they began. */
   skip: readonly string[] = [];
   /** The number of waves that may begin, and of those whose beginning is in the audit log. */

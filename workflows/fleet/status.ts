@@ -43,6 +43,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     stage: stageOf(state),
     waves: waves.map((wave, number) => waveStatus(state, wave, number)),
     counts: countsOf(state),
+    ...(state.effect && { effect: state.effect }),
     clusters: clusters
       .toSorted((a, b) => rank(a.standing) - rank(b.standing) || a.position - b.position)
       .slice(0, namedClusters)

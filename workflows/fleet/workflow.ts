@@ -14,6 +14,7 @@ import {
 } from '@temporalio/workflow';
 
 import { fleetWorkflowId } from '../../core/ids.ts';
+import { totalEffectText } from '../../core/migration/compaction.ts';
 import {
   signedOrdersSignal,
   type MigrateFleetRequest,
@@ -94,7 +95,8 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
   log.add(fleetLine(state, { action: 'end', reason: outcome, key }));
-  notify(state, 'ended', `the rollout ${rolloutId} has ended: ${outcome}`);
+  const end = [`the rollout ${rolloutId} has ended: ${outcome}`, totalEffectText(state.effect)];
+  notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered);
   const reason = (state.abandon ?? state.rollback)?.reason ?? null;

@@ -2,10 +2,12 @@
 import { condition } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
+import { effectText } from '../../core/migration/compaction.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { effectOf } from './effect.ts';
 import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
@@ -27,7 +29,8 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
   if (rollout.coordinator !== null && !(rollout.isGone && rules.notifiesAsOrphan())) return null;
   if (stage !== 'ended') return waitEvent(notifiedWait(state));
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
-  const text = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;
+  const end = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;
+  const text = [end, effectText(effectOf(state).effect)].filter(Boolean).join('; ');
   return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
 }
 

@@ -1,6 +1,7 @@
 /** Asks an agent what a migration would find; changes nothing. */
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
+import type { Space } from '../../core/migration/compaction.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -14,6 +15,8 @@ export interface PlanAnswer {
   readonly entries: string;
   readonly bytes: number;
   readonly mode: MigrationMode;
+  /** Only for a compaction. */
+  readonly space?: Space;
   /** The steps of a start, in order. */
   readonly steps: readonly Phase[];
 }
@@ -33,7 +36,7 @@ export async function planReplica(
   const calls = agentCalls(input.host);
   const { agentId } = await calls.ask.ping();
   const request = { ...scope, contractVersion, agentId, replica: input.replica, input };
-  const { findings: found, entries, bytes, mode } = await calls.measure.preflight(request);
+  const { findings: found, entries, bytes, mode, space } = await calls.measure.preflight(request);
   const findings = [...found];
   if (mode === 'stopped' && input.policy.approval === 'manual') findings.push(downForApproval);
   if (input.standalone === null && rules.plansGroup()) {
@@ -46,5 +49,13 @@ export async function planReplica(
     const question = { ...replica, staysUp: mode === 'live', isUnderWay: false, isRollback: false };
     if (sight?.hasAdapter) findings.push(groupFinding(stopVerdict(sight, question)));
   }
-  return { agentId, findings, entries, bytes, mode, steps: stepsFrom(firstPhase[mode], mode) };
+  return {
+    agentId,
+    findings,
+    entries,
+    bytes,
+    mode,
+    ...(space && { space }),
+    steps: stepsFrom(firstPhase[mode], mode),
+  };
 }

@@ -2,6 +2,7 @@
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { effectOf } from './effect.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
 
@@ -70,6 +71,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,
+    ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };
 }

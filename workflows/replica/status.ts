@@ -1,6 +1,7 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
 import { rollbackPlan } from '../../core/phases.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
+import { effectOf } from './effect.ts';
 import {
   canGoForward,
   canRollBack,
@@ -39,6 +40,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),
     requested: requestedOf(state),
+    ...effectOf(state),
     timeline: [...(state.timeline ?? [])],
   };
 }

@@ -60,7 +60,7 @@ export async function adoptStorage(store: RecordStore, adoption: Adoption): Prom
 async function whyUnusable(site: WhereRecordsAre, uris: InstanceUris): Promise<string | null> {
   const { files, families } = site;
   const family = families.familyOf(uris);
-  for (const path of ownPaths(families, uris)) {
+  for (const path of ownPaths(families, uris).concat(family.externalSnapshot?.(uris) ?? [])) {
     if ((await readFence(files, path)) !== null) return `${path} is a fence`;
   }
   if ((await family.occupied(uris, { files })) === null) return `${instanceText(uris)} is empty`;

@@ -24,6 +24,8 @@ export interface OwnRequest {
   readonly agentId: string;
   /** The mode of a new migration. */
   readonly mode: MigrationMode;
+  /** The file that a new migration includes. */
+  readonly vaultDb?: string | undefined;
   /** Identifies this request for ownership, so that a retry finds its own lease. */
   readonly claim: string;
   /** The lease seen before. If it has changed, another workflow took the replica meanwhile. */
@@ -196,6 +198,7 @@ function newMigration(request: OwnRequest): MigrationState {
     },
     targetTag: `${input.migrationId}-target`,
     sourceTag: `${input.migrationId}-source`,
+    ...(request.vaultDb !== undefined && { vaultDb: request.vaultDb }),
     leftAside: [],
     results: [],
     proof: null,

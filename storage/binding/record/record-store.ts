@@ -159,7 +159,7 @@ export class RecordStore {
     // zod takes a tenth of a second to load, and an offline command usually finds no record.
     const { bindingRecordSchema } = await import('../../../schemas/binding-record.ts');
     const json = this.#parseJson(path, bytes);
-    refuseNewerFormat(path, json, bindingRecordSchema.shape.format.value);
+    refuseNewerFormat(path, json, 'quorumshift-binding/2');
     const parsed = bindingRecordSchema.safeParse(json);
     if (parsed.success) return withPresentPlaces(this.files, parsed.data);
     const [issue] = parsed.error.issues;
@@ -322,7 +322,8 @@ export class RecordStore {
 function following(before: BindingRecord | null, next: RecordChange['next']): BindingRecord {
   assert(next.generation >= (before?.generation ?? 0), 'a generation never falls');
   assert(next.lease >= (before?.lease ?? 0), 'a lease never falls');
-  return { ...next, revision: (before?.revision ?? 0) + 1 };
+  const format = `quorumshift-binding/${next.migration?.vaultDb === undefined ? 1 : 2}` as const;
+  return { ...next, format, revision: (before?.revision ?? 0) + 1 };
 }
 
 function encode(record: BindingRecord): Buffer {

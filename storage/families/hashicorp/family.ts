@@ -76,6 +76,13 @@ export function raftFamily(format: StoreFormat): Family {
       })),
     compactedBytes: (uris, context) =>
       peeking(uris, context, (directory) => estimateBytes(directory, format)),
+    unusedBytes: (uris, context) =>
+      peeking(uris, context, async (directory) => {
+        // A WAL deletes its own segments, and its locked file is small.
+        const file = join(parseRaftUri(uris).directory, format.lockedFile);
+        const used = (await estimateBytes(directory, format)) - directory.snapshots.bytes;
+        return Math.max(0, ((await context.files.stat(file))?.bytes ?? 0) - used);
+      }),
   };
 }
 

@@ -5,6 +5,7 @@
 import { dirname, join } from 'node:path';
 
 import { hasCode } from '../../../core/errors.ts';
+import { readFence } from '../../files/fence-text.ts';
 import type { FileHandle, FileLayer } from '../../files/file-layer.ts';
 import { BoltFile } from './bbolt/bolt-file.ts';
 import { openFrozen } from './bbolt/frozen-file.ts';
@@ -15,7 +16,7 @@ export function vaultDbPath(directory: string): string {
 
 /** Null if there is no such file, or it does not say. Takes no lock. */
 export async function vaultIndex(files: FileLayer, directory: string): Promise<bigint | null> {
-  const path = vaultDbPath(directory);
+  const path = (await readFence(files, vaultDbPath(directory)))?.parked ?? vaultDbPath(directory);
   if ((await files.stat(path))?.kind !== 'file') return null;
   let handle: FileHandle | undefined;
   try {

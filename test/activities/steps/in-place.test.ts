@@ -68,7 +68,7 @@ describe('the plan of a migration in place [CUT-15]', () => {
     const { compact: _compact, ...policy } = input.policy;
     expect(await refusals({ ...input, policy })).toMatchObject([{ code: 'replica.moved-already' }]);
     const size = (await plan(input)).find(({ check }) => check === 'compaction');
-    expect(size?.measured).toMatch(/^[\d.]+ KiB now, about [\d.]+ KiB afterwards$/);
+    expect(size?.measured).toMatch(/^[\d.]+ KiB now: about [\d.]+ KiB used, .*B reclaimable/);
   });
 
   it('refuses a live replica', async () => {

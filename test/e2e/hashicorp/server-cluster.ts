@@ -84,6 +84,18 @@ export class ServerCluster {
     );
   }
 
+  /** Writes and deletes large values, and then small ones until the logs are cut behind them. */
+  async bloat(): Promise<void> {
+    await run(process.execPath, [client, 'bloat', this.dir, '30']);
+    await this.fill(550);
+    const cuts = async () => (await this.logs()).map((log) => log.split('compacting logs').length);
+    const before = await cuts();
+    await this.fill(250);
+    await eventually('every log is cut again', async () =>
+      (await cuts()).every((count, i) => count > (before[i] ?? 0)),
+    );
+  }
+
   startWriting(): void {
     this.#writer = spawn(process.execPath, [client, 'write', this.dir], { stdio: 'inherit' });
   }

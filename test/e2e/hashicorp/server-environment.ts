@@ -48,9 +48,10 @@ export class ServerEnvironment extends ProductEnvironment {
   async #prepare(settings: string): Promise<void> {
     const { servers } = this;
     await servers.start(settings);
-    await this.#succeed(servers.initArguments(this.path('rollout')));
+    await this.succeed(servers.initArguments(this.path('rollout')));
     const config = this.path('control.json');
-    await writeFile(config, JSON.stringify({ controlDir: this.path('control') }));
+    const notify = { exec: ['tee', '-a', this.path('notices')] };
+    await writeFile(config, JSON.stringify({ controlDir: this.path('control'), notify }));
     await Promise.all([
       servers.fill(keysAtFirst[servers.program]),
       this.launch('control', ['control', '--config', config]),
@@ -58,7 +59,7 @@ export class ServerEnvironment extends ProductEnvironment {
     ]);
     this.#installsAtFirst = await this.#installs();
     servers.startWriting();
-    const { text } = await this.#run(['cluster', 'plan', servers.program, ...this.#files]);
+    const { text } = await this.#run(['cluster', 'plan', servers.program, ...this.files]);
     expect(text.match(/: (\d+) of \1 checks passed;/g), text).toHaveLength(members.length);
   }
 
@@ -68,8 +69,8 @@ export class ServerEnvironment extends ProductEnvironment {
 
   /** `quorumshift cluster <command>`, which must succeed. */
   async command(command: 'start' | 'rollback' | 'finalize'): Promise<void> {
-    const options = { start: this.#files, rollback: [], finalize: ['--yes'] }[command];
-    await this.#succeed(['cluster', command, this.servers.program, ...options]);
+    const options = { start: this.files, rollback: [], finalize: ['--yes'] }[command];
+    await this.succeed(['cluster', command, this.servers.program, ...options]);
   }
 
   /** What `cluster plan` prints while the token file holds a token that the servers refuse. */
@@ -77,7 +78,7 @@ export class ServerEnvironment extends ProductEnvironment {
     const file = join(this.servers.dir, 'token');
     const before = await readFile(file);
     await writeFile(file, token);
-    const { text } = await this.#run(['cluster', 'plan', this.servers.program, ...this.#files]);
+    const { text } = await this.#run(['cluster', 'plan', this.servers.program, ...this.files]);
     await writeFile(file, before);
     return text;
   }
@@ -88,7 +89,7 @@ export class ServerEnvironment extends ProductEnvironment {
 
   /** A command about the migration of one member, which must succeed. */
   async commandFor(member: string, command: string, ...options: string[]): Promise<void> {
-    await this.#succeed([command, `${this.servers.program}/${member}`, ...options]);
+    await this.succeed([command, `${this.servers.program}/${member}`, ...options]);
   }
 
   untilMember(
@@ -137,7 +138,7 @@ export class ServerEnvironment extends ProductEnvironment {
     await super.close();
   }
 
-  get #files(): string[] {
+  get files(): string[] {
     const directory = this.path('rollout');
     return ['--inventory', `${directory}/inventory.yaml`, '--policy', `${directory}/policy.yaml`];
   }
@@ -154,9 +155,20 @@ export class ServerEnvironment extends ProductEnvironment {
     return { code, text };
   }
 
-  async #succeed(args: readonly string[]): Promise<void> {
+  async succeed(args: readonly string[]): Promise<string> {
     const { code, text } = await this.#run(args);
     expect(code, text).toBe(0);
+    return text;
+  }
+
+  /** The text of the notification that a rollout has ended, after `earlier` such notifications. */
+  async endNotice(earlier = 0): Promise<string> {
+    const all = async () => {
+      const notices = await readFile(this.path('notices'), 'utf8').catch(() => '');
+      return notices.match(/the rollout \S+ has ended[^"]*/g) ?? [];
+    };
+    await eventually('the notification', async () => (await all()).length > earlier, 300_000);
+    return (await all())[earlier] ?? '';
   }
 
   async #installs(): Promise<number[]> {

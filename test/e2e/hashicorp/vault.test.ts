@@ -1,4 +1,6 @@
 /** Unmodified Vault servers change their log store, while a client writes. */
+import { stat, writeFile } from 'node:fs/promises';
+
 import { describe, expect, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
@@ -59,5 +61,28 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
     await environment.command('finalize');
     await environment.until('it is finalized', ({ outcome }) => outcome === 'finalized');
     await environment.expectNothingLost(wrongToken);
+  });
+
+  test('gets the free space of vault.db back [CUT-17]', { timeout: 600_000 }, async () => {
+    const environment = await ServerEnvironment.start('vault');
+    const { servers } = environment;
+    await servers.bloat();
+    await writeFile(
+      environment.path('rollout/policy.yaml'),
+      'compact: true\nreplica: { deleteSource: true }',
+    );
+    await environment.command('start');
+    await environment.killAgentOnTheWay();
+    await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
+    await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
+    await environment.untilMoreWrites();
+    await environment.command('finalize');
+    expect((await environment.endNotice()).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(3);
+    for (const member of members) {
+      const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
+      expect(blocks * 512).toBeLessThan(5_000_000);
+    }
+    await servers.stopWriting();
+    await servers.checkWrites();
   });
 });

@@ -82,6 +82,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     const command = (words: string) => control.attempt(`${operator}; quorumshift ${words}`);
     const succeed = (words: string) => control.run(`${operator}; quorumshift ${words}`);
     await deploy(cluster, control);
+    await control.run('sed -i "s,soakSeconds: 3600,soakSeconds: 0," vault-rollout/policy.yaml');
     await expectMistakesFound(control, first);
 
     await control.run('systemctl stop temporal');
@@ -92,7 +93,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     expect(await first.run('systemctl show -P NRestarts quorumshift-agent')).toBe('0');
 
     await control.until(`${operator}; quorumshift cluster plan vault ${files}`);
-    const rollout = succeed(`cluster start vault ${files} --wait --until soak --timeout 8m`);
+    const rollout = succeed(`cluster start vault ${files} --wait --until finalize --timeout 8m`);
     let isSoaking = false;
     const unsealing = eventually(
       'the soak',

@@ -5,12 +5,15 @@ import { boltdbFamily, raftFamily } from '../../../storage/families/hashicorp/fa
 import { walFormat } from '../../../storage/families/hashicorp/wal/store.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { makeDirectories, removeTree, writeDurably } from '../../../storage/files/durable-files.ts';
+import { readFence } from '../../../storage/files/fence-text.ts';
+import { readSecret, writeSecret } from '../../storage/families/hashicorp/vault-db-file.ts';
 import type { Disks } from '../machine/disks.ts';
 import { ProcessFiles } from '../machine/process-files.ts';
 
 export const raftFamilies = new FamilyRegistry([boltdbFamily, raftFamily(walFormat(4096))]);
 
 export const raftPath = '/old/data/raft';
+export const vaultDbPath = '/old/data/vault.db';
 export const backupName = 'raft.db.bak';
 
 const lockedFiles = { boltdb: 'raft.db', wal: 'wal/wal-meta.db' } as const;
@@ -81,6 +84,17 @@ export class RaftDirectory {
     if (list.length > 0) await instance.apply({ entries: { after, batches: [batchOf(list)] } });
     await instance.close();
     return after;
+  }
+
+  /** What Vault has applied to its database; null if a fence keeps it from starting. */
+  async applied(): Promise<bigint | null> {
+    if ((await readFence(this.#files, vaultDbPath)) !== null) return null;
+    const isThere = await this.has(vaultDbPath);
+    return isThere ? BigInt((await readSecret(this.#files, vaultDbPath)) ?? 0) : 0n;
+  }
+
+  async apply(index: bigint): Promise<void> {
+    await writeSecret(this.#files, vaultDbPath, String(index));
   }
 
   async has(path: string): Promise<boolean> {

@@ -8,7 +8,14 @@ import { AgentProcess } from '../machine/agent-process.ts';
 import { Disks } from '../machine/disks.ts';
 import { ProcessFiles } from '../machine/process-files.ts';
 import { Member, type Surroundings } from './member.ts';
-import { RaftDirectory, raftFamilies, raftPath, urisOf, type Backend } from './raft-directory.ts';
+import {
+  RaftDirectory,
+  raftFamilies,
+  raftPath,
+  urisOf,
+  vaultDbPath,
+  type Backend,
+} from './raft-directory.ts';
 
 const hook = { exec: ['hook'] };
 const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: hook };
@@ -48,12 +55,18 @@ export class ServerMember extends Member {
           stateDir: '/state',
           roots: ['/old'],
           hooks,
+          replicas: this.#hasVaultDb ? { [this.name]: { vaultDb: vaultDbPath } } : {},
         }),
         families: raftFamilies,
         findHolders: async (paths) => this.#holders(paths),
         memberAdapter: () => surroundings.group().adapter(this),
       },
     });
+  }
+
+  get #hasVaultDb(): boolean {
+    const { program, change } = this.surroundings.plan;
+    return program === 'vault' && change === 'compaction';
   }
 
   get hasProcess(): boolean {
@@ -73,21 +86,25 @@ export class ServerMember extends Member {
   async refill(): Promise<void> {
     await this.directory.create();
     await this.directory.appendUpTo('boltdb', this.#acknowledged);
+    if (!this.#hasVaultDb) return;
+    await this.directory.remove(vaultDbPath);
+    await this.directory.apply(this.#acknowledged);
   }
 
   async start(): Promise<void> {
     if (this.hasProcess || this.crashesOnTarget) return;
-    this.#process = await this.directory.lock(this.backend);
+    const applied = this.#hasVaultDb ? await this.directory.applied() : this.#acknowledged;
+    this.#process = applied === null ? null : await this.directory.lock(this.backend);
     if (this.#process === null) return this.world.note('node', `${this.member} cannot start`);
     this.isStopped = false;
     this.isSealed = this.surroundings.plan.program === 'vault';
     this.#rejoin();
     await this.directory.remove(`${raftPath}/peers.json`);
     const found = await this.directory.appendUpTo(this.backend, 0n);
-    if (found >= this.#acknowledged) return;
+    if (found >= this.#acknowledged && (applied ?? 0n) >= this.#acknowledged) return;
     this.world.violate(
       'a server starts without its writes',
-      `${this.member} has ${found} of ${this.#acknowledged}`,
+      `${this.member} has ${found}, and has applied ${applied}, of ${this.#acknowledged}`,
     );
   }
 
@@ -118,7 +135,9 @@ export class ServerMember extends Member {
 
   async write(): Promise<void> {
     if (await this.directory.isFenced()) return;
+    if (this.#hasVaultDb && (await this.directory.applied()) === null) return;
     await this.directory.appendUpTo(this.backend, this.#acknowledged + 1n);
+    if (this.#hasVaultDb) await this.directory.apply(this.#acknowledged + 1n);
     this.#acknowledged += 1n;
   }
 

@@ -99,7 +99,7 @@ describe('a file that a newer release wrote', () => {
     const store = recordStoreOf(files);
     const { root, record } = store.directory;
     await makeDirectories(files, root);
-    const bytes = await write(files, record, 'quorumshift-binding/2');
+    const bytes = await write(files, record, 'quorumshift-binding/3');
     for (const refused of [store.read(), store.repair('tests')]) {
       await expect(refused).rejects.toMatchObject({ code: 'format.newer' });
     }

@@ -4,7 +4,7 @@
  * bounded.
  */
 import { fail } from '../../../../core/errors.ts';
-import type { FileHandle } from '../../../files/file-layer.ts';
+import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { readAt } from '../read-at.ts';
 import { PageReader } from './page-reader.ts';
 import {
@@ -88,10 +88,15 @@ export class BoltFile {
       if (isBucket !== true || value.length < bucketHeaderBytes) {
         throw this.pages.damaged(root, 'its list of buckets has something other than a bucket');
       }
-      const page = readPageId(value, 0);
-      buckets.set(key, page === 0 ? { leaf: this.#inlineLeaf(value) } : await this.#treeAt(page));
+      buckets.set(key, await this.bucketIn(value));
     }
     return buckets;
+  }
+
+  /** @param value that of an item which is a bucket */
+  async bucketIn(value: Buffer): Promise<Bucket> {
+    const page = value.length < bucketHeaderBytes ? 0 : readPageId(value, 0);
+    return page === 0 ? { leaf: this.#inlineLeaf(value) } : this.#treeAt(page);
   }
 
   /** All items of a small bucket, in order. */
@@ -176,8 +181,25 @@ export class BoltFile {
   }
 }
 
+/** Takes no lock. @throws `data.corrupt`, also if the file is missing */
+export async function withBoltFile<Result>(
+  files: FileLayer,
+  path: string,
+  read: (file: BoltFile) => Promise<Result>,
+): Promise<Result> {
+  if ((await files.stat(path)) === null) {
+    throw fail('data.corrupt', { file: path, offset: 0, reason: 'it is missing' });
+  }
+  const handle = await files.open(path, 'read');
+  try {
+    return await read(await BoltFile.of(handle, path));
+  } finally {
+    await handle.close();
+  }
+}
+
 /** The last child whose first key is not above `key`; the first child if there is none. */
-function childFor(branch: TreePage, key: string): number {
+export function childFor(branch: TreePage, key: string): number {
   let low = 0;
   for (let above = branch.count; low + 1 < above;) {
     const middle = (low + above) >>> 1;

@@ -1,0 +1,101 @@
+/** What a compaction would free, and whether it includes `vault.db` (CUT-17). */
+import { replicaText } from '../../core/ids.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import { resolveExisting } from '../../storage/binding/fences/fence-obstacles.ts';
+import { innerPaths } from '../../storage/binding/fences/in-place.ts';
+import { holdsData } from '../../storage/binding/fences/vault-db-fence.ts';
+import { withBoltFile } from '../../storage/families/hashicorp/bbolt/bolt-file.ts';
+import { liveBytes } from '../../storage/families/hashicorp/bbolt/live-bytes.ts';
+import { ownerProblem } from '../../storage/files/node-file-access.ts';
+import { isMountPoint } from '../../storage/os/mount-points.ts';
+import type { AgentContext } from '../agent-context.ts';
+import type { PreflightAnswer } from '../contract.ts';
+import { Obstacle, unchecked, type Check } from './findings.ts';
+import { readRunning } from './running-checks.ts';
+import { fileBytes } from './state-size.ts';
+
+interface FileSpace {
+  readonly stored: number;
+  /** After a rewrite. */
+  readonly used: number;
+}
+
+/** The file that this migration includes: the configured one, if it belongs to the source. */
+export async function includedVaultDb(
+  { config, families, files }: AgentContext,
+  { replica, source, policy }: MigrationInput,
+): Promise<string | undefined> {
+  const named = config.replicas[replicaText(replica)]?.vaultDb;
+  const beside = families.familyOf(source).externalSnapshot?.(source);
+  if (policy.compact !== true || named === undefined || beside === undefined) return undefined;
+  const isSame = (await resolveExisting(files, named)) === (await resolveExisting(files, beside));
+  return isSame ? beside : undefined;
+}
+
+/** Adds a finding only for a compaction of a replica that has such a file, or is said to. */
+export async function checkVaultDb(
+  context: AgentContext,
+  input: MigrationInput,
+  check: Check,
+): Promise<FileSpace> {
+  const { files, families, config } = context;
+  const replica = replicaText(input.replica);
+  const named = config.replicas[replica]?.vaultDb;
+  const beside = families.familyOf(input.source).externalSnapshot?.(input.source);
+  const found = beside === undefined ? null : await files.stat(beside);
+  let space = { stored: 0, used: 0 };
+  if (input.policy.compact !== true || (named === undefined && found === null)) return space;
+  const setting = `"vaultDb" of the replica ${replica} in the agent's configuration`;
+  await check('vault.db', 'a regular file beside the Raft directory', async () => {
+    const stored = found?.bytes ?? 0;
+    if (named === undefined) {
+      return {
+        warning: `${beside} (${bytesText(stored)}) is left out of the compaction`,
+        remedy: `set ${setting} to that path, and restart the agent`,
+      };
+    }
+    const path = await includedVaultDb(context, input);
+    const problem = path ? await obstacleAt(context, path) : 'it is not beside the Raft directory';
+    if (path === undefined || problem !== null) {
+      throw new Obstacle(`${named}: ${problem}`, `correct or remove ${setting}`);
+    }
+    const live = await readRunning(() => withBoltFile(files, path, liveBytes));
+    space = { stored, used: live instanceof Error ? stored : Math.min(stored, live) };
+    if (!(live instanceof Error)) return `${path} is included`;
+    return unchecked(`its free space: ${live.message}`, 'plan again');
+  });
+  return space;
+}
+
+async function obstacleAt({ files }: AgentContext, path: string): Promise<string | null> {
+  if (!(await holdsData(files, path))) return 'it is missing, empty, a link or a fence';
+  if (await isMountPoint(path)) return 'it is a mount point';
+  const access = await files.accessOf?.(path);
+  return access === undefined ? null : ownerProblem(access);
+}
+
+/** @param of.bytes the estimated size of the state, without `vault.db` */
+export async function reportCompaction(
+  { files, families }: AgentContext,
+  of: { readonly input: MigrationInput; readonly bytes: number; readonly vaultDb?: FileSpace },
+  check: Check,
+): Promise<Pick<PreflightAnswer, 'space'>> {
+  const { input, bytes, vaultDb = { stored: 0, used: 0 } } = of;
+  const { source, policy } = input;
+  let answer: Pick<PreflightAnswer, 'space'> = {};
+  await check('compaction', 'nothing', async () => {
+    const stored = await fileBytes(files, innerPaths(families, source));
+    const read = async () => families.familyOf(source).unusedBytes?.(source, { files });
+    // Other checks report a source that cannot be read.
+    const unused = await readRunning(read).catch(() => null);
+    const ofLog = typeof unused === 'number' ? unused : Math.max(0, stored - bytes);
+    const reclaimableBytes = ofLog + vaultDb.stored - vaultDb.used;
+    const usedBytes = stored + vaultDb.stored - reclaimableBytes;
+    answer = { space: { usedBytes, reclaimableBytes } };
+    const what = vaultDb.stored === 0 ? '' : ', with vault.db';
+    const when = policy.deleteSource ? '' : ' once the old copy is deleted';
+    return `${bytesText(stored + vaultDb.stored)} now${what}: about ${bytesText(usedBytes)} used, ${bytesText(reclaimableBytes)} reclaimable${when}`;
+  });
+  return answer;
+}

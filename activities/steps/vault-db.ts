@@ -1,0 +1,170 @@
+/**
+ * The part of each step that concerns `vault.db`, in a compaction that includes it (CUT-17). The
+ * file has only one current content at any time, so a rollback after the cutover leaves it alone.
+ */
+import { dirname } from 'node:path';
+
+import { fail, hasCode } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
+import type { MigrationState } from '../../schemas/binding-record.ts';
+import {
+  fenceVaultDb,
+  holdsData,
+  requireVaultDb,
+  unfenceVaultDb,
+  vaultDbNames,
+  type VaultDbNames,
+} from '../../storage/binding/fences/vault-db-fence.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import { withBoltFile } from '../../storage/families/hashicorp/bbolt/bolt-file.ts';
+import { BucketWalk, digestBolt } from '../../storage/families/hashicorp/bbolt/bucket-walk.ts';
+import { rewriteBolt } from '../../storage/families/hashicorp/bbolt/rewrite-file.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { Pacer } from '../../storage/image/rate-limit.ts';
+import type { Proof } from '../../schemas/proof.ts';
+import { underControl } from '../step-runner/bulk-work.ts';
+import type { Step, StepBody } from '../step-runner/step.ts';
+
+export function vaultDbOf({ vaultDb, id }: MigrationState): VaultDbNames | null {
+  return vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
+}
+
+/** Makes a wrapper that does `part` before a step's body, if the migration includes the file. */
+function before(part: (step: Step, names: VaultDbNames) => Promise<void>) {
+  return (body: StepBody): StepBody =>
+    async (step) => {
+      const names = vaultDbOf(step.guard.migration);
+      if (names !== null) await part(step, names);
+      return body(step);
+    };
+}
+
+export const afterFencingVaultDb = before(({ context, guard }, names) => {
+  const owner = { replica: replicaText(guard.record.replica), migration: guard.migration.id };
+  return guard.effect(() => fenceVaultDb(context.files, names, owner));
+});
+
+export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
+  if (step.guard.migration.direction === 'back') return;
+  const { files } = step.context;
+  // A late attempt goes on writing to a file that no longer has a name.
+  const target = await step.guard.effect(async () => {
+    await remove(files, staged);
+    return files.open(staged, 'create-exclusive', { isPrivate: true });
+  });
+  try {
+    await walking(step, parked, (walk) => rewriteBolt(walk, target));
+  } catch (error) {
+    // It may have filled the disk, on which the rollback needs a little room.
+    await step.guard.effect(() => remove(files, staged));
+    throw error;
+  } finally {
+    await target.close();
+  }
+  const access = await files.accessOf?.(parked);
+  if (access !== undefined) await files.giveAccess?.(staged, access);
+  await files.syncDirectory(dirname(staged));
+});
+
+export interface ProvenVaultDb {
+  readonly proof: NonNullable<Proof['vaultDb']>;
+  readonly facts: StepFacts['validate'];
+}
+
+/** Reads both files back. Null if there is nothing to prove. @throws `data.corrupt` */
+export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
+  const names = vaultDbOf(step.guard.migration);
+  if (names === null || step.guard.migration.direction === 'back') return null;
+  const { path, parked, staged } = names;
+  const { files } = step.context;
+  const facts = {
+    oldVaultDb: await versionOf(files, parked),
+    newVaultDb: await versionOf(files, staged),
+    vaultDbTransaction: String(await transactionOf(files, parked)),
+  };
+  const copied = await walking(step, staged, digestBolt);
+  const { digest } = await walking(step, parked, digestBolt);
+  if (copied.digest === digest) return { proof: { path, ...copied }, facts };
+  throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
+}
+
+/** For `admit` and `unfence`. The log is still fenced, so Vault cannot serve on either file. */
+export const afterUnfencingVaultDb = before(async (step, names) => {
+  const { context, guard } = step;
+  const { files } = context;
+  // Vault may have run since. A file at another name has then come from a backup.
+  if (
+    (['admit', 'unfence'] as const).some((did) =>
+      resultsOf(guard.migration, did).some(({ outcome }) => outcome === 'done'),
+    )
+  ) {
+    return requireVaultDb(files, names.path);
+  }
+  await guard.effect(async () => {
+    await unfenceVaultDb(files, names, await choose(step, names));
+    await remove(files, names.staged);
+  });
+});
+
+/** Either file may have changed since the proof, during a wait. */
+async function choose({ context: { files }, guard, phase }: Step, names: VaultDbNames) {
+  const proven = resultsOf(guard.migration, 'validate')[0]?.info ?? {};
+  if (proven.newVaultDb !== (await versionOf(files, names.staged))) return 'old';
+  if (proven.oldVaultDb === (await versionOf(files, names.parked))) {
+    return phase === 'admit' ? 'new' : 'old';
+  }
+  // Without a later transaction, the change is damage.
+  const transaction = await transactionOf(files, names.parked);
+  return transaction > BigInt(proven.vaultDbTransaction ?? 0) ? 'old' : 'new';
+}
+
+export const ifVaultDbIsThere = before(({ context }, { path }) =>
+  requireVaultDb(context.files, path),
+);
+
+/** At the end of a migration. The old file is kept only with the log that it belongs to. */
+export async function dropOldVaultDb({ context: { files }, guard, phase }: Step): Promise<void> {
+  const names = vaultDbOf(guard.migration);
+  const isKept = phase === 'finalize' && !guard.migration.input.policy.deleteSource;
+  if (names === null || isKept || !(await holdsData(files, names.path))) return;
+  await remove(files, names.retired);
+}
+
+async function walking<Result>(
+  step: Step,
+  path: string,
+  work: (walk: BucketWalk) => Promise<Result>,
+): Promise<Result> {
+  const { files } = step.context;
+  const staged = step.phase === 'copy' ? undefined : vaultDbOf(step.guard.migration)?.staged;
+  const bytesTotal = (staged && (await files.stat(staged))?.bytes) || 0;
+  return underControl(step, { bytesTotal }, ({ rateLimit: limit, signal, onProgress }) => {
+    const pacer = new Pacer({ limit, signal });
+    let bytesDone = 0;
+    const moved = (bytes: number) => {
+      bytesDone += bytes;
+      onProgress?.({ phase: 'snapshot', entriesDone: 0, entriesTotal: 0, bytesDone });
+      return pacer.moved(bytes);
+    };
+    return withBoltFile(files, path, (file) => work(new BucketWalk(file, { moved })));
+  });
+}
+
+async function versionOf(files: FileLayer, path: string): Promise<string> {
+  const found = await files.stat(path);
+  return found === null ? 'missing' : `${found.bytes} bytes at ${found.modifiedNs ?? 0}`;
+}
+
+/** 0 if the file is missing or unreadable. */
+async function transactionOf(files: FileLayer, path: string): Promise<bigint> {
+  return withBoltFile(files, path, async ({ meta }) => meta.txid).catch((error: unknown) => {
+    if (hasCode(error, 'data.corrupt')) return 0n;
+    throw error;
+  });
+}
+
+async function remove(files: FileLayer, path: string): Promise<void> {
+  if ((await files.stat(path)) !== null) await files.removeFile(path);
+  await files.syncDirectory(dirname(path));
+}

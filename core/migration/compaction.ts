@@ -1,0 +1,79 @@
+/** When a compaction is worth a stop, and what a migration has gained and cost. Pure. */
+import { bytesText, durationText } from '../text/amount-text.ts';
+import { isMovedAlready } from './already-migrated.ts';
+
+export interface Space {
+  readonly usedBytes: number;
+  readonly reclaimableBytes: number;
+}
+
+/**
+ * Why a member is left alone; null if it is compacted, which it is without an estimate.
+ * @param threshold bytes, or a share of the member's files such as "30%"
+ */
+export function belowThreshold(
+  space: Space | undefined,
+  threshold: number | string | undefined,
+): string | null {
+  if (space === undefined || threshold === undefined) return null;
+  const { usedBytes, reclaimableBytes } = space;
+  const percent = (100 * reclaimableBytes) / Math.max(1, usedBytes + reclaimableBytes);
+  const isBelow =
+    typeof threshold === 'number'
+      ? reclaimableBytes < threshold
+      : percent < Number.parseFloat(threshold);
+  if (!isBelow) return null;
+  return `${bytesText(reclaimableBytes)} (${Math.floor(percent)}%) is reclaimable, below the threshold of ${thresholdText(threshold)}`;
+}
+
+export function thresholdText(threshold: number | string): string {
+  return typeof threshold === 'number' ? bytesText(threshold) : threshold;
+}
+
+/** Each is absent until it is known. A run that takes a migration over knows only its own steps. */
+export interface Effect {
+  readonly downtimeMs?: number;
+  readonly freedBytes?: number;
+  /** What deleting the old copy will free, while that copy exists. */
+  readonly pendingBytes?: number;
+}
+
+export interface WithEffect {
+  /** Absent if nothing is known. */
+  readonly effect?: Effect;
+}
+
+/** The sum of the space, and the longest downtime. */
+export function totalEffect(parts: readonly (WithEffect | null)[]): WithEffect {
+  const total: { -readonly [Name in keyof Effect]: number } = {};
+  for (const { downtimeMs, freedBytes, pendingBytes } of parts.map((one) => one?.effect ?? {})) {
+    if (downtimeMs !== undefined) total.downtimeMs = Math.max(total.downtimeMs ?? 0, downtimeMs);
+    if (freedBytes !== undefined) total.freedBytes = (total.freedBytes ?? 0) + freedBytes;
+    if (pendingBytes !== undefined) total.pendingBytes = (total.pendingBytes ?? 0) + pendingBytes;
+  }
+  return Object.keys(total).length === 0 ? {} : { effect: total };
+}
+
+/** Null if nothing is known. */
+export function effectText(effect: Effect = {}, downtime = 'downtime'): string | null {
+  const { downtimeMs, freedBytes, pendingBytes } = effect;
+  const parts = [
+    freedBytes !== undefined && `${bytesText(freedBytes)} freed`,
+    pendingBytes !== undefined && `${bytesText(pendingBytes)} smaller, old copy not deleted`,
+    downtimeMs !== undefined && `${downtime} ${durationText(downtimeMs)}`,
+  ];
+  return parts.filter(Boolean).join(', ') || null;
+}
+
+/** Of several members. */
+export function totalEffectText(effect: Effect | undefined): string | null {
+  return effectText(effect, 'longest downtime');
+}
+
+/** Whether a rollout leaves the planned member alone, whatever its other checks have found. */
+export function isLeftAlone(plan: {
+  readonly findings: readonly { readonly code?: string }[];
+  readonly skipped?: string;
+}): boolean {
+  return plan.skipped !== undefined || isMovedAlready(plan.findings);
+}
