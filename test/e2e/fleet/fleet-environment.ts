@@ -40,7 +40,7 @@ interface FleetShape {
   readonly clusters: readonly string[];
   /** Those of them whose members have programs that can be stopped and replaced. */
   readonly withPrograms?: readonly string[];
-  /** Those of them in which only n2 is not on its target yet, for tests of what is above a cluster. */
+  /** Those of them in which only n2 is left to migrate, for tests of fleets and schedules. */
   readonly withOneLeft?: readonly string[];
   /** Which release's command a process is, by its name; `cli` for the commands of operators. */
   readonly commandOf?: (name: string) => string;

@@ -112,7 +112,7 @@ const pairs = [
 ] as const;
 
 /**
- * Each pair goes to its target and back. It also has one of the later kill points, or all of them by
+ * Each pair goes to its target and back. It also has one of the later kill points, or all by
  * QUORUMSHIFT_LONG=1. activities/steps/in-place-crash.test.ts kills at every operation.
  */
 describe.runIf(process.geteuid?.() === 0).each(pairs)(
