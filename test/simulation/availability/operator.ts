@@ -80,7 +80,7 @@ export class ClusterOperator extends Operator {
   /** What `status` prints for the member, and then for its rollout; nothing without a migration. */
   viewsOf(member: Member): RunView[] {
     const own = this.#reportOf(member).map(replicaView);
-    return own.length === 0 ? [] : [...own, ...this.#rolloutView()];
+    return own.length === 0 ? [] : [...own, ...this.#rolloutView(this.#parts.members)];
   }
 
   /** It soaks and no decision is pending, or its migration was finalized. */
@@ -209,10 +209,11 @@ export class ClusterOperator extends Operator {
     return [{ run: 'running', status, replica: { cluster, member }, progress: null }];
   }
 
-  #rolloutView(): RunView[] {
+  /** @param members whose own status it includes, which takes time */
+  #rolloutView(members: readonly Member[] = []): RunView[] {
     const status = this.status(rolloutWorkflowId);
     if (status === undefined || !('members' in status)) return [];
-    const migrations = this.#parts.members.flatMap((member) => this.#reportOf(member));
+    const migrations = members.flatMap((member) => this.#reportOf(member));
     return [clusterView({ run: 'running', status, migrations })];
   }
 }

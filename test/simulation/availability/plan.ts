@@ -9,8 +9,8 @@ const weights = {
   'members die on their targets': 4,
   'probe fails': 5,
   'member votes but does not answer': 2,
-  'target cannot be configured': 2,
-  'agent is down': 2,
+  'target cannot be configured': 3,
+  'agent is down': 3,
   'leader changes': 1,
   'migration is terminated': 1,
   'rollout is terminated': 1,
@@ -29,7 +29,7 @@ export type FaultKind = keyof typeof weights;
 export interface Fault {
   readonly kind: FaultKind;
   /** What it waits for. It concerns the member of that moment, or the one that `choice` names. */
-  readonly at: 'step' | 'soak' | 'rollback step' | 'finalize';
+  readonly at: 'step' | 'stop' | 'soak' | 'rollback step' | 'finalize';
   /** So many such moments pass first. */
   readonly skip: number;
   readonly delayMs: number;
@@ -58,6 +58,15 @@ export interface Plan {
 const kinds = Object.keys(weights) as FaultKind[];
 const weighted = kinds.flatMap((kind) => Array.from({ length: weights[kind] }, () => kind));
 
+const anyMoment: readonly Fault['at'][] = ['soak', 'soak', 'soak', 'stop', 'step', 'rollback step'];
+
+/** The faults that would have no effect at most moments. */
+const momentsOf: Partial<Record<FaultKind, readonly Fault['at'][]>> = {
+  'target cannot be configured': ['stop'],
+  'operator cancels a rollback': ['rollback step'],
+  'operator reverts by hand': ['soak', 'soak', 'finalize'],
+};
+
 /** What enough seeds should reach. */
 export const reachable = [
   ...kinds.map((kind) => `fault ${kind}`),
@@ -80,12 +89,12 @@ export function planOf(seed: number): Plan {
   const world = new World(~seed);
   const program = world.pick(['vault', 'vault', 'consul', 'consul', 'other'] as const);
   const by = world.pick(['rollout', 'single migrations'] as const);
-  const voters = world.pick([3, 3, 3, 3, 3, 3, 5, ...(by === 'rollout' ? [] : [1, 2])]);
+  const voters = world.pick([3, 3, 3, 3, 3, 3, 3, 3, 5, ...(by === 'rollout' ? [] : [1, 2])]);
   const live = program === 'other' ? world.between(1, Math.min(3, voters)) : 0;
   const isUpgrade = live === 0 && world.oneIn(6);
   const faults: Fault[] = [];
   for (let left = world.between(1, 6); left > 0; left -= 1) {
-    const fault = faultOf(world, { voters, isFirst: faults.length === 0 });
+    const fault = faultOf(world, voters, faults.at(-1));
     faults.push(fault);
     // A file does no harm until something reads its directory.
     if (fault.kind !== 'backup file is left' || fault.at !== 'soak') continue;
@@ -106,17 +115,17 @@ export function planOf(seed: number): Plan {
   };
 }
 
-function faultOf(world: World, { voters, isFirst }: { voters: number; isFirst: boolean }): Fault {
+/** Most outages need two faults at about the same time. */
+function faultOf(world: World, voters: number, previous: Fault | undefined): Fault {
   const kind = world.pick(weighted);
-  const moments: Fault['at'][] = ['soak', 'soak', 'soak', 'step', 'step'];
-  if (!isFirst) moments.push('rollback step');
-  if (kind === 'operator reverts by hand') moments.push('finalize', 'finalize');
-  const at = kind === 'operator cancels a rollback' ? 'rollback step' : world.pick(moments);
-  const skip = world.random.below(
-    { step: 12 * voters, 'rollback step': 8, soak: voters, finalize: voters }[at],
-  );
+  const choice = world.random.below(1000);
   const delayMs = world.pick([0, world.between(1, 5_000), world.between(1, 100_000)]);
-  return { kind, at, skip, delayMs, choice: world.random.below(1000) };
+  if (previous !== undefined && world.oneIn(3)) {
+    return { ...previous, kind, choice, delayMs: previous.delayMs + delayMs };
+  }
+  const at = world.pick(momentsOf[kind] ?? anyMoment);
+  const count = at === 'step' ? 12 * voters : at === 'rollback step' ? 8 : voters;
+  return { kind, at, skip: world.random.below(count), delayMs, choice };
 }
 
 function policyOf(world: World): Plan['policy'] {
@@ -127,7 +136,11 @@ function policyOf(world: World): Plan['policy'] {
     approval: world.pick(['none', 'none', 'per-cluster'] as const),
     finalize: world.pick(['manual', 'per-cluster'] as const),
     onFailure: world.pick(['hold', 'hold', 'rollback-replica', 'rollback-cluster'] as const),
-    replica: { probeEverySeconds: 30, probeFailures: 2, deleteSource: world.oneIn(2) },
+    replica: {
+      probeEverySeconds: world.pick([30, 60, null]),
+      probeFailures: world.pick([1, 2]),
+      deleteSource: world.oneIn(2),
+    },
   };
 }
 

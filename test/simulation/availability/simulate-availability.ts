@@ -90,6 +90,7 @@ class ClusterSimulation implements Surroundings {
   observerOf(member: Member): AgentObserver {
     return {
       beforeTask: async ({ name }) => {
+        if (name === 'stop' || name === 'rollback-stop') this.#faults.reach('stop', member);
         if (isForward(name)) this.#faults.reach('step', member);
         else if (isRollback(name)) this.#faults.reach('rollback step', member);
         if (name === 'copy' || name === 'mirror') await this.#world.sleep(this.plan.copyMs);
