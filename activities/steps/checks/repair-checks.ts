@@ -33,10 +33,30 @@ function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
 export async function signOfRepair(inspection: Inspection): Promise<string | null> {
   if (inspection.migration.mode === 'live') return null;
   return (
-    (await pendingRecovery(inspection, inspection.migration.target.uris)) ??
+    (await unfinishedRepair(inspection)) ??
     (await replacedTarget(inspection)) ??
     (await revivedSource(inspection))
   );
+}
+
+/** A repair that even a requested rollback must wait for; null if there is none. */
+export async function unfinishedRepair(inspection: Inspection): Promise<string | null> {
+  const { uris } = inspection.migration.target;
+  return (await pendingRecovery(inspection, uris)) ?? (await emptiedInUpgrade(inspection));
+}
+
+/** An upgrade has no stamp, and no other copy on which its rollback could start the node. */
+async function emptiedInUpgrade(inspection: Inspection): Promise<string | null> {
+  const { families, migration } = inspection;
+  const { uris } = migration.target;
+  const log = families.familyOf(uris).programLock?.(uris);
+  if (migration.mode !== 'binary' || log === undefined) return null;
+  // A file at the directory's path is a fence, behind which a storage host keeps the state.
+  for (const path of [log, ...ownPaths(families, uris)]) {
+    if (await isFile(inspection, path)) return null;
+  }
+  if ((await locationDoubt(inspection, 'source')) !== null) return null;
+  return (await readMarking(inspection))?.hadState === true ? `${log} was removed` : null;
 }
 
 /** Says why the storage at the target's paths is not the copy that was admitted there. */

@@ -12,7 +12,13 @@ import { inspect } from '../../step-runner/step-locations.ts';
 import type { StepBody } from '../../step-runner/step.ts';
 import { bothStates, copyOf, type Inspection } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
-import { adoptionOffer, changedByHand, replacedTarget, signOfRepair } from './repair-checks.ts';
+import {
+  adoptionOffer,
+  changedByHand,
+  replacedTarget,
+  signOfRepair,
+  unfinishedRepair,
+} from './repair-checks.ts';
 
 /** @throws `member.serves-again` */
 export function ifStillAbsent(stop: StepBody): StepBody {
@@ -44,7 +50,7 @@ export async function requireRollbackPossible(inspection: Inspection, by: string
   if (rollbackStart(migration) !== 'rollback-stop') return;
   const found = await (by === 'quorumshift'
     ? signOfRepair(inspection)
-    : pendingRecovery(inspection, migration.target.uris));
+    : unfinishedRepair(inspection));
   if (found !== null) throw changedByHand(context, { replica: migration.input.replica, found });
   if (!isNodeDown(migration.mode, migration.phase)) await requireWayBack(inspection);
 }
