@@ -111,7 +111,12 @@ async function run(command: Command, found: Job | Draft): Promise<void> {
     plane = await startControlPlane(machines, directory, say);
     const records = () => machines.records(rollout);
     const driverOf = rollout.members.length > 2 ? rolloutDriver : singlesDriver;
-    const driver = driverOf({ clientOptions: plane.clientOptions, rollout, records });
+    const driver = driverOf({
+      clientOptions: plane.clientOptions,
+      rollout,
+      records,
+      undoesFailedStart: options.program !== undefined,
+    });
     const running = { ...command, runId, plane, driver, records };
     if (!isContinued) await propose(running, found);
     const [job] = jobs();

@@ -56,9 +56,13 @@ export async function follow(given: Followed): Promise<Exclude<Standing['state']
   let { decision } = given;
   let patientUntilMs = decision === null ? 0 : beganMs + takenUpMs;
   let shown: readonly string[] = [];
+  let lastLine = '';
 
   function show(news: readonly string[]): void {
-    for (const line of news) if (!shown.includes(line)) say(line);
+    for (const line of news.filter((one) => !shown.includes(one) && one !== lastLine)) {
+      say(line);
+      lastLine = line;
+    }
     if (news.length > 0) shown = news;
   }
 

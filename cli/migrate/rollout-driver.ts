@@ -1,7 +1,10 @@
 /** Makes the requests that an operator would make to a cluster's rollout. */
+import type { MigrationReport } from '../../client/migrations.ts';
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import { MigrationClient } from '../../client/temporal/migration-client.ts';
 import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
 import { hasCode } from '../../core/errors.ts';
+import { isInTransition } from '../../core/phases.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
 import type { Wait } from '../../core/view/run-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -30,12 +33,31 @@ export interface Driver {
 export interface Driven {
   readonly clientOptions: ClientOptions;
   readonly rollout: ClusterRollout;
+  /** A server that does not start on its target is rolled back. A user's policy decides itself. */
+  readonly undoesFailedStart: boolean;
   readonly records: () => Promise<MemberRecord[]>;
 }
 
 export const rollbackReason = 'requested with quorumshift migrate';
 
-export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driver {
+export const failedStartReason = 'it does not start on its target';
+
+export function hasFailedToStart({ status }: MigrationReport): boolean {
+  const isStarting = status?.phase === 'start' || status?.phase === 'probe';
+  return isStarting && status.waiting?.kind === 'failed' && status.actions.includes('rollback');
+}
+
+/** A rollout that has stopped may still be bringing this member back. */
+function isMoving({ run, status }: MigrationReport): boolean {
+  return run === 'running' && status?.waiting === null && isInTransition(status.phase);
+}
+
+export function rolloutDriver({
+  clientOptions,
+  rollout,
+  records,
+  undoesFailedStart,
+}: Driven): Driver {
   const client = new ClusterClient(clientOptions);
   const { cluster, rolloutId, policy } = rollout;
   const isAnyOpen = async () => (await records()).some(({ state }) => state === 'open');
@@ -73,6 +95,7 @@ export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driv
         ...(waiting?.kind === 'soak' ? soakNews(soakEndsMs) : waitNews(waiting, report.failure)),
       ];
       if (report.run !== 'running') return { state: 'ended', news };
+      const down = undoesFailedStart ? report.migrations.find(hasFailedToStart) : undefined;
       const isSoaking = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
       if (decision === 'rollback' && sent !== decision && actions.includes('rollback')) {
         await client.rollback(cluster, { member: null, reason: rollbackReason });
@@ -87,6 +110,8 @@ export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driv
       } else if (decision === 'finalize' && sent !== decision && isSoaking) {
         await client.finalize(cluster);
         sent = decision;
+      } else if (down !== undefined) {
+        await new MigrationClient(clientOptions).rollback(down.replica, failedStartReason);
       } else if (waiting?.kind === 'approval') {
         // The operator has confirmed the plan.
         await client.approve(cluster);
@@ -94,7 +119,8 @@ export function rolloutDriver({ clientOptions, rollout, records }: Driven): Driv
         // A staged rollout soaks a second time.
         if (sent === 'finalize' && report.status?.stage === 'moving') sent = null;
         const { needsOperator, awaitsComplete } = watchedCluster(report);
-        if (needsOperator) return { state: 'stuck', news, sinceMs: waiting?.sinceMs };
+        if (needsOperator && !report.migrations.some(isMoving))
+          return { state: 'stuck', news, sinceMs: waiting?.sinceMs };
         if (awaitsComplete && decision === null) return { state: 'soaked', news };
       }
       return { state: 'working', news };

@@ -18,6 +18,8 @@ import { findingLines } from '../text/plan-text.ts';
 import { watchedReplica } from '../watch/watched-replica.ts';
 import { memberNews, waitNews } from './migrate-text.ts';
 import {
+  failedStartReason,
+  hasFailedToStart,
   rollbackReason,
   type Decision,
   type Driven,
@@ -25,7 +27,12 @@ import {
   type Standing,
 } from './rollout-driver.ts';
 
-export function singlesDriver({ clientOptions, rollout, records }: Driven): Driver {
+export function singlesDriver({
+  clientOptions,
+  rollout,
+  records,
+  undoesFailedStart,
+}: Driven): Driver {
   const client = new MigrationClient(clientOptions);
   const { cluster, rolloutId, policy } = rollout;
   const specs = rollout.members.filter(
@@ -68,6 +75,10 @@ export function singlesDriver({ clientOptions, rollout, records }: Driven): Driv
     const { actions, waiting } = replicaView(report);
     if (decision === 'rollback' && actions.includes('rollback')) {
       await client.rollback(report.replica, rollbackReason);
+      return 'working';
+    }
+    if (undoesFailedStart && hasFailedToStart(report)) {
+      await client.rollback(report.replica, failedStartReason);
       return 'working';
     }
     if (watchedReplica(report).needsOperator) return 'stuck';

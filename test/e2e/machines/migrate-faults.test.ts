@@ -50,6 +50,26 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
     await expectUninstalled(cluster);
   });
 
+  test('rolls back a server that does not start, and touches no other', async () => {
+    const file = '/run/systemd/system/consul.service.d/fail.conf';
+    const onlyBack = 'ExecStartPre=+/bin/grep -rq decide-rollback /var/lib/quorumshift/replicas';
+    for (const server of cluster.servers) {
+      await server.write(file, `[Service]\n${onlyBack}\n`);
+      await server.run('systemctl daemon-reload');
+    }
+    const { code, text } = await startMigrate(cluster, command).ended;
+    expect([code, text]).toEqual([8, expect.stringContaining('consul.service failed')]);
+    for (const server of cluster.servers)
+      await server.run(`rm ${file}; systemctl daemon-reload; systemctl is-active consul`);
+    const { members } = await startMigrate(cluster, `${command} --rollback`).result();
+    expect(members.map(({ state }) => state).toSorted()).toEqual([
+      'rolled-back',
+      'untouched',
+      'untouched',
+    ]);
+    await expectUninstalled(cluster);
+  });
+
   test('compacts servers that differ, through a cut connection and a reboot [AVAIL-6]', async () => {
     const { network } = cluster;
     const expectUnharmed = underWrites(cluster);
