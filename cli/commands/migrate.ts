@@ -179,7 +179,8 @@ async function carryOut(running: Running, job: Job, isContinued: boolean): Promi
   ]);
   const records = await running.records();
   const hasEnded = state === 'ended' && records.every((record) => record.state !== 'open');
-  const outcome = hasEnded ? endOf(records, isRollingBack) : state === 'soaked' ? state : 'stuck';
+  const isComplete = hasEnded && !isRollingBack && (await running.driver.isComplete());
+  const outcome = hasEnded ? endOf(records, isComplete) : state === 'soaked' ? state : 'stuck';
   if (hasEnded) await machines.each((link) => link.call('uninstall'));
   const result = resultOf(job, outcome, records, runDirectory(options, runId));
   print(options.output, result, () => resultText(result));
@@ -193,9 +194,8 @@ async function carryOut(running: Running, job: Job, isContinued: boolean): Promi
   return hasEnded;
 }
 
-function endOf(records: readonly MemberRecord[], isRollingBack: boolean): Outcome {
-  const moved = records.filter(({ state }) => state !== 'at-target');
-  const finalized = moved.filter(({ state }) => state === 'finalized').length;
-  if (finalized === 0 && (isRollingBack || moved.length > 0)) return 'rolled-back';
-  return finalized === moved.length ? 'finalized' : 'partly';
+function endOf(records: readonly MemberRecord[], isComplete: boolean): Outcome {
+  const finalized = records.filter(({ state }) => state === 'finalized').length;
+  if (isComplete || finalized === records.length) return 'finalized';
+  return finalized === 0 ? 'rolled-back' : 'partly';
 }

@@ -57,7 +57,7 @@ export interface MemberRecord {
   readonly member: string;
   /** The newest migration; null if none has begun. */
   readonly migrationId: string | null;
-  /** `untouched`, `at-target` from the beginning, `open`, or the result of that migration. */
+  /** `untouched`, `open`, or the result of that migration. */
   readonly state: string;
   /** The agent has rolled it back by itself. */
   readonly isRescued: boolean;

@@ -53,9 +53,12 @@ export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
     throw usage('name a program, as in "migrate vault --to wal", or give --inventory and --policy');
   const inventory = await readInventory(families, file);
   const { rollout } = draftOf(inventory, await readPolicy(families, policy), options);
-  const { shape, windows, deadlineSeconds } = rollout.policy;
-  if (rollout.members.length < 3 && (shape !== 'storage' || windows.length > 0 || deadlineSeconds))
-    throw usage('windows, deadlines and program upgrades need a cluster of three members or more');
+  const { shape, windows, deadlineSeconds, minReclaimable } = rollout.policy;
+  if (
+    rollout.members.length < 3 &&
+    (shape !== 'storage' || windows.length > 0 || deadlineSeconds || minReclaimable)
+  )
+    throw usage('windows, deadlines, thresholds and program upgrades need three members or more');
   const hosts = [...new Set(rollout.members.map(({ host }) => host))];
   requireKnownNames(options, hosts);
   if (hosts.length > 1 && options.ssh === undefined)

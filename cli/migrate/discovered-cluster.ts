@@ -1,4 +1,4 @@
-/** Prepares the rollout of Consul, Nomad or Vault: `init`, with each server asked on its machine. */
+/** Prepares a rollout as `init` does, but asks each server on its own machine. */
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { assert, fail } from '../../core/errors.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';

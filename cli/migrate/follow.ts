@@ -66,7 +66,7 @@ export async function follow(given: Followed): Promise<Exclude<Standing['state']
     if (news.length > 0) shown = news;
   }
 
-  /** Running the command again retries an earlier failure, and a rescue is no failure. Once each. */
+  /** Each rescue is retried once, and so is a failure from before this command. */
   async function isRetried({ sinceMs }: Standing): Promise<boolean> {
     const before = retried.size;
     if (given.isContinued && (sinceMs ?? 0) < beganMs) retried.add('earlier');

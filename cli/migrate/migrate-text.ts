@@ -1,4 +1,4 @@
-/** The progress and the result of `migrate`. Progress is a list of lines, so the plan stays in view. */
+/** The progress and the result of `migrate`. Nothing is redrawn, so the plan stays in view. */
 import type { MemberView } from '../../core/view/cluster-view.ts';
 import type { Wait } from '../../core/view/run-view.ts';
 import { bytesText, oneLine } from '../text/output.ts';
@@ -61,7 +61,7 @@ export function resultText({ outcome, members, directory }: ReturnType<typeof re
   const table = textTable([['server', 'storage', 'downtime', 'before', 'after', 'proof'], ...rows]);
   const stays = `Until then, the agents stay in ${home}, and the keys in ${directory}.`;
   const removed = [
-    'The agents, tokens and keys are removed. Records and previous files stay:',
+    'The agents, tokens and keys are removed. These records and files stay:',
     ...members.map(({ member, kept }) => `  ${oneLine(`${member}: ${kept.join(', ')}`)}`),
     `  here: ${directory} (audit log)`,
   ].join('\n');

@@ -105,9 +105,11 @@ async function serverPort(directory: string): Promise<number> {
 async function requireOwnNamespace(): Promise<void> {
   const { workflowService, connection, options } = await connectClient();
   const { namespace } = options;
-  const { pollers } = await workflowService
-    .describeTaskQueue({ namespace, taskQueue: { name: controlTaskQueue } })
-    .finally(() => connection.close());
+  const { pollers } = await workflowService.describeTaskQueue({
+    namespace,
+    taskQueue: { name: controlTaskQueue },
+  });
+  await connection.close();
   const other = pollers.find((poller) => {
     const [, pid, computer] = /(\d+)@([\w.-]+)/.exec(poller.identity ?? '') ?? [];
     return computer !== hostname() || existsSync(`/proc/${pid}`);

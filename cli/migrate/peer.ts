@@ -22,7 +22,7 @@ type Message = z.infer<typeof messageSchema>;
 
 const beatMs = 1_000;
 
-/** Beats are counted instead of time, so that a stall of this process is not held against a peer. */
+/** Beats are counted instead of time, because this process may stall too. */
 const silentBeats = 20;
 
 export const silenceMs = beatMs * silentBeats;

@@ -26,6 +26,8 @@ export interface Driver {
   plan(): Promise<{ readonly plan: object; readonly text: string; readonly isRefused: boolean }>;
   /** Makes the next request if one is due. It is called again and again. */
   advance(decision: Decision | null): Promise<Standing>;
+  /** Whether it has ended, with every member finalized that needed a migration. */
+  isComplete(): Promise<boolean>;
   /** Tries again what has failed. */
   resume(decision: Decision | null): Promise<void>;
 }
@@ -125,6 +127,8 @@ export function rolloutDriver({
       }
       return { state: 'working', news };
     },
+
+    isComplete: async () => clusterView(await client.status(cluster)).outcome === 'finalized',
 
     async resume() {
       await client.resume(cluster);

@@ -125,6 +125,9 @@ export function singlesDriver({
       return { state: hasSoaked && !isDue ? 'soaked' : 'working', news };
     },
 
+    isComplete: async () =>
+      (await records()).filter(({ state }) => state === 'finalized').length === specs.length,
+
     async resume(decision) {
       for (const spec of specs) {
         const report = await reportOf(spec);

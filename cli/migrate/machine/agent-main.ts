@@ -1,7 +1,7 @@
 /**
  * The agent that `migrate` installs as a unit. It works while the operator's session is there, and
- * otherwise brings stopped nodes back. It exits when the session ends, so that no step of a workflow
- * runs beside a rescue, and systemd starts it again.
+ * otherwise brings stopped nodes back. It exits when the session ends, so that no step of a
+ * workflow runs beside a rescue, and systemd starts it again.
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';

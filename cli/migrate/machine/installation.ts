@@ -1,4 +1,4 @@
-/** The files and the unit of `migrate` on a machine. They are durable before a server is stopped. */
+/** The files and the unit of `migrate` on a machine. They are durable before any stop. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, readFile, rm } from 'node:fs/promises';

@@ -1,11 +1,11 @@
-/** Reads what a rollout has done on this machine from its journals, which outlive Temporal's state. */
+/** Reads what a rollout has done on this machine from its journals, which outlive workflows. */
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 
 import { recordStore, type AgentContext } from '../../../activities/agent-context.ts';
 import { Sealed } from '../../../activities/members/adapters/member-adapter.ts';
 import { fileBytes } from '../../../activities/preflight/state-size.ts';
+import { replicaText } from '../../../core/ids.ts';
 import { quiet } from '../../../core/log.ts';
 import type { ClusterRollout, RolloutMember } from '../../../schemas/cluster-rollout.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
@@ -40,10 +40,11 @@ async function memberRecord(
   const last = lines.filter((line) => idOf(line) === migrationId);
   const uris = migrationId === null || record === null ? source : record.primary.uris;
   const ended = record?.lastEnded?.id === migrationId ? record.lastEnded.result : 'open';
-  const isAtTarget =
-    policy.compact !== true &&
-    [source, record?.primary.uris].some((one) => isDeepStrictEqual(one, target));
-  const paths = [source, target ?? source].flatMap((one) => ownPaths(families, one));
+  const vaultDb = context.config.replicas[replicaText(replica)]?.vaultDb;
+  const compacted = policy.compact === true && vaultDb !== undefined ? [vaultDb] : [];
+  const paths = [source, target ?? source]
+    .flatMap((one) => ownPaths(families, one))
+    .concat(compacted);
   const proofs = last.flatMap(({ info }) => (info as { proof?: string } | undefined)?.proof ?? []);
   const answer = await context
     .memberAdapter(replica)
@@ -52,11 +53,11 @@ async function memberRecord(
   return {
     member,
     migrationId,
-    state: migrationId === null ? (isAtTarget ? 'at-target' : 'untouched') : ended,
+    state: migrationId === null ? 'untouched' : ended,
     isRescued: last.some(({ event, by }) => event === 'decide-rollback' && by === rescuer),
     isSealed: answer instanceof Sealed,
     storage: families.familyOf(uris).name,
-    bytes: await fileBytes(files, ownPaths(families, uris)),
+    bytes: await fileBytes(files, [...ownPaths(families, uris), ...compacted]),
     downtimeMs: downtimeMs(lines),
     proof: proofs.at(-1) ?? null,
     kept: [context.config.stateDir, ...new Set((await Promise.all(paths.map(keptBeside))).flat())],

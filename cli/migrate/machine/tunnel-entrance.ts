@@ -1,5 +1,5 @@
 /**
- * The agent's end of the tunnel. Temporal's SDK needs a TCP address, which every user of the machine
+ * The agent's end of the tunnel. Temporal's SDK needs a TCP address, which every local user
  * can connect to. Each call therefore needs a secret that exists only in this process's memory.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';

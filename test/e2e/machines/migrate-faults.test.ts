@@ -93,7 +93,9 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
     expect((await startMigrate(cluster, command).result()).outcome).toBe('soaked');
     const { outcome, members } = await startMigrate(cluster, `${command} --finalize`).result();
     expect(outcome).toBe('finalized');
-    expect(members[2]?.kept.join()).toContain('/opt/a b;$(c)/raft.quorumshift-retired');
+    expect(members.map(({ kept }) => kept.join())).toEqual(
+      members.map(() => '/var/lib/quorumshift'),
+    );
     await expectUninstalled(cluster);
     await expectUnharmed();
   });
