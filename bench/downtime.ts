@@ -5,10 +5,11 @@
  *     npm run bench:downtime -- --bytes 256MiB --runs 3 --only rocksdb --steps
  *
  * It starts a Temporal server, a control worker and an agent, and prints the tables of
- * docs/internals/benchmarks-downtime.md. Each run of the large replica is paired with a `tar | lz4`
+ * docs/internals/benchmarks.md. Each run is paired with a `tar | lz4`
  * round trip of its source. Needs four times `--bytes` of disk under `--work`.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { existsSync, writeFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -20,103 +21,115 @@ import { replicaDirectory } from '../storage/binding/record/replica-directory.ts
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
-import { writeBraftDirectory } from './braft-directory.ts';
 import { parseByteSize } from './byte-size.ts';
 import { quorumshift } from './cases.ts';
+import {
+  writeMostlyFree,
+  writeSource,
+  writeWithSnapshot,
+  writeWithVaultDb,
+} from './downtime-sources.ts';
 import { bash, machineText, measure, median } from './measure.ts';
-import { batchOf, EntryType } from '../storage/entry-batch.ts';
-import { defaultFamilies } from '../storage/families/registry.ts';
-import { PayloadSource } from './payload-source.ts';
 
 const { values } = parseArgs({
   options: {
     bytes: { type: 'string', default: '1GiB' },
     runs: { type: 'string', default: '3' },
-    /** Only moves whose name has one of these in it, split at commas. */
+    /** Only moves whose name matches one of these patterns, split at commas. */
     only: { type: 'string', default: '' },
+    /** A built checkout of another release, whose agent is measured in pairs with this one. */
+    against: { type: 'string' },
+    huge: { type: 'boolean', default: false },
     /** Also print where the time goes. */
     steps: { type: 'boolean', default: false },
     work: { type: 'string', default: tmpdir() },
   },
 });
 
-type Move = readonly [from: string, to: string];
+type Move = readonly [
+  from: string,
+  to: string,
+  holds?: string,
+  write?: (at: string) => Promise<void>,
+];
 
 /** Every family is a source and a target. All are in place, as Consul, Nomad and Vault need it. */
 const moves: readonly Move[] = [
+  ['boltdb', 'wal', 'tiny', (at) => writeSource('boltdb', at, 16 * 1024)],
+  ['boltdb', 'wal', '20,000 entries and a 300 MB snapshot', writeWithSnapshot],
+  ['boltdb', 'wal'],
+  ['wal', 'boltdb'],
+  ['boltdb', 'boltdb'],
   ['local', 'rocksdb'],
   ['local', 'sqlite'],
   ['local', 'local'],
   ['rocksdb', 'local'],
   ['sqlite', 'local'],
-  ['boltdb', 'wal'],
-  ['wal', 'boltdb'],
-  ['boltdb', 'boltdb'],
 ];
 
-const entryBytes = 1024;
-const tinyBytes = 16 * 1024;
+/** Only with `--huge`, once each and without a reference. */
+const hugeMoves: readonly Move[] = [
+  ['boltdb', 'boltdb', '10 GB of which 100 MB are in use', writeMostlyFree],
+  ['boltdb', 'boltdb', 'a 5 GB vault.db in use', writeWithVaultDb],
+];
+
 const work = mkdtempSync(join(values.work, 'quorumshift-downtime-'));
-const [data, stateDir, times] = [join(work, 'data'), join(work, 'state'), join(work, 'times')];
-let replicas = 0;
+const [data, seed, times] = [join(work, 'data'), join(work, 'seed'), join(work, 'times')];
+let agents = 0;
 
 interface Downtime {
   readonly seconds: number;
+  /** The agent's peak. */
+  readonly megabytes: number;
   /** Seconds in each step, and `between` them: in Temporal and in the writes of the record. */
   readonly steps: ReadonlyMap<string, number>;
 }
 
-async function writeSource(family: string, directory: string, bytes: number): Promise<void> {
-  if (family === 'boltdb' || family === 'wal')
-    return writeCommands(`${family}://${directory}`, bytes);
-  const local = family === 'local' ? directory : `${directory}-local`;
-  writeBraftDirectory({ directory: local, bytes, entryBytes, kind: 'text', seed: 1 });
-  if (family === 'local') return;
-  await bash(quorumshift(`copy "local://${local}" "${family}://${directory}"`));
-  rmSync(local, { recursive: true });
-}
-
-/** Entries of hashicorp/raft: commands with Data, as docs/integrate/go-integration.md has them. */
-async function writeCommands(uri: string, bytes: number): Promise<void> {
-  const families = defaultFamilies();
-  const payloads = new PayloadSource('text', 1);
-  const staging = await families.stage(families.expand(uri), { files: nodeFileLayer });
-  const count = Math.ceil(bytes / entryBytes);
-  const entryAt = (index: number) => {
-    const payload = Buffer.alloc(20 + entryBytes);
-    payload.set([1, 0, 4]);
-    payloads.fill(payload, 20, entryBytes);
-    return { index: BigInt(index), term: 1n, type: EntryType.DATA, payload };
-  };
-  await staging.begin(1n);
-  for (let first = 1; first <= count; first += 1024) {
-    const length = Math.min(1024, count - first + 1);
-    await staging.append(batchOf(Array.from({ length }, (_, i) => entryAt(first + i))));
-  }
-  await staging.setMeta({ term: 1n, votedFor: null, auxiliary: new Map() });
-  await staging.checkpoint({ firstIndex: 1n, lastIndex: BigInt(count), note: {} });
-  await staging.publish();
-}
-
-async function migrate(client: MigrationClient, [from, to]: Move, seed: string): Promise<Downtime> {
-  replicas += 1;
-  const replica = { cluster: `c${replicas}`, member: 'n1' };
-  const directory = join(data, replica.cluster, 'raft');
-  mkdirSync(join(data, replica.cluster));
-  await bash(`cp -a "${seed}" "${directory}" && : > "${times}" && sync`);
-  await client.start({
-    replica,
-    host: 'bench',
-    source: `${from}://${directory}`,
-    target: `${to}://${directory}`,
-    policy: { finalize: 'auto', ...(from === to && { compact: true }) },
+/** With a new agent of the release in `checkout`, as on a server that is migrated once. */
+async function migrate([from, to]: Move, checkout: string): Promise<Downtime> {
+  const host = `m${(agents += 1)}`;
+  const replica = { cluster: host, member: 'n1' };
+  const [stateDir, config, vaultDb] = [
+    join(work, host),
+    join(work, 'agent.json'),
+    join(data, 'vault.db'),
+  ];
+  await bash(`${values.huge ? 'mv' : 'cp -a'} "${seed}" "${data}" && : > "${times}" && sync`);
+  const replicas = existsSync(vaultDb) ? { [`${host}/n1`]: { vaultDb } } : {};
+  writeFileSync(config, JSON.stringify({ host, stateDir, roots: [data], hooks, replicas }));
+  const words = [
+    'agent',
+    '--config',
+    config,
+    '--address',
+    dev.address,
+    '--namespace',
+    dev.namespace,
+  ];
+  const agent = spawn(process.execPath, [join(checkout, 'bin/quorumshift.mjs'), ...words], {
+    stdio: 'ignore',
   });
-  const { outcome, reason } = await client.result(replica);
-  if (outcome !== 'finalized') throw new Error(`${from} to ${to} was ${outcome}: ${reason}`);
-  rmSync(join(data, replica.cluster), { recursive: true });
-  const hooks = readFileSync(times, 'utf8').trim().split('\n').map(Number);
-  const seconds = (hooks.at(-1) ?? Number.NaN) - (hooks[0] ?? Number.NaN);
-  return { seconds, steps: await stepSeconds(replicaDirectory(stateDir, replica).journal) };
+  try {
+    await client.start({
+      replica,
+      host,
+      source: `${from}://${data}/raft`,
+      target: `${to}://${data}/raft`,
+      policy: { finalize: 'auto', ...(from === to && { compact: true }) },
+    });
+    const { outcome, reason } = await client.result(replica);
+    if (outcome !== 'finalized') throw new Error(`${from} to ${to} was ${outcome}: ${reason}`);
+    const ran = readFileSync(times, 'utf8').trim().split('\n').map(Number);
+    const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${agent.pid}/status`, 'utf8'));
+    return {
+      seconds: (ran.at(-1) ?? Number.NaN) - (ran[0] ?? Number.NaN),
+      megabytes: (Number(peak?.[1]) * 1024) / 1e6,
+      steps: await stepSeconds(replicaDirectory(stateDir, replica).journal),
+    };
+  } finally {
+    agent.kill();
+    rmSync(data, { recursive: true });
+  }
 }
 
 async function stepSeconds(journal: string): Promise<Map<string, number>> {
@@ -147,48 +160,57 @@ function stepsText(runs: readonly Downtime[]): string {
   return names.map((name) => `${name} ${of(name).toFixed(3)}`).join(', ');
 }
 
-async function measureMove(client: MigrationClient, move: Move): Promise<void> {
-  const [small, large] = [join(work, 'small'), join(work, 'large')];
-  await writeSource(move[0], small, tinyBytes);
-  await writeSource(move[0], large, parseByteSize(values.bytes));
-  // Not counted: the agent loads the families.
-  await migrate(client, move, small);
-  const [tiny, full, references]: [Downtime[], Downtime[], number[]] = [[], [], []];
-  for (let run = 0; run < Number(values.runs); run += 1) {
-    tiny.push(await migrate(client, move, small));
-    full.push(await migrate(client, move, large));
-    references.push(await roundTripSeconds(large));
-  }
-  const ratios = full.map(({ seconds }, i) => seconds / (references[i] ?? Number.NaN));
-  const seconds = (runs: Downtime[]) => runs.map((run) => run.seconds);
-  const cells = [seconds(tiny), seconds(full), references, ratios].map((it) =>
-    median(it).toFixed(2),
-  );
-  console.log(`| ${move.join(' to ')} | ${cells.join(' | ')} |`);
-  if (values.steps) console.log(`  tiny: ${stepsText(tiny)}\n  large: ${stepsText(full)}`);
-  for (const seed of [small, large]) rmSync(seed, { recursive: true });
+function nameOf([from, to, holds = `${values.bytes} log`]: Move): string {
+  return `${from} to ${to}, ${holds}`;
 }
 
-mkdirSync(data);
+async function measureMove(move: Move): Promise<void> {
+  const [from, , , write = (at) => writeSource(from, at, parseByteSize(values.bytes))] = move;
+  mkdirSync(seed);
+  await write(join(seed, 'raft'));
+  const [ours, earlier, references]: [Downtime[], number[], number[]] = [[], [], []];
+  const { against, huge, runs } = values;
+  const parts = [
+    async () => ours.push(await migrate(move, '.')),
+    async () => !huge && references.push(await roundTripSeconds(seed)),
+    async () => !huge && against && earlier.push((await migrate(move, against)).seconds),
+  ];
+  for (let run = 0; run < (huge ? 1 : Number(runs)); run += 1) {
+    for (const part of run % 2 === 0 ? parts : parts.toReversed()) await part();
+  }
+  const ratio = (to: readonly number[]) =>
+    to.length === 0 ? '' : median(to.map((other, i) => (ours[i]?.seconds ?? 0) / other)).toFixed(2);
+  const seconds = median(ours.map((run) => run.seconds)).toFixed(2);
+  const megabytes = Math.max(...ours.map((run) => run.megabytes)).toFixed(0);
+  console.log(
+    `| ${[nameOf(move), seconds, ratio(references), ratio(earlier), megabytes].join(' | ')} |`,
+  );
+  if (values.steps) console.log(`  ${stepsText(ours)}`);
+  rmSync(seed, { recursive: true, force: true });
+}
+
 const clock = { exec: ['sh', '-c', `date +%s.%N >> "${times}"`] };
 // As a program would, `start` locks the file of its backend until the probe has seen that.
-const lock = `cd "${data}/$QUORUMSHIFT_CLUSTER/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
+const lock = `cd "${data}/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
 const start = { exec: ['sh', '-c', `${clock.exec.at(-1)}; ${lock}`] };
 const hooks = { stop: clock, repoint: { exec: ['true'] }, start };
-const config = agentConfigSchema.parse({ host: 'bench', stateDir, roots: [data], hooks });
-const dev = await startDev({ config, log: () => {}, agentOutput: () => {} });
+const idle = { host: 'idle', stateDir: join(work, 'dev'), roots: [work] };
+const dev = await startDev({
+  config: agentConfigSchema.parse(idle),
+  log: () => {},
+  agentOutput: () => {},
+});
+const temporal = await connectClient(dev);
+const client = new MigrationClient({ client: temporal, identity: 'bench' });
 try {
-  const temporal = await connectClient(dev);
-  const client = new MigrationClient({ client: temporal, identity: 'bench' });
   console.log(`${machineText()}\n`);
-  console.log(`| move | 16 KiB, s | ${values.bytes}, s | round trip, s | ratio |`);
+  console.log('| move | seconds | to a round trip | to the other release | peak MB |');
   console.log('| --- | ---: | ---: | ---: | ---: |');
-  const wanted = values.only.split(',');
-  for (const move of moves) {
-    if (wanted.some((part) => move.join(' to ').includes(part))) await measureMove(client, move);
+  for (const move of values.huge ? hugeMoves : moves) {
+    if (new RegExp(values.only.replaceAll(',', '|')).test(nameOf(move))) await measureMove(move);
   }
-  await temporal.connection.close();
 } finally {
+  await temporal.connection.close();
   await dev.stop();
   rmSync(work, { recursive: true, force: true });
 }

@@ -68,6 +68,14 @@ export interface SnapshotSurvey {
 }
 
 /** A snapshot that stays readable until closed, whatever is published meanwhile (LOG-7). */
+/** Where the bytes of a snapshot's file come from. A writer may use it to save work. */
+export interface FileOrigin {
+  /** A file that holds exactly these bytes. */
+  readonly path: string;
+  /** As hashicorp/raft writes it. The bytes end with an error unless they match it. */
+  readonly crc64?: string;
+}
+
 export interface SnapshotReader {
   readonly meta: SnapshotMeta;
   /** Sorted by the bytes of `path`. */
@@ -81,6 +89,7 @@ export interface SnapshotReader {
    * @throws `snapshot.file-missing`
    */
   read(path: string): AsyncIterable<Buffer>;
+  origin?(path: string): FileOrigin;
   close(): Promise<void>;
 }
 
@@ -113,6 +122,7 @@ export interface SnapshotWriter {
   file(
     file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    origin?: FileOrigin,
   ): Promise<void>;
   /**
    * Makes everything written durable, without publishing it. With a tag it outlives this opening:

@@ -132,6 +132,8 @@ export interface StepRequest extends Addressee, Signed {
   readonly decidedBy?: string;
   /** For a stop that the group was not checked for: it is refused if the node votes (AVAIL-2). */
   readonly onlyIfAbsent?: true;
+  /** The workflow has waited for nothing since `validate` answered (CUT-7). */
+  readonly followsValidation?: true;
 }
 
 /** Identifies a replica that is in its soak under this lease. */

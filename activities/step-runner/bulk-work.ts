@@ -17,7 +17,11 @@ interface Sample {
   readonly bytesDone: number;
 }
 
+/** For a step that makes several passes of the same size. */
+export type Pass = readonly [done: number, of: number];
+
 export interface BulkTotals {
+  readonly pass?: Pass;
   /** An estimate; 0 if there is none, as when the storage host moves the data. */
   bytesTotal: number;
 }
@@ -40,12 +44,14 @@ export async function underControl<T>(
       const { paused } = pace;
       const bytesDone = passed.of(progress?.bytesDone ?? 0, pace.rateLimit);
       const bytesPerSecond = rateOf(recent, bytesDone);
+      const { entriesDone = 0, entriesTotal = 0 } = progress ?? {};
+      const { bytesTotal, pass: [done, passes] = [0, 1] } = totals;
       step.attempt.heartbeat({
         phase: step.phase,
-        entriesDone: progress?.entriesDone ?? 0,
-        entriesTotal: progress?.entriesTotal ?? 0,
-        bytesDone,
-        bytesTotal: totals.bytesTotal,
+        entriesDone: done * entriesTotal + entriesDone,
+        entriesTotal: passes * entriesTotal,
+        bytesDone: done * bytesTotal + bytesDone,
+        bytesTotal: passes * bytesTotal,
         bytesPerSecond: paused ? 0 : bytesPerSecond,
         paused,
       });

@@ -1,4 +1,5 @@
 /** Reads the whole parked source once more, right before the cutover (CUT-7). */
+import { factsOf } from '../../core/migration/step-facts.ts';
 import type { InstanceRef, MigrationState } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
@@ -12,8 +13,14 @@ import { completeCopy } from './checks/copy-back-checks.ts';
 import { readAll } from './checks/read-copy.ts';
 import { recordedCopy } from './checks/copy-findings.ts';
 
+/** Longer than a step takes to follow another, and shorter than any wait that matters. */
+const freshMs = 1_000;
+
 export const digestAgain: StepBody = async (step) => {
   const { migration } = step.guard;
+  if (migration.proof && wasJustRead(step)) {
+    return { outcome: 'done', info: { digest: migration.proof.digest, readBy: 'validate' } };
+  }
   const read = await readAll(step, recordedCopy(migration, 'source'));
   const digest = 'digest' in read ? read.digest.root : null;
   if ('digest' in read && migration.proof && isProven(read.digest, migration)) {
@@ -37,6 +44,15 @@ export const digestAgain: StepBody = async (step) => {
     }),
   };
 };
+
+/** Never after a wait, a retry or a takeover. */
+function wasJustRead({ request, attempt, guard, context }: Step): boolean {
+  const last = guard.migration.results.at(-1);
+  if (!request.followsValidation || attempt.attempt > 1 || last?.step !== request.step - 1)
+    return false;
+  const ageMs = context.now().getTime() - (factsOf(last, 'validate')?.sourceReadMs ?? -Infinity);
+  return ageMs >= 0 && ageMs < freshMs;
+}
 
 function isProven(
   { root, rootOfVersion1 = root }: StateDigest,

@@ -20,11 +20,16 @@ import { underControl } from '../step-runner/bulk-work.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
+import { recordedCopy } from './checks/copy-findings.ts';
+import { readAll } from './checks/read-copy.ts';
 import { proveVaultDb, type ProvenVaultDb } from './vault-db.ts';
 
 export const validate: StepBody = async (step) => {
   const comparison = await proveVaultDb(step)
-    .then(async (vaultDb) => ({ ...(await compareBoth(step)), vaultDb }))
+    .then(async (vaultDb) => ({
+      ...((await readInTurn(step)) ?? (await compareBoth(step))),
+      vaultDb,
+    }))
     .catch((error: unknown) => ({ error }));
   if ('equal' in comparison && comparison.equal) return prove(step, comparison, comparison.vaultDb);
   step.attempt.signal.throwIfAborted();
@@ -39,6 +44,21 @@ export const validate: StepBody = async (step) => {
   // A copy that cannot be read back is not equal. The rollback determines which side is damaged.
   return rollBack(step, { report: null }, `validation failed: ${error.message}`);
 };
+
+/**
+ * Reads the target, and then the whole source, which may stand for the last read before the cutover
+ * (CUT-7). Null unless they are equal: only a comparison side by side finds where they differ.
+ */
+async function readInTurn(step: Step) {
+  const { migration } = step.guard;
+  if (migration.direction === 'back' || digestVersionOf(migration) === 1) return null;
+  const target = await readAll(step, recordedCopy(migration, 'target'), [0, 2]);
+  if ('damage' in target) return null;
+  const source = await readAll(step, recordedCopy(migration, 'source'), [1, 2]);
+  if ('damage' in source || source.digest.root !== target.digest.root) return null;
+  const sourceReadMs = step.context.now().getTime();
+  return { equal: true, a: source.digest, b: target.digest, facts: { sourceReadMs } } as const;
+}
 
 /** @throws the codes of unreadable state, among others */
 async function compareBoth(step: Step): Promise<Comparison> {
@@ -68,7 +88,9 @@ type Comparison = Awaited<ReturnType<typeof compareInstances>>;
 
 async function prove(
   step: Step,
-  comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'>,
+  comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'> & {
+    readonly facts?: StepFacts['validate'];
+  },
   vaultDb: ProvenVaultDb | null = null,
 ): Promise<StepEnding> {
   const { record, migration } = step.guard;
@@ -93,7 +115,12 @@ async function prove(
   const digest = comparison.a.root;
   return {
     outcome: 'done',
-    info: { proof: digest, file, ...vaultDb?.facts } satisfies StepFacts['validate'],
+    info: {
+      proof: digest,
+      file,
+      ...comparison.facts,
+      ...vaultDb?.facts,
+    } satisfies StepFacts['validate'],
     change: (current, state) => ({
       ...current,
       migration: { ...state, proof: { file, digest, generation } },

@@ -26,6 +26,15 @@ interface Comparison extends Range {
   file: string;
 }
 
+interface Validation extends Comparison {
+  /** When it had read the whole source, if that came last. */
+  sourceReadMs: number;
+  /** The size and time of each `vault.db` when it was read, and the old one's last transaction. */
+  oldVaultDb: string;
+  newVaultDb: string;
+  vaultDbTransaction: string;
+}
+
 interface Search {
   holders: string;
   mayNotLook: string;
@@ -47,8 +56,7 @@ interface FactsByPhase {
   look: Search;
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number };
-  /** The size and time of each `vault.db` when it was read, and the old one's last transaction. */
-  validate: Comparison & { oldVaultDb: string; newVaultDb: string; vaultDbTransaction: string };
+  validate: Validation;
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving;

@@ -2,6 +2,7 @@
 //! TypeScript, with the same result. What it refuses, the TypeScript path looks at again.
 
 mod comparing;
+pub mod crc64;
 mod decoding;
 mod murmur;
 mod packing;
@@ -22,7 +23,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 6;
+pub const INTERFACE_VERSION: u32 = 7;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {

@@ -100,6 +100,7 @@ export interface NativePart {
     target: Uint8Array,
   ) => boolean;
   readonly parseCanonical: (bytes: Uint8Array, firstIndex: bigint, offsets: Uint32Array) => number;
+  readonly Crc64: new () => { add(bytes: Uint8Array): void; hex(): string };
   readonly crc32c: (bytes: Uint8Array) => number;
   /** Bytes of `target` that are used; 0 where packing gains little. */
   readonly pack: (content: Uint8Array, target: Uint8Array) => Promise<number>;
@@ -108,7 +109,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 6;
+const interfaceVersion = 7;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

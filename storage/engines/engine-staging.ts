@@ -126,7 +126,7 @@ export class EngineStaging implements StagingInstance {
     const writer = await this.#options.trees.begin(meta);
     return {
       keepsListing: true,
-      file: (file, bytes) => this.#orPoison(() => writer.file(file, bytes)),
+      file: (...given) => this.#orPoison(() => writer.file(...given)),
       prepare: async () => {
         const prepared = await this.#orPoison(() => writer.prepare());
         if (this.#draft.snapshot !== null) this.#superseded.push(this.#draft.snapshot.id);

@@ -45,6 +45,7 @@ export async function copyState(
     onProgress,
     from,
     passing: true,
+    namesOrigins: true,
     skipSnapshotFiles: keepsSnapshot,
   });
   await importState(stream, {

@@ -124,7 +124,7 @@ class StateImporter {
       case 'snapshot':
         return this.#beginSnapshot(section.meta);
       case 'file':
-        return this.#files?.begin(section.file);
+        return this.#files?.begin(section.file, section.origin);
       case 'fileBytes':
         return this.#files?.push(section.bytes);
       case 'end':

@@ -1,7 +1,7 @@
 /** Connects a stream that pushes sections with a snapshot writer that pulls bytes. */
 import { assert } from '../../core/errors.ts';
 import { BytePipe } from '../bulk/byte-pipe.ts';
-import type { PreparedSnapshot, SnapshotFile, SnapshotWriter } from '../contracts.ts';
+import type { FileOrigin, PreparedSnapshot, SnapshotFile, SnapshotWriter } from '../contracts.ts';
 import { nameOf, requireKept } from '../snapshots/snapshot-listing.ts';
 
 /**
@@ -16,11 +16,11 @@ export class SnapshotPipe {
     this.#writer = writer;
   }
 
-  async begin(file: SnapshotFile): Promise<void> {
+  async begin(file: SnapshotFile, origin?: FileOrigin): Promise<void> {
     await this.#endFile();
     requireKept(this.#writer, file);
     const pipe = new BytePipe();
-    const written = this.#writer.file(nameOf(file), pipe.read());
+    const written = this.#writer.file(nameOf(file), pipe.read(), origin);
     written.catch((error: unknown) => pipe.fail(error));
     this.#open = { pipe, written };
   }

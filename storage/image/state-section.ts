@@ -1,5 +1,5 @@
 /** A durable state as a stream of sections: what every pass over one yields. */
-import type { RaftMeta, SnapshotFile, SnapshotMeta } from '../contracts.ts';
+import type { FileOrigin, RaftMeta, SnapshotFile, SnapshotMeta } from '../contracts.ts';
 import type { EntryBatch } from '../entry-batch.ts';
 import type { DigestedFile } from './digest/digest-tree.ts';
 
@@ -27,7 +27,7 @@ export type StateSection =
   | { readonly kind: 'meta'; readonly meta: RaftMeta }
   | { readonly kind: 'entries'; readonly batch: EntryBatch }
   | { readonly kind: 'snapshot'; readonly meta: SnapshotMeta | null }
-  | { readonly kind: 'file'; readonly file: SnapshotFile }
+  | { readonly kind: 'file'; readonly file: SnapshotFile; readonly origin?: FileOrigin }
   | { readonly kind: 'fileBytes'; readonly bytes: Buffer }
   | { readonly kind: 'end'; readonly counts: StateCounts; readonly digest: StateDigest };
 

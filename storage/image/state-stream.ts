@@ -84,6 +84,8 @@ export interface ReadStateOptions extends TransferOptions {
    */
   readonly passing?: boolean;
   readonly skipSnapshotFiles?: boolean;
+  /** For a consumer that writes the snapshot's files on this machine. */
+  readonly namesOrigins?: boolean;
   /** Leaves out the files that this version of the digest does not cover. */
   readonly digestVersion?: DigestVersion;
   /** Receives the state as it is read. */
@@ -168,7 +170,8 @@ async function* readSnapshot(
     if (reader === null || options.skipSnapshotFiles === true) return;
     for (const file of reader.files) {
       if (!isDigested(file, options.digestVersion ?? digestVersion)) continue;
-      yield { kind: 'file', file };
+      const origin = options.namesOrigins === true && reader.origin?.(file.path);
+      yield { kind: 'file', file, ...(origin && { origin }) };
       if (options.knownFile?.(file)) continue;
       yield* readFile(instance, { reader, file, meter });
     }

@@ -17,6 +17,7 @@ import { crc32 } from 'node:zlib';
 
 import { assert, fail, hasCode } from '../../core/errors.ts';
 import type {
+  FileOrigin,
   FoundSnapshot,
   PreparedSnapshot,
   SnapshotFile,
@@ -34,6 +35,7 @@ import {
   writeDurably,
 } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
+import { fillFile } from './fill-file.ts';
 import { SnapshotDirectories } from './snapshot-directories.ts';
 import { nameOf } from './snapshot-listing.ts';
 import { byPathBytes, hasContent, requireNoBytes, SnapshotPaths } from './snapshot-path.ts';
@@ -154,6 +156,7 @@ export class SnapshotTrees {
       files,
       treePath: this.#tree(id),
       read: (path) => this.#read(id, path, listed.get(path)),
+      origin: (path) => ({ path: join(this.#tree(id), path) }),
       close: async () => {
         if (open) await this.#release(id);
         open = false;
@@ -246,6 +249,7 @@ class TreeWriter implements SnapshotWriter {
   async file(
     file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    origin?: FileOrigin,
   ): Promise<void> {
     const isAgain = this.#paths.addFile(file);
     const { files, tree } = this.#options;
@@ -257,14 +261,9 @@ class TreeWriter implements SnapshotWriter {
     }
     const handle = await files.open(join(tree, file.path), isAgain ? 'create' : 'create-exclusive');
     try {
-      let size = 0;
       let checksum = 0;
-      for await (const piece of bytes) {
-        await handle.write(piece, size);
-        size += piece.length;
-        checksum = crc32(piece, checksum);
-      }
-      await handle.sync();
+      const seen = (piece: Uint8Array) => (checksum = crc32(piece, checksum));
+      const size = await fillFile(handle, bytes, { origin, seen });
       const { path, ...rest } = nameOf(file);
       this.#written.push({ path, bytes: size, crc32: checksum, ...rest });
     } finally {

@@ -26,7 +26,7 @@ import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { isSoaking, phaseOf, requestedDirection, type ReplicaState } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
-import { noteBeginning, noteEnd } from './timeline.ts';
+import { hasJustEnded, noteBeginning, noteEnd } from './timeline.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
@@ -203,7 +203,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const { verdict, hasAdapter } = state.node;
     const isUnchecked = hasAdapter === true || state.locks.held.some((lock) => lock.isForAbsent);
     const absent = verdict?.isAbsent === true && isUnchecked && ({ onlyIfAbsent: true } as const);
-    const request = { ...nextStepRequest(state), ...decidedBy(state, phase), ...signed, ...absent };
+    const request = {
+      ...nextStepRequest(state),
+      ...decidedBy(state, phase),
+      ...signed,
+      ...absent,
+      ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
+    };
     // A step may change the node, so earlier answers about it no longer count.
     delete state.node.verdict;
     delete state.node.readMs;

@@ -1,4 +1,4 @@
-/** Records when a migration's steps ran, for its status. No decision depends on it. Pure. */
+/** Records when a migration's steps ran. The order of the steps does not depend on it. Pure. */
 import type { Phase, StepOutcome } from '../../core/phases.ts';
 import type { ReplicaState } from './state.ts';
 
@@ -26,4 +26,10 @@ export function noteEnd(
   const last = timeline.at(-1);
   if (last?.phase !== phase || last.endedMs !== null) return;
   state.timeline = [...timeline.slice(0, -1), { ...last, endedMs: nowMs, outcome }];
+}
+
+/** A workflow's clock stands still until it waits for something. */
+export function hasJustEnded({ timeline }: ReplicaState, phase: Phase, nowMs: number): boolean {
+  const last = timeline?.at(-1);
+  return last?.phase === phase && last.endedMs === nowMs;
 }

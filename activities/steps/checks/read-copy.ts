@@ -11,7 +11,7 @@ import type { StateDigest } from '../../../storage/image/state-section.ts';
 import { StateJudge } from '../../../storage/state-judge.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { stateBytes } from '../../preflight/state-size.ts';
-import { underControl } from '../../step-runner/bulk-work.ts';
+import { underControl, type Pass } from '../../step-runner/bulk-work.ts';
 import type { Step } from '../../step-runner/step.ts';
 import { isAtPath } from '../../../storage/binding/migration/path-occupant.ts';
 
@@ -55,11 +55,15 @@ export async function readOutline(
  * Reads the whole copy. A state that a node would refuse counts as damaged.
  * @throws `instance.locked`, and the reason of a cancelled attempt
  */
-export async function readAll(step: Step, copy: TaggedCopy): Promise<Reading<Digested>> {
+export async function readAll(
+  step: Step,
+  copy: TaggedCopy,
+  pass: Pass = [0, 1],
+): Promise<Reading<Digested>> {
   try {
     return await withCopy(step.context, copy, async (instance) => {
       const judge = StateJudge.of(instance);
-      const totals = { bytesTotal: await stateBytes(instance) };
+      const totals = { bytesTotal: await stateBytes(instance), pass };
       const digest = await underControl(step, totals, (options) =>
         digestInstance(instance, { ...options, judge }),
       );

@@ -73,7 +73,7 @@ export class RaftStaging implements StagingInstance {
   async snapshot(meta: SnapshotMeta): Promise<SnapshotWriter> {
     const writer = await this.#writing('import into', ({ snapshots }) => snapshots.begin(meta));
     return {
-      file: (file, bytes) => this.#writing('import into', () => writer.file(file, bytes)),
+      file: (...given) => this.#writing('import into', () => writer.file(...given)),
       prepare: () =>
         this.#writing('import into', async () => {
           const prepared = await writer.prepare();

@@ -138,7 +138,7 @@ export class LocalStaging implements StagingInstance {
     const writer = await store.begin(meta);
     return {
       keepsListing: true,
-      file: (file, bytes) => writer.file(file, bytes),
+      file: (...given) => writer.file(...given),
       prepare: () => publishAlone(store, writer),
       abort: () => writer.abort(),
     };

@@ -5,7 +5,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 
 import type { AgentContext, Attempt } from '../../../activities/agent-context.ts';
-import type { BindingView, StepAnswer } from '../../../activities/contract.ts';
+import type { BindingView, StepAnswer, StepRequest } from '../../../activities/contract.ts';
 import {
   decideToAccept,
   decideToGoForward,
@@ -88,7 +88,13 @@ export interface Scenario {
 /** A call that a workflow has made or would make next. */
 export type Call =
   | { readonly kind: 'own'; readonly claim: string; readonly expectedLease: number }
-  | { readonly kind: 'step'; readonly phase: Phase; readonly lease: number; readonly step: number }
+  | {
+      readonly kind: 'step';
+      readonly phase: Phase;
+      readonly lease: number;
+      readonly step: number;
+      readonly more?: Partial<StepRequest>;
+    }
   | {
       readonly kind: 'rollback' | 'forward';
       readonly lease: number;
@@ -186,7 +192,12 @@ export class MachineDriver {
     }
     const { phase } = call;
     if (!isStepPhase(phase)) throw new Error(`${phase} is no step`);
-    return runStep(this.context, { phase, request, attempt, body: stepBodies[phase] });
+    return runStep(this.context, {
+      phase,
+      request: { ...request, ...call.more },
+      attempt,
+      body: stepBodies[phase],
+    });
   }
 
   /** Goes on until the migration has ended. */

@@ -1,4 +1,4 @@
-import { chmod, cp, readFile, rename, rm, stat, symlink, truncate } from 'node:fs/promises';
+import { chmod, cp, readFile, rename, rm, stat, statfs, symlink, truncate } from 'node:fs/promises';
 
 import { describe, expect, it } from 'vitest';
 
@@ -13,8 +13,10 @@ import { readFence } from '../../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { mayMount } from '../../setup/may-mount.ts';
 import { raftEntry, scratch } from '../../storage/families/hashicorp/raft-directories.ts';
 import { readSecret, writeSecret } from '../../storage/families/hashicorp/vault-db-file.ts';
+import { mountNew } from '../preflight/plan-machine.ts';
 import { SeenStates } from './every-moment.ts';
 import { families } from './in-place-machine.ts';
 import {
@@ -154,6 +156,18 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
       await driveTo(driver, start);
       expect(await readSecret(disk, vault.path)).toBe(secret);
     }
+  });
+
+  it.runIf(mayMount())('needs room only for what is in use', async () => {
+    const vault = vaultAt(`${await scratch()}/disk`);
+    await mountNew(vault.root, ['-t', 'tmpfs', '-o', 'size=100m']);
+    await vault.install(disk);
+    for (const secret of ['x'.repeat(65 * 2 ** 20), '1'])
+      await writeSecret(disk, vault.path, secret);
+    expect((await vault.plan()).findings.filter(({ ok }) => !ok)).toEqual([]);
+    await vault.driverOn(disk).drive();
+    const { bfree, blocks } = await statfs(vault.root);
+    expect([await vault.startsOn(disk), bfree / blocks > 0.98]).toEqual(['2', true]);
   });
 
   it('rolls back if the copy differs', async () => {

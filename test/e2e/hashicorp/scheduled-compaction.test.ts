@@ -8,7 +8,7 @@ import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
 
 const policy = `compact: true
-minReclaimable: 3MiB
+minReclaimable: 6MiB
 stopLeader: true
 soakSeconds: 0
 finalize: auto
@@ -39,7 +39,7 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('consul'))(
       await environment.succeed(['schedule', 'trigger', 'weekly']);
       const notice = await environment.endNotice(week);
       const status = await environment.succeed(['cluster', 'status', 'consul']);
-      const ofMember = hasGrown ? /MiB freed, downtime \d/g : /below the threshold of 3.0 MiB/g;
+      const ofMember = hasGrown ? /MiB freed, downtime \d/g : /below the threshold of 6.0 MiB/g;
       expect(status.match(ofMember), status).toHaveLength(3);
       expect(notice).toMatch(hasGrown ? /finalized; .* MiB freed, longest downtime/ : /finalized$/);
       expect((await pids()).filter((pid) => before.includes(pid))).toHaveLength(hasGrown ? 0 : 3);

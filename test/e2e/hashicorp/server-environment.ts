@@ -64,7 +64,7 @@ export class ServerEnvironment extends ProductEnvironment {
   }
 
   override get env(): Readonly<Record<string, string>> {
-    return { ...super.env, PATH: this.servers.path };
+    return { ...super.env, PATH: this.servers.path, QUORUMSHIFT_CONTROL_DIR: this.path('control') };
   }
 
   /** `quorumshift cluster <command>`, which must succeed. */

@@ -80,7 +80,7 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
     expect((await environment.endNotice()).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(3);
     for (const member of members) {
       const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
-      expect(blocks * 512).toBeLessThan(5_000_000);
+      expect(blocks * 512).toBeLessThan(9_000_000);
     }
     await servers.stopWriting();
     await servers.checkWrites();

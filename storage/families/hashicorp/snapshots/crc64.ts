@@ -1,4 +1,5 @@
-/** CRC-64/XZ, which Go calls `crc64.ECMA`. It is computed in two halves, eight bytes at a time. */
+/** CRC-64/XZ, which Go calls `crc64.ECMA`. */
+import { nativePart } from '../../../bulk/native-addon.ts';
 
 /** `[k * 256 + byte]`: the effect of `byte` followed by `k` zero bytes. */
 let tables: { readonly low: Int32Array; readonly high: Int32Array } | undefined;
@@ -17,6 +18,17 @@ function makeTables(): NonNullable<typeof tables> {
   return { low, high };
 }
 
+/** The native addon's, if it is there. */
+export function fastestCrc64(): Pick<Crc64, 'add' | 'text'> {
+  if (nativePart === null) return new Crc64();
+  const crc = new nativePart.Crc64();
+  return {
+    add: (bytes) => crc.add(bytes),
+    text: () => Buffer.from(crc.hex(), 'hex').toString('base64'),
+  };
+}
+
+/** Computed in two halves, eight bytes at a time. */
 export class Crc64 {
   #low = -1;
   #high = -1;

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 
 import { fail } from '../../../../core/errors.ts';
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
+import { prefetch } from '../../../bulk/prefetch.ts';
 import type {
   PreparedSnapshot,
   SnapshotFile,
@@ -17,8 +18,9 @@ import {
   writeSynced,
 } from '../../../files/durable-files.ts';
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
+import { fillFile } from '../../../snapshots/fill-file.ts';
 import { readAt } from '../read-at.ts';
-import { Crc64 } from './crc64.ts';
+import { fastestCrc64 } from './crc64.ts';
 import {
   canonicalMeta,
   metaJson,
@@ -63,8 +65,9 @@ export async function openState(
     treePath: null,
     async *read(name) {
       if (name !== stateName) throw fail('snapshot.file-missing', { instance, path: name });
-      yield* checkedPieces(handle, { file, stored });
+      yield* prefetch(checkedPieces(handle, { file, stored }));
     },
+    origin: () => ({ path: file, crc64: stored.crc }),
     close: async () => {
       if (!isOpen) return;
       isOpen = false;
@@ -80,7 +83,7 @@ async function* checkedPieces(
 ): AsyncGenerator<Buffer> {
   const damaged = (reason: string) => fail('data.corrupt', { file, offset: 0, reason });
   if ((await handle.size()) !== stored.bytes) throw damaged(`its size is not that in ${metaName}`);
-  const crc = new Crc64();
+  const crc = fastestCrc64();
   let at = 0;
   do {
     const length = Math.min(pieceBytes, stored.bytes - at);
@@ -110,20 +113,15 @@ export function stateWriter(
     fail('limit.exceeded', { family, what: 'a snapshot', limit: `one file, ${stateName}`, actual });
   let stored: StoredSnapshot | null = null;
   return {
-    file: async (file, pieces) => {
+    file: async (file, pieces, origin) => {
       if (file.path !== stateName || stored !== null) throw beyond(`it has "${file.path}"`);
       if (file.userMeta !== null) throw beyond('it has user metadata');
       const handle = await files.open(join(path, stateName), 'create');
       try {
-        const crc = new Crc64();
-        let bytes = 0;
-        for await (const piece of pieces) {
-          crc.add(piece);
-          await handle.write(piece, bytes);
-          bytes += piece.length;
-        }
-        await handle.sync();
-        stored = { ...fields, bytes, crc: crc.text() };
+        const crc = fastestCrc64();
+        const seen = (piece: Uint8Array) => origin?.crc64 ?? crc.add(piece);
+        const bytes = await fillFile(handle, pieces, { origin, seen });
+        stored = { ...fields, bytes, crc: origin?.crc64 ?? crc.text() };
       } finally {
         await handle.close();
       }

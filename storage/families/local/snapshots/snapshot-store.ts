@@ -144,6 +144,7 @@ export class SnapshotStore implements SnapshotStorage {
         return tree.stored.path;
       },
       read: (path) => this.#readFile(tree, path, listed.get(path)),
+      origin: (path) => ({ path: join(tree.stored.path, path) }),
       close: async () => {
         if (!open) return;
         open = false;
@@ -232,7 +233,7 @@ export class SnapshotStore implements SnapshotStorage {
     });
     return {
       keepsListing: true,
-      file: (file, bytes) => writer.file(file, bytes),
+      file: (...given) => writer.file(...given),
       prepare: async (tag) => {
         const stored = await writer.prepare(tag ?? null);
         this.#draft = stored;

@@ -3,9 +3,10 @@ import { dirname, join } from 'node:path';
 
 import { fail } from '../../../../core/errors.ts';
 import { decodeFileMeta } from '../../../braft-payloads/configuration.ts';
-import type { SnapshotFileName, SnapshotMeta } from '../../../contracts.ts';
+import type { FileOrigin, SnapshotFileName, SnapshotMeta } from '../../../contracts.ts';
 import { auxiliaryToJson, writeSealed } from '../../../files/checksummed-json.ts';
 import type { FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
+import { fillFile } from '../../../snapshots/fill-file.ts';
 import { SnapshotDirectories } from '../../../snapshots/snapshot-directories.ts';
 import { nameOf, pathsThatAre } from '../../../snapshots/snapshot-listing.ts';
 import { hasContent, requireNoBytes, SnapshotPaths } from '../../../snapshots/snapshot-path.ts';
@@ -47,6 +48,7 @@ export class LocalSnapshotWriter {
   async file(
     file: SnapshotFileName,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    origin?: FileOrigin,
   ): Promise<void> {
     const { path, userMeta } = file;
     this.#requireCurrent();
@@ -56,7 +58,7 @@ export class LocalSnapshotWriter {
     const mode = this.#paths.addFile(file) ? 'create' : 'create-exclusive';
     if (file.listing !== 'absent') await this.#directories.makeFor(path);
     if (!hasContent(file)) await requireNoBytes(path, bytes);
-    else await this.#write(join(this.#options.path, path), mode, bytes);
+    else await this.#write(join(this.#options.path, path), mode, bytes, origin);
     this.#written.push(nameOf(file));
   }
 
@@ -69,15 +71,11 @@ export class LocalSnapshotWriter {
     path: string,
     mode: FileOpenMode,
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    origin?: FileOrigin,
   ): Promise<void> {
     const file = await this.#options.files.open(path, mode);
     try {
-      let at = 0;
-      for await (const piece of bytes) {
-        await file.write(piece, at);
-        at += piece.length;
-      }
-      await file.sync();
+      await fillFile(file, bytes, { origin });
     } finally {
       await file.close();
     }

@@ -40,6 +40,7 @@ import {
   typeAt,
   type EntryBatch,
 } from '../../../../storage/entry-batch.ts';
+import { Crc64, fastestCrc64 } from '../../../../storage/families/hashicorp/snapshots/crc64.ts';
 import {
   recordOffsetsIn,
   toBatch,
@@ -247,3 +248,11 @@ function expectLeaves(batch: EntryBatch, wanted: boolean): void {
   digest.append(batch, new Map());
   expect(batch.leafHashes ?? new Map()).toEqual(wanted ? made : new Map());
 }
+
+test.skipIf(nativePart === null)('CRC-64 is the same natively, however the bytes are split', () => {
+  const [native, own, bytes] = [fastestCrc64(), new Crc64(), randomBytes(200_000)];
+  for (let [at, length] = [0, 0]; at < bytes.length; at += length, length += 1) {
+    for (const crc of [native, own]) crc.add(bytes.subarray(at, at + length));
+    expect(native.text()).toBe(own.text());
+  }
+});
