@@ -106,7 +106,7 @@ export class RaftDirectory {
   }
 
   remove(path: string): Promise<void> {
-    return removeTree(this.#files, path);
+    return removeTree(new ProcessFiles(this.#disks), path);
   }
 }
 
