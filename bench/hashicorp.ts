@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { quorumshift } from './cases.ts';
-import { bash, machineText, measure, median, type Measurement } from './measure.ts';
+import { bash, measure, median, type Measurement } from './measure.ts';
+import { table } from './table.ts';
 
 const logs = [
   { name: '200 MB', entries: 200_000, entryBytes: 1000 },
@@ -21,7 +22,7 @@ const directions = [
 
 type Pair = Readonly<Record<'ours' | 'theirs', Measurement>>;
 
-/** Returns the page of the manual. */
+/** Returns the table of the manual. */
 export async function measureHashicorp(options: { work: string; pairs: number }): Promise<string> {
   const { work, pairs } = options;
   const [oracle, output] = [join(work, 'oracle'), join(work, 'output')];
@@ -34,7 +35,7 @@ export async function measureHashicorp(options: { work: string; pairs: number })
     await bash('sync');
     return measure({ script, scratch: work });
   };
-  const rows: string[] = [];
+  const rows: string[][] = [];
   for (const { name, entries, entryBytes } of logs) {
     const at = { boltdb: join(work, 'boltdb'), wal: join(work, 'wal') };
     await bash(`"${oracle}" fill boltdb "${at.boltdb}" ${entries} ${entryBytes}`);
@@ -49,40 +50,20 @@ export async function measureHashicorp(options: { work: string; pairs: number })
         if (round % 2 === 0) done.push({ ours: await run(ours), theirs: await run(theirs) });
         else done.push({ theirs: await run(theirs), ours: await run(ours) });
       }
-      rows.push(rowOf(`${name} | \`${from}\` to \`${to}\``, done));
-      console.log(rows.at(-1));
+      rows.push([name, `\`${from}\` to \`${to}\``, ...figuresOf(done)]);
+      console.log(`measured ${name} from ${from} to ${to}`);
     }
     for (const path of [at.boltdb, at.wal, output]) rmSync(path, { recursive: true });
   }
-  return pageOf(rows, pairs);
+  return table(['log', 'direction', 'time ratio', 'CPU ratio', 'peak MB', 'seconds'], rows);
 }
 
-function rowOf(task: string, pairs: readonly Pair[]): string {
+function figuresOf(pairs: readonly Pair[]): string[] {
   const of = (figure: (pair: Pair) => number) => median(pairs.map(figure)).toFixed(2);
-  const cells = [
+  return [
     of(({ ours, theirs }) => ours.wallSeconds / theirs.wallSeconds),
     of(({ ours, theirs }) => ours.cpuSeconds / theirs.cpuSeconds),
     Math.max(...pairs.map(({ ours }) => ours.probe?.peakMegabytes ?? 0)).toFixed(0),
-    `${of(({ ours }) => ours.wallSeconds)} / ${of(({ theirs }) => theirs.wallSeconds)}`,
-    `${of(({ ours }) => ours.cpuSeconds)} / ${of(({ theirs }) => theirs.cpuSeconds)}`,
+    of(({ ours }) => ours.wallSeconds),
   ];
-  return `| ${task} | ${cells.join(' | ')} |`;
-}
-
-function pageOf(rows: readonly string[], pairs: number): string {
-  const head = ['log', 'direction', 'time ratio', 'CPU ratio', 'peak MB'];
-  const paragraphs = [
-    '# Benchmarks of BoltDB and WAL',
-    '`npm run bench -- --only hashicorp` generates this page. Do not edit it by hand.',
-    "`quorumshift copy` copies a log, reads both sides back and compares them. The reference is raft-wal's own `migrate` package, with Nomad's batch size, which only copies. raft-boltdb has written the source, with random entries of about 1 KiB.",
-    `The figures are medians of ${pairs} pairs, in alternating order and with a warm page cache, on ${machineText()}.`,
-    'The goals are ratios of at most 0.60, and less than 150 MB of memory.',
-    [
-      `| ${head.join(' | ')} | seconds, ours / reference | CPU seconds, ours / reference |`,
-      '| --- | --- | ---: | ---: | ---: | ---: | ---: |',
-      ...rows,
-    ].join('\n'),
-    "A validated copy reads the source twice and the target once, and hashes the log. Most of its time goes into converting each entry in JavaScript, four times in all, and into the kernel's copying of pages. raft-boltdb leaves its pages half empty, so its file is twice as large as its log. Memory grows slowly with a `boltdb` target, because the writer remembers each leaf of 32 KiB.",
-  ];
-  return `${paragraphs.join('\n\n')}\n`;
 }

@@ -3,18 +3,18 @@
  *
  *     npm run bench -- --bytes 1GiB --pairs 5
  *     npm run bench -- --only "import into" --kinds text
- *     npm run bench -- --bytes 64MiB --pairs 1 --only export --print
+ *     npm run bench -- --bytes 64MiB --pairs 1 --only export
  *     npm run bench -- --only fleet --pairs 3
  *     npm run bench -- --only hashicorp
  *     npm run bench -- --only memory
  *
- * A run of some cases replaces theirs in docs/internals/benchmarks.md and keeps the others.
+ * It prints the figures of docs/internals/benchmarks.md.
  * Pairs run as A B, B A, A B, … in one process, so that what the machine does besides hits both.
  * With Go, raft-wal's own way to copy a log is compared, too.
  * Needs three to five times `--bytes` of disk under `--work`; `memory`, which is measured only when
  * it is named, 25 times.
  */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -27,11 +27,17 @@ import { benchmarkCases, quorumshift, type BenchmarkCase, type Workplace } from 
 import { measureFleet, type FleetResult } from './fleet.ts';
 import { measureHashicorp } from './hashicorp.ts';
 import { bash, machineText, measure, type Measurement } from './measure.ts';
-import { measureMemory, type MemoryResult } from './memory.ts';
+import { measureMemory } from './memory.ts';
 import type { PayloadKind } from './payload-source.ts';
-import { benchmarkDocument, resultLine, type ReportedCase } from './report.ts';
-import { mergedResults, writeResults, type CaseResult } from './results.ts';
-import { measureUnits, type UnitCosts } from './unit-costs.ts';
+import {
+  caseTable,
+  cpuTable,
+  fleetTable,
+  memoryTable,
+  type CaseResult,
+  type Pair,
+} from './report.ts';
+import { measureUnits } from './unit-costs.ts';
 
 const { values } = parseArgs({
   options: {
@@ -43,12 +49,11 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
     kinds: { type: 'string', default: 'text,random' },
     work: { type: 'string', default: tmpdir() },
-    /** Print the document of this run instead of writing docs/internals/benchmarks.md. */
+    /** Has no effect, because every run prints its tables. */
     print: { type: 'boolean', default: false },
   },
 });
 
-const docs = fileURLToPath(new URL('../../docs/internals/', import.meta.url));
 const pairs = Number(values.pairs);
 const seed = Number(values.seed);
 const entryBytes = parseByteSize(values['entry-bytes']);
@@ -62,52 +67,28 @@ const hasGo = await bash('command -v go').then(
 const cases = benchmarkCases.filter(
   ({ name, needsGo = false }) => isWanted(name) && (hasGo || !needsGo),
 );
-const units: Partial<Record<PayloadKind, UnitCosts>> = {};
-const memory: MemoryResult[] = [];
-const measured = { workload, units, memory, machine: machineText() };
 const work = mkdtempSync(join(values.work, 'quorumshift-bench-'));
 try {
-  const results: CaseResult[] = [];
-  // Without a case (`--only none`) the document is written anew from what is stored.
-  const kinds = cases.length === 0 ? [] : kindsOf(values.kinds);
-  for (const kind of kinds) results.push(...(await runKind(kind)));
-  for (const kind of wanted.includes('memory') ? kindsOf(values.kinds) : []) {
-    memory.push(...(await measureMemory({ ...workload, kind, work })));
+  print(machineText());
+  for (const kind of kindsOf(values.kinds)) {
+    if (cases.length > 0) await runKind(kind);
+    if (wanted.includes('memory'))
+      print(memoryTable(await measureMemory({ ...workload, kind, work })));
   }
-  if (isWanted('hashicorp') && hasGo) {
-    const page = await measureHashicorp({ work, pairs });
-    if (values.print) console.log(page);
-    else writeFileSync(join(docs, 'benchmarks-hashicorp.md'), page);
-  }
-  const fleet = isWanted('fleet') ? await runFleet() : null;
-  if (!values.print) save([], fleet);
-  else console.log(benchmarkDocument(reported(results), { ...measured, fleet }));
+  if (isWanted('hashicorp') && hasGo) print(await measureHashicorp({ work, pairs }));
+  if (isWanted('fleet')) print(fleetTable(await runFleet()));
 } finally {
   rmSync(work, { recursive: true, force: true });
 }
 
-/** After each case: a run that is stopped leaves those that it has measured. */
-function save(results: readonly CaseResult[], fleet: FleetResult | null): void {
-  const stored = join(docs, 'benchmarks.json');
-  const merged = mergedResults(stored, { ...measured, results, fleet });
-  writeResults(stored, merged);
-  writeFileSync(join(docs, 'benchmarks.md'), benchmarkDocument(reported(merged.results), merged));
+function print(block: string): void {
+  console.log(`\n${block.trimEnd()}\n`);
 }
 
 async function runFleet(): Promise<FleetResult> {
   const log = (line: string) => console.log(line);
   const { binary: bin } = await findTemporalBinary({ env: process.env, install: true, log });
   return measureFleet({ bin, pairs, log });
-}
-
-/** In the order of the cases, text before random. */
-function reported(results: readonly CaseResult[]): ReportedCase[] {
-  return benchmarkCases.flatMap((benchmark) =>
-    results
-      .filter(({ name }) => name === benchmark.name)
-      .toSorted((a, b) => -a.kind.localeCompare(b.kind))
-      .map((result) => ({ benchmark, result })),
-  );
 }
 
 function kindsOf(text: string): PayloadKind[] {
@@ -117,18 +98,18 @@ function kindsOf(text: string): PayloadKind[] {
   });
 }
 
-async function runKind(kind: PayloadKind): Promise<CaseResult[]> {
+async function runKind(kind: PayloadKind): Promise<void> {
   const at = await prepare(kind);
   const results: CaseResult[] = [];
-  units[kind] = await measureUnits({ source: at.source, kind, scratch: work });
+  const costs = await measureUnits({ source: at.source, kind, scratch: work });
   for (const benchmark of cases) {
-    const result = await runCase({ benchmark, kind, at });
-    console.log(resultLine({ benchmark, result }));
-    results.push(result);
-    if (!values.print) save([result], null);
+    console.log(`measuring ${benchmark.name}`);
+    results.push({ benchmark, pairs: await runCase(benchmark, at) });
   }
+  print(caseTable(results, kind));
+  print(cpuTable(results, costs, parseByteSize(values.bytes)));
+  print(`The disk alone writes 1 GiB in ${costs.diskSeconds.toFixed(2)} s.`);
   rmSync(join(work, kind), { recursive: true });
-  return results;
 }
 
 /** The inputs of every case, made once and synced. */
@@ -162,17 +143,12 @@ async function prepare(kind: PayloadKind): Promise<Workplace> {
   return at;
 }
 
-async function runCase(options: {
-  readonly benchmark: BenchmarkCase;
-  readonly kind: PayloadKind;
-  readonly at: Workplace;
-}): Promise<CaseResult> {
-  const { benchmark, kind, at } = options;
+async function runCase(benchmark: BenchmarkCase, at: Workplace): Promise<Pair[]> {
   const runs = { ours: benchmark.ours(at), reference: benchmark.reference(at) };
   // Not counted: the page cache and the program's own pages become warm for both.
   await runOnce(runs.reference, at);
   await runOnce(runs.ours, at);
-  const done: CaseResult['pairs'][number][] = [];
+  const done: Pair[] = [];
   for (let round = 0; round < pairs; round++) {
     if (round % 2 === 0) {
       const ours = await runOnce(runs.ours, at);
@@ -182,7 +158,7 @@ async function runCase(options: {
       done.push({ ours: await runOnce(runs.ours, at), reference });
     }
   }
-  return { name: benchmark.name, kind, pairs: done };
+  return done;
 }
 
 /** What the run before left to be written must not be paid for by the next. */

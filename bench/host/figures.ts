@@ -1,4 +1,5 @@
 /** What the storage host's benchmarks measure, and what is aimed at. */
+import { judged, table } from '../table.ts';
 
 /** One thing measured, some times over. */
 export interface Figure {
@@ -14,21 +15,13 @@ export interface Figure {
   readonly measured?: string;
 }
 
-export interface Section {
-  readonly title: string;
-  /** Sections may be measured one by one, on several. */
-  readonly machine: string;
-  readonly figures: readonly Figure[];
-}
-
-export function valueOf({ samples, of = 'median' }: Figure): number {
+function valueOf({ samples, of = 'median' }: Figure): number {
   return quantile(samples, { median: 0.5, p99: 0.99, max: 1 }[of]);
 }
 
-/** Null where nothing is aimed at. */
-export function isMet(figure: Figure): boolean | null {
+function isMet(figure: Figure): boolean {
   const { aim } = figure;
-  if (aim === undefined) return null;
+  if (aim === undefined) return true;
   const value = valueOf(figure);
   return 'atMost' in aim ? value <= aim.atMost : value >= aim.atLeast;
 }
@@ -39,21 +32,23 @@ export function quantile(samples: readonly number[], share: number): number {
   return sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
 }
 
-export function formatted({ unit }: Pick<Figure, 'unit'>, value: number): string {
+function formatted({ unit }: Pick<Figure, 'unit'>, value: number): string {
   if (unit === 'count') return value.toFixed(0);
   const digits = value >= 100 ? 0 : value >= 10 ? 1 : 2;
   return unit === 'ratio' ? value.toFixed(2) : `${value.toFixed(digits)} ${unit}`;
 }
 
-export function figureLine(figure: Figure): string {
-  const met = isMet(figure);
-  const aim = figure.aim === undefined ? '' : `, goal ${aimText(figure)}`;
-  const judged = met === null ? '' : met ? ': met' : ': missed';
-  const measured = figure.measured === undefined ? '' : ` (${figure.measured})`;
-  return `${figure.name}: ${formatted(figure, valueOf(figure))}${aim}${judged}${measured}`;
+export function figureTable(figures: readonly Figure[]): string {
+  const rows = figures.map((figure) => [
+    figure.name,
+    judged(formatted(figure, valueOf(figure)), isMet(figure)),
+    aimText(figure),
+    figure.measured ?? '',
+  ]);
+  return table(['measurement', 'value', 'goal', 'medians'], rows);
 }
 
-export function aimText(figure: Figure): string {
+function aimText(figure: Figure): string {
   const { aim } = figure;
   if (aim === undefined) return '';
   return 'atMost' in aim

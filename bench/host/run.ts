@@ -5,9 +5,9 @@
  *     npm run bench:host -- --only "Dual write,Idle"
  *     npm run bench:host -- --quick
  *
- * A run of some sections replaces theirs in docs/internals/benchmarks-host.md and keeps the others;
- * `--quick` prints and writes nothing. Needs Go, and 6 GiB of disk under `--work`. The section
- * about braft is left out unless BRAFT_ROOT names a directory with braft and brpc.
+ * It prints the figures of docs/internals/benchmarks.md. Needs Go, and 6 GiB of disk under
+ * `--work`. The section about braft is skipped unless BRAFT_ROOT names a directory with braft and
+ * brpc.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,12 +18,11 @@ import { machineText } from '../measure.ts';
 import { measureBraftStorage } from './braft-storage.ts';
 import { measureDisk } from './disk.ts';
 import { measureDualWrite } from './dual-write.ts';
-import { figureLine, type Section } from './figures.ts';
+import { figureTable, type Figure } from './figures.ts';
 import { measureGoStores } from './go-stores.ts';
 import { measureIdleReplicas } from './idle-replicas.ts';
 import { measureLiveMigration } from './live-migration.ts';
 import { buildLoad } from './load-process.ts';
-import { save } from './report.ts';
 import type { Setting } from './setting.ts';
 
 const { values } = parseArgs({
@@ -36,7 +35,7 @@ const { values } = parseArgs({
 });
 
 const { quick } = values;
-const sections: Readonly<Record<string, (setting: Setting) => Promise<Section['figures']>>> = {
+const sections: Readonly<Record<string, (setting: Setting) => Promise<readonly Figure[]>>> = {
   'Live migration of 64 MiB from local to rocksdb': (setting) =>
     measureLiveMigration(setting, '64MiB'),
   'Live migration of 1 GiB from local to rocksdb': (setting) =>
@@ -56,13 +55,12 @@ const wanted = values.only.split(',');
 const work = mkdtempSync(join(values.work, 'quorumshift-bench-host-'));
 try {
   const setting: Setting = { work, load: await buildLoad(work), quick, log };
+  log(machineText());
   for (const [title, measure] of Object.entries(sections)) {
     if (!wanted.some((part) => title.includes(part))) continue;
     log(title);
-    const section = { title, machine: machineText(), figures: await measure(setting) };
-    if (section.figures.length === 0) continue;
-    for (const figure of section.figures) console.log(`        ${figureLine(figure)}`);
-    if (!quick) save([section], Object.keys(sections));
+    const figures = await measure(setting);
+    if (figures.length > 0) console.log(`\n${figureTable(figures)}\n`);
   }
 } finally {
   rmSync(work, { recursive: true, force: true });
