@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { heldDown } from '../../workflows/cluster/plan-cluster.ts';
+import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { rollBack, rolloutOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import {
   asked,
@@ -37,6 +38,15 @@ const afterWindow =
   };
 
 const rows: readonly Row[] = [
+  [
+    'a rollback declines the approval before the first stop',
+    { approval: 'per-cluster' },
+    (state) => {
+      clusterRequests.rollback.check?.(state, { ...asked, member: null });
+      rollBack(state, null, asked);
+    },
+    { do: 'end', outcome: 'rolled-back' },
+  ],
   [
     'a member without a process rolls back without a quorum [AVAIL-2]',
     {},

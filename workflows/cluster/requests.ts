@@ -47,7 +47,7 @@ import {
   type ClusterState,
   type Order,
 } from './state.ts';
-import { clusterStatus } from './status.ts';
+import { clusterStatus, mayDecline } from './status.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
@@ -126,7 +126,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const isPossible = (member: Member) =>
         canGoBack(member) || (signed !== undefined && goingBack(state).includes(member));
       if (name === null) {
-        if (state.members.some(isPossible)) return;
+        if (state.members.some(isPossible) || mayDecline(state)) return;
         refuseIn(state, 'roll back', 'a member must have started and not be finalized', 'none is');
       }
       const member = knownMember(state, name);

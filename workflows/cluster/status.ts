@@ -42,6 +42,11 @@ export function waitingOf({ waiting, log }: ClusterState): RolloutWaiting | null
   return { ...waiting, reason, remedy: `${waiting.remedy}; ${store.remedy}` };
 }
 
+/** A rollback is also the answer "no" to an approval that comes before the first stop. */
+export function mayDecline(state: ClusterState): boolean {
+  return state.approvedBy === null && membersAt(state, 'pending').length > 0;
+}
+
 function actionsOf(state: ClusterState): string[] {
   if (state.isOver || state.abandon !== null) return [];
   const { members, paused } = state;
@@ -53,7 +58,7 @@ function actionsOf(state: ClusterState): string[] {
     ...(stands || isChecking ? ['resume'] : []),
     ...(state.approvedBy === null ? ['approve'] : []),
     ...(members.some(canBeSkipped) ? ['skip'] : []),
-    ...(members.some(canGoBack) ? ['rollback'] : []),
+    ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),
     ...(membersAt(state, 'soaking').length > 0 ? ['complete'] : []),
     'throttle',
     'abandon',

@@ -96,6 +96,8 @@ export class FleetState extends ReplayedRules {
   reachedWave?: number;
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
   hasPartlyMoved?: boolean;
+  /** The wave whose need of an approval was notified last. */
+  askedWave?: number;
   /** Of the clusters that have ended. */
   effect?: Effect;
   /** Skipped by name before they began. */

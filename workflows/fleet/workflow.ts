@@ -141,6 +141,11 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
   state.waiting = waiting;
   if (!isNew) return;
   const { kind, reason, remedy } = waiting;
+  if (kind === 'wave-approval') {
+    // Another wait, such as that for the store, may have interrupted it.
+    if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
+    state.askedWave = waveNumber(state);
+  }
   if (notifiedWaits.includes(kind)) notify(state, 'waiting', `${reason} (${remedy})`);
   if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));
 }
