@@ -22,7 +22,6 @@ import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
 import { parseByteSize } from './byte-size.ts';
-import { quorumshift } from './cases.ts';
 import {
   writeMostlyFree,
   writeSource,

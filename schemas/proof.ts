@@ -12,7 +12,7 @@ const digestText = z.string().regex(/^[0-9a-f]{64}$/);
 const provenSideSchema = z.strictObject({ uris: instanceUrisSchema, digest: digestText });
 
 export const proofSchema = z.strictObject({
-  /** 2 adds `digestVersion`, 3 `vaultDb`. The lowest is written, as older releases refuse others. */
+  /** 2 adds `digestVersion`, 3 `vaultDb`. Older releases refuse them, so the lowest is written. */
   format: z.enum(['quorumshift-proof/1', 'quorumshift-proof/2', 'quorumshift-proof/3']),
   /** 2: the digests cover unlisted or absent snapshot files. Absent: 1, which covers neither. */
   digestVersion: z.literal(2).exactOptional(),

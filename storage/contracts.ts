@@ -7,6 +7,7 @@
  *   after.
  */
 import type { EntryBatch } from './entry-batch.ts';
+import type { ExternalDatabase } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
@@ -463,6 +464,7 @@ export interface Family {
   recoveryFile?(uris: InstanceUris): string;
   /** The file outside the instance in which a program may keep its snapshot. */
   externalSnapshot?(uris: InstanceUris): string;
+  readonly externalDatabase?: ExternalDatabase;
   /**
    * Estimates the bytes that the instance would take if it were written anew. Takes no lock, and
    * may fail if the files change meanwhile. Absent if its files hold little unused space.

@@ -5,8 +5,6 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import { resolveExisting } from '../../storage/binding/fences/fence-obstacles.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { holdsData } from '../../storage/binding/fences/vault-db-fence.ts';
-import { withBoltFile } from '../../storage/families/hashicorp/bbolt/bolt-file.ts';
-import { liveBytes } from '../../storage/families/hashicorp/bbolt/live-bytes.ts';
 import { ownerProblem } from '../../storage/files/node-file-access.ts';
 import { isMountPoint } from '../../storage/os/mount-points.ts';
 import type { AgentContext } from '../agent-context.ts';
@@ -27,7 +25,8 @@ export async function includedVaultDb(
   { replica, source, policy }: MigrationInput,
 ): Promise<string | undefined> {
   const named = config.replicas[replicaText(replica)]?.vaultDb;
-  const beside = families.familyOf(source).externalSnapshot?.(source);
+  const family = families.familyOf(source);
+  const beside = family.externalDatabase && family.externalSnapshot?.(source);
   if (policy.compact !== true || named === undefined || beside === undefined) return undefined;
   const isSame = (await resolveExisting(files, named)) === (await resolveExisting(files, beside));
   return isSame ? beside : undefined;
@@ -57,10 +56,11 @@ export async function checkVaultDb(
     }
     const path = await includedVaultDb(context, input);
     const problem = path ? await obstacleAt(context, path) : 'it is not beside the Raft directory';
-    if (path === undefined || problem !== null) {
+    const database = families.familyOf(input.source).externalDatabase;
+    if (path === undefined || database === undefined || problem !== null) {
       throw new Obstacle(`${named}: ${problem}`, `correct or remove ${setting}`);
     }
-    const live = await readRunning(() => withBoltFile(files, path, liveBytes));
+    const live = await readRunning(() => database.liveBytes({ files, path }));
     space = { stored, used: live instanceof Error ? stored : Math.min(stored, live) };
     if (!(live instanceof Error)) return `${path} is included`;
     return unchecked(`its free space: ${live.message}`, 'plan again');

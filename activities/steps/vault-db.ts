@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 
-import { fail, hasCode } from '../../core/errors.ts';
+import { assert, fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
@@ -17,13 +17,11 @@ import {
   type VaultDbNames,
 } from '../../storage/binding/fences/vault-db-fence.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
-import { withBoltFile } from '../../storage/families/hashicorp/bbolt/bolt-file.ts';
-import { BucketWalk, digestBolt } from '../../storage/families/hashicorp/bbolt/bucket-walk.ts';
-import { rewriteBolt } from '../../storage/families/hashicorp/bbolt/rewrite-file.ts';
+import type { ExternalDatabase, Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { Proof } from '../../schemas/proof.ts';
-import { underControl } from '../step-runner/bulk-work.ts';
+import { underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 
 export function vaultDbOf({ vaultDb, id }: MigrationState): VaultDbNames | null {
@@ -54,7 +52,9 @@ export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
     return files.open(staged, 'create-exclusive', { isPrivate: true });
   });
   try {
-    await walking(step, parked, (walk) => rewriteBolt(walk, target));
+    await paced(step, { bytesTotal: 0 }, (pace) =>
+      databaseOf(step).rewrite({ files, path: parked }, pace, target),
+    );
   } catch (error) {
     // It may have filled the disk, on which the rollback needs a little room.
     await step.guard.effect(() => remove(files, staged));
@@ -81,10 +81,13 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   const facts = {
     oldVaultDb: await versionOf(files, parked),
     newVaultDb: await versionOf(files, staged),
-    vaultDbTransaction: String(await transactionOf(files, parked)),
+    vaultDbTransaction: String(await transactionOf(step, parked)),
   };
-  const copied = await walking(step, staged, digestBolt);
-  const { digest } = await walking(step, parked, digestBolt);
+  const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
+  const { copied, digest } = await paced(step, { bytesTotal }, async (pace) => ({
+    copied: await databaseOf(step).digest({ files, path: staged }, pace),
+    ...(await databaseOf(step).digest({ files, path: parked }, pace)),
+  }));
   if (copied.digest === digest) return { proof: { path, ...copied }, facts };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
 }
@@ -108,14 +111,16 @@ export const afterUnfencingVaultDb = before(async (step, names) => {
 });
 
 /** Either file may have changed since the proof, during a wait. */
-async function choose({ context: { files }, guard, phase }: Step, names: VaultDbNames) {
+async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
+  const { guard, phase } = step;
+  const { files } = step.context;
   const proven = resultsOf(guard.migration, 'validate')[0]?.info ?? {};
   if (proven.newVaultDb !== (await versionOf(files, names.staged))) return 'old';
   if (proven.oldVaultDb === (await versionOf(files, names.parked))) {
     return phase === 'admit' ? 'new' : 'old';
   }
   // Without a later transaction, the change is damage.
-  const transaction = await transactionOf(files, names.parked);
+  const transaction = await transactionOf(step, names.parked);
   return transaction > BigInt(proven.vaultDbTransaction ?? 0) ? 'old' : 'new';
 }
 
@@ -131,23 +136,21 @@ export async function dropOldVaultDb({ context: { files }, guard, phase }: Step)
   await remove(files, names.retired);
 }
 
-async function walking<Result>(
-  step: Step,
-  path: string,
-  work: (walk: BucketWalk) => Promise<Result>,
-): Promise<Result> {
-  const { files } = step.context;
-  const staged = step.phase === 'copy' ? undefined : vaultDbOf(step.guard.migration)?.staged;
-  const bytesTotal = (staged && (await files.stat(staged))?.bytes) || 0;
-  return underControl(step, { bytesTotal }, ({ rateLimit: limit, signal, onProgress }) => {
+function databaseOf({ context, guard }: Step): ExternalDatabase {
+  const { externalDatabase } = context.families.familyOf(guard.migration.source.uris);
+  assert(externalDatabase !== undefined, 'only a family that can compact the file includes it');
+  return externalDatabase;
+}
+
+function paced<Result>(step: Step, totals: BulkTotals, work: (pace: Pace) => Promise<Result>) {
+  return underControl(step, totals, ({ rateLimit: limit, signal, onProgress }) => {
     const pacer = new Pacer({ limit, signal });
     let bytesDone = 0;
-    const moved = (bytes: number) => {
+    return work((bytes) => {
       bytesDone += bytes;
       onProgress?.({ phase: 'snapshot', entriesDone: 0, entriesTotal: 0, bytesDone });
       return pacer.moved(bytes);
-    };
-    return withBoltFile(files, path, (file) => work(new BucketWalk(file, { moved })));
+    });
   });
 }
 
@@ -157,8 +160,9 @@ async function versionOf(files: FileLayer, path: string): Promise<string> {
 }
 
 /** 0 if the file is missing or unreadable. */
-async function transactionOf(files: FileLayer, path: string): Promise<bigint> {
-  return withBoltFile(files, path, async ({ meta }) => meta.txid).catch((error: unknown) => {
+async function transactionOf(step: Step, path: string): Promise<bigint> {
+  const reading = databaseOf(step).lastTransaction({ files: step.context.files, path });
+  return reading.catch((error: unknown) => {
     if (hasCode(error, 'data.corrupt')) return 0n;
     throw error;
   });

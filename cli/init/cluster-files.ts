@@ -7,7 +7,6 @@ import { fail } from '../../core/errors.ts';
 import { programs, type LogStore } from '../../core/raft/programs.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
-import { vaultDbPath } from '../../storage/families/hashicorp/vault-index.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
 import { hookScript, probeSeconds } from './hook-script.ts';
@@ -66,7 +65,7 @@ function agentConfig(
       timeoutSeconds: probeSeconds + 30,
     },
   };
-  const vaultDb = program === 'vault' && { vaultDb: vaultDbPath(raftDir) };
+  const vaultDb = program === 'vault' && { vaultDb: posix.join(raftDir, '../vault.db') };
   const schemes = hasWal ? ['boltdb', 'wal'] : ['boltdb'];
   return {
     host: member,
@@ -98,7 +97,7 @@ function policyText(setup: ClusterSetup): string {
   const parts = [
     '# docs/reference/inventory-and-policy.md describes every setting.',
     from === to
-      ? `# Rewrites each store without its free space. Finalizing deletes the old files, which frees it.
+      ? `# Rewrites each store without its free space. Finalizing deletes the old files.
 compact: true
 replica: { deleteSource: true }
 # For a schedule: stop only the servers that have this much to gain.

@@ -22,7 +22,7 @@ export function resolveSystemRoots({ searchParams: options }: URL): void {
   options.set('sslmode', 'verify-full');
 }
 
-/** `pg` only prefers channel binding, so any other request is cut off before it sends a password. */
+/** `pg` only prefers channel binding, so other requests are cut off before it sends a password. */
 export async function connectWithChannelBinding(client: Client): Promise<void> {
   const { connection } = client;
   const unbound = new Error('channel_binding=require needs TLS and SCRAM authentication');

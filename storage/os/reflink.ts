@@ -11,7 +11,7 @@ const FICLONE = 0x40049409;
 
 const ioctl = promisify(
   koffi.load('libc.so.6').func('int ioctl(int fd, unsigned long request, int source)').async,
-);
+) as (fd: number, request: number, source: number) => Promise<number>;
 
 /** False if that fails for any reason. @param target the descriptor of an empty file */
 export async function reflink(source: string, target: number): Promise<boolean> {

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Family, InstanceUris, OpenContext } from '../../contracts.ts';
 import { batchBytes } from '../../entry-batch.ts';
 import { occupiedDirectory } from '../../files/instance-directory.ts';
+import { boltDatabase } from './bbolt/bolt-database.ts';
 import { boltdbFormat } from './boltdb/store.ts';
 import { limitsOf } from './limits.ts';
 import { RaftOpening, requireStore } from './opening.ts';
@@ -66,6 +67,7 @@ export function raftFamily(format: StoreFormat): Family {
     programLock: (uris) => join(parseRaftUri(uris).directory, format.lockedFile),
     recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
+    externalDatabase: boltDatabase,
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>
       peeking(uris, context, ({ state, warnings, hazards, externalIndex }) => ({

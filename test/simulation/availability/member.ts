@@ -72,7 +72,8 @@ export abstract class Member extends RaftNode {
   protected async probe({ signal }: HookRun): Promise<string | null> {
     const { world } = this;
     const endMs = world.nowMs + probeMs;
-    while (world.nowMs < endMs && signal?.aborted !== true) {
+    while (world.nowMs < endMs) {
+      if (signal?.aborted === true) break;
       if (!this.hasProcess) return 'it is not running';
       if (world.nowMs < this.probeFailsUntilMs) return 'exit code 1';
       if (this.isSealed) return null;

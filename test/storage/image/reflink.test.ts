@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdir, open, readFile, statfs, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, statfs, truncate, writeFile } from 'node:fs/promises';
 
 import { expect, onTestFinished, test } from 'vitest';
 

@@ -1,30 +1,23 @@
 /** Reads every bucket, key and value of any bbolt file, in memory that does not grow with it. */
 import { createHash } from 'node:crypto';
 
-import type { Pacer } from '../../../image/rate-limit.ts';
+import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import { bucketHeaderBytes, childOf, itemOf, keyOf, type Item, type TreePage } from './pages.ts';
 
 export const maxBucketDepth = 32;
 
-export interface BoltDigest {
-  /** SHA-256. It depends on the contents alone, and not on their pages. */
-  readonly digest: string;
-  readonly buckets: number;
-  readonly keys: number;
-}
-
 export class BucketWalk {
   readonly file: BoltFile;
-  readonly #pacer: Pick<Pacer, 'moved'>;
+  readonly #pace: Pace;
   #pagesLeft: number;
   #depth = 0;
 
   /** @throws `data.corrupt`, because a copy would make the loss of a transaction permanent */
-  constructor(file: BoltFile, pacer: Pick<Pacer, 'moved'>) {
+  constructor(file: BoltFile, pace: Pace) {
     if (file.hasLostTransaction) throw file.pages.damaged(0, 'its newest meta page is damaged');
     this.file = file;
-    this.#pacer = pacer;
+    this.#pace = pace;
     this.#pagesLeft = file.pages.pages;
   }
 
@@ -65,7 +58,7 @@ export class BucketWalk {
         }
       }
       yield items;
-      await this.#pacer.moved(leaves.reduce((sum, { used }) => sum + used, 0));
+      await this.#pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
     this.#depth -= 1;
   }
@@ -79,7 +72,7 @@ function separate(separators: readonly string[], below: string, first: string): 
  * Hashes `<k or b><key length>,<value length>:<key><value>` for each item. A bucket has its sequence
  * as its value, and is followed by its own items and a full stop.
  */
-export async function digestBolt(walk: BucketWalk): Promise<BoltDigest> {
+export async function digestBolt(walk: BucketWalk): Promise<DatabaseDigest> {
   const hash = createHash('sha256');
   const counts = { buckets: 0, keys: 0 };
   const add = async (bucket: Bucket): Promise<void> => {

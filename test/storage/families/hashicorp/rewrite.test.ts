@@ -11,12 +11,11 @@ import {
 import { liveBytes } from '../../../../storage/families/hashicorp/bbolt/live-bytes.ts';
 import { rewriteBolt } from '../../../../storage/families/hashicorp/bbolt/rewrite-file.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
-import { Pacer } from '../../../../storage/image/rate-limit.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { oracle, scratch } from './raft-directories.ts';
 
 const walking = <Result>(path: string, work: (walk: BucketWalk) => Promise<Result>) =>
-  withBoltFile(files, path, (file) => work(new BucketWalk(file, new Pacer({}))));
+  withBoltFile(files, path, (file) => work(new BucketWalk(file, async () => {})));
 
 describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 240_000 }, () => {
   test.each([

@@ -1,0 +1,28 @@
+/** How a family compacts the file that `Family.externalSnapshot` names (CUT-17). */
+import type { FileHandle, FileLayer } from './files/file-layer.ts';
+
+export interface DatabaseFile {
+  readonly files: FileLayer;
+  readonly path: string;
+}
+
+/** Is told how many bytes were just read, and resolves when more may follow. */
+export type Pace = (bytes: number) => Promise<void>;
+
+export interface DatabaseDigest {
+  /** It depends on the contents alone, and not on their pages. */
+  readonly digest: string;
+  readonly buckets: number;
+  readonly keys: number;
+}
+
+/** None takes a lock. Each throws `data.corrupt` for a file that is damaged or missing. */
+export interface ExternalDatabase {
+  /** Estimates the size after a rewrite. The program may be writing to the file. */
+  liveBytes(file: DatabaseFile): Promise<number>;
+  /** Rises with each write of the program. */
+  lastTransaction(file: DatabaseFile): Promise<bigint>;
+  digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;
+  /** @param target an empty file, whose contents are durable when this resolves */
+  rewrite(file: DatabaseFile, pace: Pace, target: FileHandle): Promise<void>;
+}

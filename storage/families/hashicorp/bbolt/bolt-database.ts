@@ -1,0 +1,15 @@
+/** Any bbolt file as the database that a program keeps beside its Raft directory. */
+import type { ExternalDatabase } from '../../../external-database.ts';
+import { withBoltFile } from './bolt-file.ts';
+import { BucketWalk, digestBolt } from './bucket-walk.ts';
+import { liveBytes } from './live-bytes.ts';
+import { rewriteBolt } from './rewrite-file.ts';
+
+export const boltDatabase: ExternalDatabase = {
+  liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
+  lastTransaction: ({ files, path }) => withBoltFile(files, path, async ({ meta }) => meta.txid),
+  digest: ({ files, path }, pace) =>
+    withBoltFile(files, path, (file) => digestBolt(new BucketWalk(file, pace))),
+  rewrite: ({ files, path }, pace, target) =>
+    withBoltFile(files, path, (file) => rewriteBolt(new BucketWalk(file, pace), target)),
+};
