@@ -4,7 +4,7 @@
  * the installation.
  */
 import { once } from 'node:events';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { open, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -43,8 +43,10 @@ async function claim(name: string): Promise<unknown> {
     if (note !== '' && notes.add(note).size > 2) throw busy(note);
     if (performance.now() > untilMs) throw busy(note);
   }
+  // It is opened once, so that a note does not create it again while the directory is removed.
+  const holder = await open(holderFile, 'w');
   process.stdin.on('data', () => {
-    writeFile(holderFile, `${name}\n${Math.round(process.uptime())}`).catch(() => {});
+    holder.write(`${name}\n${Math.round(process.uptime())}`, 0).catch(() => {});
   });
   const agent = (await processes()).find(({ argv }) =>
     /quorumshift(\.mjs)?\0(agent|dev)(\0|$)/.test(argv.join('\0')),
@@ -84,7 +86,12 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   admitAgent,
   keepJob,
   records: memberRecords,
-  uninstall,
+  uninstall: async () => {
+    await uninstall();
+    // A directory of that name is now the next command's.
+    await held.lock?.release();
+    delete held.lock;
+  },
 } satisfies MachineCalls);
 for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => operator.close());
 await operator.closed;
