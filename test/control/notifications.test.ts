@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { NoticeSender } from '../../control/notifications/notification-sender.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
@@ -75,6 +75,18 @@ describe('notices', () => {
           { ...notice, id: 'b' },
         ]);
         expect(log).toEqual([]);
+      });
+    }));
+
+  test('a hook gets its own variables, and none of our credentials', () =>
+    withStore(async (store) => {
+      const names = ['TEMPORAL_API_KEY', 'QUORUMSHIFT_API_TOKEN', 'PGSSLPASSWORD', 'PAGER_TOKEN'];
+      for (const name of names) process.env[name] = name;
+      onTestFinished(() => names.forEach((name) => delete process.env[name]));
+      await store.notices.put({ ...notice, id: 'a' });
+      const script = `echo "[$${names.join('$')}]" >&2; exit 1`;
+      await sending(store, { exec: ['sh', '-c', script] }, async (log) => {
+        await expect.poll(() => log[0]).toContain('[PAGER_TOKEN]');
       });
     }));
 

@@ -117,6 +117,19 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
     expect(await adapter.view()).toEqual({ ...view, role: 'leader', leader, raftId: leader });
   });
 
+  test.runIf(isBuiltIn)('rates each peer by its own page [AVAIL-1]', async () => {
+    const ids = [0, 1, 2, 3].map((index) => `127.0.0.1:${port}:${index}:0`);
+    const follower = (index: number) =>
+      page(port, { state: 'FOLLOWER', lines: [`leader: ${ids[0]}`] })
+        .replace(`${port}:0:0`, `${port}:${index}:0`)
+        .replace('[kv]\r\n', '');
+    const lagging = follower(2).replaceAll('18014398509481985', '5');
+    const pages = page(port, { state: 'LEADER' }) + follower(1) + lagging;
+    shown = pages.replaceAll(peers.join(' '), ids.join(' '));
+    const rated = await adapter.viewWithPeers?.();
+    expect(rated?.members.map(({ healthy }) => healthy)).toEqual([true, true, false, false]);
+  });
+
   test('read a follower, and whom it follows', async () => {
     const following = ['leader: 127.0.0.1:8102:0:0', 'last_msg_to_now: 42'];
     shown = page(port, { state: 'FOLLOWER', lines: following });

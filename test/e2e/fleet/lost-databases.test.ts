@@ -134,6 +134,9 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
     expect(await said('orphans', ...inventory)).toMatch(/^8 .*d\/n1 +m1 +m1 +soak +unknown/s);
     expect(await said('orphans', ...inventory, '--resume')).toMatch(/^0 .*resumed/s);
     await environment.untilReplica(replica, 'it soaks again', ({ phase }) => phase === 'soak');
+    await expect
+      .poll(() => said('audit', 'list', '-o', 'json'))
+      .toContain('resumed from its record');
 
     await loseTemporal(() => restore('late'));
     expect(await schedules.describe('deleted')).toMatchObject({ paused: true });
