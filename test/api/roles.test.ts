@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -121,8 +122,11 @@ describe.skipIf(missing('temporal'))('roles', () => {
     const documented = (await readFile('docs/reference/api.md', 'utf8'))
       .split('\n')
       .flatMap((line) => {
-        const row = /^\| `([A-Z]+) (\S+)` +\| (\w+) +\|/.exec(line);
-        return row === null ? [] : [`${row[1]} ${row[2]} ${row[3]}`];
+        const [, method, path = '', role, endings = ''] =
+          /^\| `([A-Z]+) (\S+)` +\| (\w+) +\|(.*)/.exec(line) ?? [];
+        return [...endings.matchAll(/`([^`]+)`/g)].map(
+          ([, ending = '']) => `${method} ${join(path, ending)} ${role}`,
+        );
       });
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
