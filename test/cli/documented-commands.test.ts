@@ -29,9 +29,17 @@ function refuseOnly(command: Command): void {
 const block = /^```[^]*?^```/gm;
 const line = /^(?:\$ |ExecStart=\/usr\/local\/bin\/)?quorumshift +([a-z].*?)(?: (?:[#>|&]|2>).*)?$/;
 
+/** Substitutes the variables that a line sets to a plain word, such as `program=consul`. */
+function withVariables(text: string): string {
+  return text.replaceAll(
+    /\$(\w+)/g,
+    (variable, name: string) => new RegExp(`^${name}=(\\w+)\\s`, 'm').exec(text)?.[1] ?? variable,
+  );
+}
+
 /** Of a page's blocks, or a unit: each line that is a command, continued lines joined. */
 function commandLines(text: string): string[] {
-  const lines = text.replaceAll('\\\n', ' ').split('\n');
+  const lines = withVariables(text).replaceAll('\\\n', ' ').split('\n');
   return lines.flatMap((one) => line.exec(one.trim())?.[1] ?? []);
 }
 
