@@ -65,7 +65,8 @@ function agentConfig(
       timeoutSeconds: probeSeconds + 30,
     },
   };
-  const vaultDb = program === 'vault' && { vaultDb: posix.join(raftDir, '../vault.db') };
+  const { database } = programs[program];
+  const vaultDb = database !== undefined && { vaultDb: posix.join(raftDir, database) };
   const schemes = hasWal ? ['boltdb', 'wal'] : ['boltdb'];
   return {
     host: member,

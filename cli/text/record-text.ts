@@ -82,6 +82,7 @@ export function recordLines(
   lines.push(`owner    migration ${migration.id}${token}`);
   lines.push(`phase    ${phaseText(phase, direction)}`);
   lines.push(`from     ${instanceText(input.source)}`, `to       ${instanceText(input.target)}`);
+  if (migration.vaultDb !== undefined) lines.push(`with     ${migration.vaultDb}`);
   if (direction === 'back') lines.push('         rolling back into a new instance at the source');
   if (rollback !== null)
     lines.push(`rollback decided by ${rollback.by}: ${oneLine(rollback.reason)}`);

@@ -50,6 +50,8 @@ export interface Program {
   readonly serverConfig: string;
   /** The options of its storage URIs. */
   readonly uriQuery: string;
+  /** The file that serves as its snapshot, relative to the Raft directory. */
+  readonly database?: string;
   readonly tokenHeader: string;
   /** A request without a token, and a pattern that the response of a started server matches. */
   readonly probe: { readonly path: string; readonly pattern: string; readonly comment: string };
@@ -112,7 +114,7 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     url: 'https://127.0.0.1:8200',
     raftDir: '/opt/vault/data/raft',
     serverConfig: '/etc/vault.d/vault.hcl',
-    // Its snapshot is vault.db, beside the Raft directory.
+    database: '../vault.db',
     uriQuery: '?snapshots=external',
     tokenHeader: 'x-vault-token',
     probe: {
