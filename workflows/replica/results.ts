@@ -208,8 +208,9 @@ export function afterFailure(
   } else if (phase === 'soak-validate') afterComparison(state, reason, nowMs);
   else if (isResumed) return;
   else if (!turnToRestart(state, failure)) {
-    const isYielding = failure.forbidsStart && isSoaking(state) && rules.yieldsToRepair(state);
-    // The probes failed because of the repair, so a resume must not lead to their rollback.
+    const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));
+    const isYielding = failure.forbidsStart && isUnrecorded && rules.yieldsToRepair(state);
+    // The repair caused this rollback, so a resume must not lead to it. An operator may ask anew.
     if (isYielding && state.rollback?.by === 'quorumshift') {
       state.rollback = null;
       state.soak.failures = 0;
