@@ -31,6 +31,8 @@ export class Operator {
   hasGivenUp = false;
   /** By hand, past the hooks. */
   stopNode: () => void = () => {};
+  /** Undoes {@link stopNode}, and does nothing to a node that something else has stopped. */
+  restartNode: () => Promise<void> = async () => {};
   readonly #server: Server;
   readonly #world: World;
   readonly #input: MigrationInput;
@@ -103,6 +105,7 @@ export class Operator {
     const resumes = this.#resumes.get(reason) ?? 0;
     this.#resumes.set(reason, resumes + 1);
     if (remedy.startsWith('Stop that process')) this.stopNode();
+    if (reason.startsWith('The probe hook')) await this.restartNode();
     if (resumes < resumesFirst) return this.request('resume');
     const losses = actions.filter((action) => action.startsWith('accept'));
     if (losses.length > 0) return this.request(this.#world.pick(losses));

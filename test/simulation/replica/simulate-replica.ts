@@ -72,7 +72,13 @@ class ReplicaSimulation implements MachineObserver {
     this.#operator = operator;
     this.#faults = new Faults({ server, machine, model, operator }, faults);
     machine.node.onWrite = (write) => model.acknowledge(write);
+    let isStoppedByHand = false;
+    operator.restartNode = async () => {
+      if (isStoppedByHand) await machine.supervise();
+      isStoppedByHand = false;
+    };
     operator.stopNode = () => {
+      isStoppedByHand ||= machine.node.runsOn !== null;
       world.note('operator', 'stops the node');
       machine.node.stop();
     };
