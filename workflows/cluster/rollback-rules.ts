@@ -28,7 +28,10 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   if (action?.do !== 'wait' || action === paused) return action;
   // An order that crossed with a report is sent again, whoever's turn it is.
   const others = begun.filter((one) => one !== first).map((one) => inTurn(state, one, nowMs));
-  return others.find((one) => one?.do !== 'wait') ?? outOfTurn(state, action, nowMs);
+  // The holder of the lock may need an operator, and then that is what the rollout waits for.
+  const cause = first?.report?.waiting?.kind === 'lease' ? untilRepaired(state, first) : null;
+  const wait = cause?.do === 'wait' ? { ...action, waiting: cause.waiting } : action;
+  return others.find((one) => one?.do !== 'wait') ?? outOfTurn(state, wait, nowMs);
 }
 
 /**
