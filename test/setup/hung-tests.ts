@@ -34,7 +34,7 @@ export async function makeHungTests(report: (lost: string) => void): Promise<Hun
       children.delete(child);
       const note = noteOf(directory, child);
       if (note === null) return;
-      rmSync(note.path);
+      rmSync(note.path, { force: true });
       if (!child.killed) report(`its process ended by ${signal ?? `exit ${code}`}: ${note.test}`);
     });
   };
