@@ -119,7 +119,8 @@ export class InstalledCluster {
     const { program, token } = this;
     const body = put === undefined ? '' : `-X PUT -d '${JSON.stringify(put)}'`;
     const url = `http://${server}:${ports[program]}/v1/${path}`;
-    const script = `curl -sf --noproxy '*' -m 30 -H @- ${body} '${url}'`;
+    // A standby that cannot forward a request redirects it. Without -L, curl calls that a success.
+    const script = `curl -sfL --max-redirs 0 --noproxy '*' -m 30 -H @- ${body} '${url}'`;
     const { code, text } = await this.network.operator.attempt(
       script,
       `X-${program}-Token: ${token}`,
