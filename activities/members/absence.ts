@@ -10,6 +10,9 @@ import { holdsAnything } from '../../storage/binding/locations/location-marker.t
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { checkRoots, recordStore, type AgentContext } from '../agent-context.ts';
 
+/** A storage host that hangs must not keep the agent from reporting its member. */
+const hostAnswerMs = 2_000;
+
 /** False if that cannot be found out. */
 export async function hasNoProcess(
   context: AgentContext,
@@ -21,7 +24,7 @@ export async function hasNoProcess(
     // Only a storage host creates this lock.
     if ((await files.stat(directory.lock)) === null) return await isUnused(context, uris);
     const { hasSession, withProcess } = await AdminClient.use(
-      { socket: context.config.hostAdminSocket },
+      { socket: context.config.hostAdminSocket, signal: AbortSignal.timeout(hostAnswerMs) },
       (client) => client.show(replicaText(replica)),
     );
     return withProcess ? await isUnused(context, uris) : !hasSession;
