@@ -55,8 +55,16 @@ export function moveSchedules(options: {
 
 async function moveAll(client: Client): Promise<void> {
   for (const schedule of await schedulesOf(client)) {
+    // The old watcher ends first, or it could report the runs that the move counts again.
+    const reported = await endWatcher(client, schedule);
     const countedAgain = await moveActions(client, schedule);
-    await moveWatcher(client, schedule, countedAgain);
+    if (reported === null) continue;
+    await client.workflow.start('watchSchedule', {
+      workflowId: scheduleWatchWorkflowId(schedule),
+      taskQueue: controlTaskQueue,
+      args: [{ schedule, told: reported + countedAgain }],
+      workflowIdConflictPolicy: 'USE_EXISTING',
+    });
   }
 }
 
@@ -109,25 +117,22 @@ async function moveActions(client: Client, schedule: string): Promise<number> {
 }
 
 /**
- * Ends the workflow that reports the schedule's missed runs, and restarts it on the current queue
- * with the number that was reported. If this process dies in between, the next process starts it.
+ * Ends the workflow that reports the schedule's missed runs. If this process dies before it has
+ * started the new one, the next process does that.
+ * @returns how many it has reported; null unless it is of an earlier release
  */
-async function moveWatcher(client: Client, schedule: string, countedAgain: number): Promise<void> {
+async function endWatcher(client: Client, schedule: string): Promise<number | null> {
   const workflowId = scheduleWatchWorkflowId(schedule);
   try {
     const { taskQueue, runId } = await client.workflow.getHandle(workflowId).describe();
-    if (taskQueue !== releasedTaskQueue) return;
+    if (taskQueue !== releasedTaskQueue) return null;
     const run = client.workflow.getHandle(workflowId, runId);
     await terminate(run);
-    await client.workflow.start('watchSchedule', {
-      workflowId,
-      taskQueue: controlTaskQueue,
-      args: [{ schedule, told: (await reportedBy(run)) + countedAgain }],
-      workflowIdConflictPolicy: 'USE_EXISTING',
-    });
+    return await reportedBy(run);
   } catch (error) {
     // The server has forgotten it, as it forgets everything that ended long ago.
-    if (!(error instanceof WorkflowNotFoundError)) throw error;
+    if (error instanceof WorkflowNotFoundError) return null;
+    throw error;
   }
 }
 

@@ -66,27 +66,29 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
     return text.match(/\d+ runs of schedule once were missed/g) ?? [];
   };
 
-  /** The code of today watches it, and has reported what it had to: it waits for the next run. */
-  const untilWatched = (schedule: string) =>
-    eventually('it is watched by the code of today', async () => {
+  /** The code of that queue watches it, and has reported what it had to: it waits for the next run. */
+  const untilWatched = (schedule: string, queue: string = controlTaskQueue) =>
+    eventually(`it is watched on ${queue}`, async () => {
       const { taskQueue } = await watcherOf(schedule).describe();
       const { events } = await watcherOf(schedule).fetchHistory();
       const waits = events?.some((event) => event.timerStartedEventAttributes != null);
-      return taskQueue === controlTaskQueue && waits;
+      return taskQueue === queue && waits;
     });
 
   test('keep their times, pause and note, and report a missed run once', long, async () => {
     await create('paused', { timeZone: 'Europe/Berlin', paused: true, note: 'a freeze' });
     const before = await handleOf('paused').describe();
     expect(before.action.taskQueue).toBe(releasedTaskQueue);
+    await untilWatched('paused', releasedTaskQueue);
     // By then everything has been killed, also on a busy machine.
-    const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 8_000);
+    const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 15_000);
     await create('once', { when: { at: at.toISOString() } });
     await handleOf('once').update((present) => ({
       ...present,
       policies: { ...present.policies, catchupWindow: catchupWindowMs },
     }));
     await untilIs('once', ({ policies }) => policies.catchupWindow === catchupWindowMs);
+    await untilWatched('once', releasedTaskQueue);
 
     await environment.killAll();
     // Nothing runs while the time passes in which the run could begin late.
