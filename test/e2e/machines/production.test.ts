@@ -115,8 +115,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       code: 8,
       text: expect.stringContaining('refuses to finalize'),
     });
-    await expect.poll(() => succeed('audit list')).toMatch(/ refused +replica\/vault\/vault-2/);
-    expect(await succeed('audit list')).not.toMatch(/ finalize +replica/);
+    await control.until(`${operator}; quorumshift audit list | grep 'refuses to finalize'`);
+    expect(await succeed('audit list')).not.toMatch(/ finalize +(replica|cluster)\//);
     await succeed('finalize vault/vault-2 --yes --wait');
 
     await succeed(`schedule create weekly --fleet all --cron '0 3 * * 0' --paused ${files}`);

@@ -71,7 +71,7 @@ describe.skipIf(missing('temporal'))('machines that enforce signed orders', () =
     const lines = await auditLines(fleet.controlDir, 'replica/a/n2');
     const own = lines.filter(({ role }) => role === null).map(({ action }) => action);
     expect(own.join(' ')).toBe(
-      'start end start approve cutover resume approve complete finalize rollback take-back complete end',
+      'start end start approve refused resume approve cutover complete refused rollback refused complete finalize end',
     );
   });
 
