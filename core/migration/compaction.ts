@@ -77,3 +77,12 @@ export function isLeftAlone(plan: {
 }): boolean {
   return plan.skipped !== undefined || isMovedAlready(plan.findings);
 }
+
+/** A member below the threshold is done for its rollout, but was not touched. */
+export function isSpared(member: {
+  readonly stage: string;
+  readonly report: object | null;
+  readonly reason: string | null;
+}): boolean {
+  return member.stage === 'finalized' && member.report === null && member.reason !== null;
+}

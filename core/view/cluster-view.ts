@@ -1,5 +1,5 @@
 /** The view of a cluster's rollout (run-view.ts). */
-import type { Effect, WithEffect } from '../migration/compaction.ts';
+import { isSpared, type Effect, type WithEffect } from '../migration/compaction.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -112,10 +112,8 @@ export function clusterView(report: ClusterReport): ClusterView {
   };
 }
 
-/** A member below the threshold of a compaction is done for the rollout, but was not touched. */
 function asShown(member: ReportedMember): ReportedMember {
-  const isSpared = member.stage === 'finalized' && member.report === null && member.reason !== null;
-  return isSpared ? { ...member, stage: 'skipped' } : member;
+  return isSpared(member) ? { ...member, stage: 'skipped' } : member;
 }
 
 function countAt({ members }: ReportedCluster, ...stages: string[]): number {

@@ -296,6 +296,15 @@ const ending: readonly Row[] = [
     { do: 'end', outcome: 'partly' },
   ],
   [
+    'a member below the threshold does not make a rollback partial',
+    {},
+    (one) => {
+      Object.assign(one.members[0] ?? {}, { stage: 'finalized', reason: 'below the threshold' });
+      rollBack(one, null, asked);
+    },
+    { do: 'end', outcome: 'rolled-back' },
+  ],
+  [
     'abandoned, it ends whatever it waits for',
     {},
     (one) => {

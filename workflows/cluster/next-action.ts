@@ -9,6 +9,7 @@
  * (`toReach`), and rollbacks (rollback-rules.ts). If a member has failed, nothing else begins
  * (`toStop`).
  */
+import { isSpared } from '../../core/migration/compaction.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
@@ -133,7 +134,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
   if (finalized.length === members.length) return { do: 'end', outcome: 'finalized' };
   // A member that has reached the second step has had its storage migrated for good.
   const isMovedInPart = isStaged && members.some(({ step }) => step === 'binary');
-  const isPartly = finalized.length > 0 || isMovedInPart;
+  const isPartly = !finalized.every(isSpared) || isMovedInPart;
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
 }
 

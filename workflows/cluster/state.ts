@@ -2,6 +2,7 @@
  * The state of a cluster rollout: its members, the requests, and the last check of the group. It is
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
+import { isSpared } from '../../core/migration/compaction.ts';
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
@@ -323,5 +324,5 @@ export function progressOf({ members }: ClusterState): string {
 }
 
 export function movedCount(state: ClusterState): number {
-  return state.members.filter(isMoved).length;
+  return state.members.filter((one) => isMoved(one) && !isSpared(one)).length;
 }
