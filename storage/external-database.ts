@@ -20,6 +20,8 @@ export interface DatabaseDigest {
 export interface ExternalDatabase {
   /** Estimates the size after a rewrite. The program may be writing to the file. */
   liveBytes(file: DatabaseFile): Promise<number>;
+  /** Checks only its header and its length. The program may be writing to the file. */
+  requireWhole(file: DatabaseFile): Promise<void>;
   /** Rises with each write of the program. */
   lastTransaction(file: DatabaseFile): Promise<bigint>;
   digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;

@@ -17,6 +17,8 @@ interface FileSpace {
   readonly stored: number;
   /** After a rewrite. */
   readonly used: number;
+  /** The file could not be measured, so no threshold may spare its member. */
+  readonly isUnknown?: boolean;
 }
 
 /** The file that this migration includes: the configured one, if it belongs to the source. */
@@ -43,7 +45,7 @@ export async function checkVaultDb(
   const named = config.replicas[replica]?.vaultDb;
   const beside = families.familyOf(input.source).externalSnapshot?.(input.source);
   const found = beside === undefined ? null : await files.stat(beside);
-  let space = { stored: 0, used: 0 };
+  let space: FileSpace = { stored: 0, used: 0 };
   if (input.policy.compact !== true || (named === undefined && found === null)) return space;
   const setting = `"vaultDb" of the replica ${replica} in the agent's configuration`;
   await check('vault.db', 'a regular file beside the Raft directory', async () => {
@@ -54,6 +56,7 @@ export async function checkVaultDb(
         remedy: `set ${setting} to that path, and restart the agent`,
       };
     }
+    space = { stored, used: stored, isUnknown: true };
     const path = await includedVaultDb(context, input);
     const problem = path ? await obstacleAt(context, path) : 'it is not beside the Raft directory';
     const database = families.familyOf(input.source).externalDatabase;
@@ -61,9 +64,9 @@ export async function checkVaultDb(
       throw new Obstacle(`${named}: ${problem}`, `correct or remove ${setting}`);
     }
     const live = await readRunning(() => database.liveBytes({ files, path }));
-    space = { stored, used: live instanceof Error ? stored : Math.min(stored, live) };
-    if (!(live instanceof Error)) return `${path} is included`;
-    return unchecked(`its free space: ${live.message}`, 'plan again');
+    if (live instanceof Error) return unchecked(`its free space: ${live.message}`, 'plan again');
+    space = { stored, used: Math.min(stored, live) };
+    return `${path} is included`;
   });
   return space;
 }
@@ -92,7 +95,7 @@ export async function reportCompaction(
     const ofLog = typeof unused === 'number' ? unused : Math.max(0, stored - bytes);
     const reclaimableBytes = ofLog + vaultDb.stored - vaultDb.used;
     const usedBytes = stored + vaultDb.stored - reclaimableBytes;
-    answer = { space: { usedBytes, reclaimableBytes } };
+    if (of.vaultDb?.isUnknown !== true) answer = { space: { usedBytes, reclaimableBytes } };
     const what = vaultDb.stored === 0 ? '' : ', with vault.db';
     const when = policy.deleteSource ? '' : ' once the old copy is deleted';
     return `${bytesText(stored + vaultDb.stored)} now${what}: about ${bytesText(usedBytes)} used, ${bytesText(reclaimableBytes)} reclaimable${when}`;

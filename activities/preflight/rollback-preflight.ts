@@ -11,6 +11,7 @@ import { unlessFailing } from '../../storage/binding/locations/location-marker.t
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { locationDoubt, type Inspection } from '../steps/checks/copy-findings.ts';
 import { replacedTarget } from '../steps/checks/repair-checks.ts';
+import { requireCurrentVaultDb } from '../steps/checks/vault-db-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { requireFreeBytes } from './free-space.ts';
 import { checkHooks, hooksOfMode, runHookChecks } from './hook-checks.ts';
@@ -29,6 +30,10 @@ export async function requireWayBack(inspection: Inspection): Promise<void> {
   if (mode === 'stopped' && (await areBothThere(inspection))) {
     await checkStrayFiles(inspection, check);
     await checkRoom(inspection, check);
+    await check('vault.db', 'the current file at its path', async () => {
+      await requireCurrentVaultDb(context, migration);
+      return 'as required';
+    });
   }
   const failed = findings.filter(({ ok }) => !ok);
   if (failed.length === 0) return;

@@ -45,6 +45,7 @@ import {
   afterFencingVaultDb,
   afterUnfencingVaultDb,
   ifVaultDbIsThere,
+  thenNameVaultDb,
 } from '../steps/vault-db.ts';
 import type { StepBody } from './step.ts';
 
@@ -65,7 +66,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'digest-again': whileCopyingBack(digestAgain),
   swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
   repoint: repoint('target'),
-  admit: ifPrimaryIsSound(afterUnfencingVaultDb(admit)),
+  admit: ifPrimaryIsSound(afterUnfencingVaultDb(thenNameVaultDb(admit))),
   replace: hookStep('replace', 'target'),
   start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) }),
   probe: unlessCopyIsDamaged(hookStep('probe', 'target')),

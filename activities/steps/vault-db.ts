@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 
-import { assert, fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
@@ -16,13 +16,20 @@ import {
   vaultDbNames,
   type VaultDbNames,
 } from '../../storage/binding/fences/vault-db-fence.ts';
-import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
-import type { ExternalDatabase, Pace } from '../../storage/external-database.ts';
+import type { Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
+import {
+  databaseOf,
+  isUnfenced,
+  provenOf,
+  requireCurrentVaultDb,
+  vaultDbDoubt,
+  versionOf,
+} from './checks/vault-db-checks.ts';
 
 export function vaultDbOf({ vaultDb, id }: MigrationState): VaultDbNames | null {
   return vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
@@ -53,7 +60,7 @@ export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
   });
   try {
     await paced(step, { bytesTotal: 0 }, (pace) =>
-      databaseOf(step).rewrite({ files, path: parked }, pace, target),
+      databaseOf(step.context, step.guard.migration).rewrite({ files, path: parked }, pace, target),
     );
   } catch (error) {
     // It may have filled the disk, on which the rollback needs a little room.
@@ -85,8 +92,11 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   };
   const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
   const { copied, digest } = await paced(step, { bytesTotal }, async (pace) => ({
-    copied: await databaseOf(step).digest({ files, path: staged }, pace),
-    ...(await databaseOf(step).digest({ files, path: parked }, pace)),
+    copied: await databaseOf(step.context, step.guard.migration).digest(
+      { files, path: staged },
+      pace,
+    ),
+    ...(await databaseOf(step.context, step.guard.migration).digest({ files, path: parked }, pace)),
   }));
   if (copied.digest === digest) return { proof: { path, ...copied }, facts };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
@@ -97,24 +107,49 @@ export const afterUnfencingVaultDb = before(async (step, names) => {
   const { context, guard } = step;
   const { files } = context;
   // Vault may have run since. A file at another name has then come from a backup.
-  if (
-    (['admit', 'unfence'] as const).some((did) =>
-      resultsOf(guard.migration, did).some(({ outcome }) => outcome === 'done'),
-    )
-  ) {
-    return requireVaultDb(files, names.path);
-  }
+  if (isUnfenced(guard.migration)) return requireCurrentVaultDb(context, guard.migration);
+  await requireUndamaged(step, names);
   await guard.effect(async () => {
     await unfenceVaultDb(files, names, await choose(step, names));
     await remove(files, names.staged);
   });
 });
 
+/** For `admit`, whose result says whether the file was compacted. */
+export function thenNameVaultDb(body: StepBody): StepBody {
+  return async (step) => {
+    const { context, guard } = step;
+    const ending = await body(step);
+    const path = guard.migration.vaultDb;
+    if (path === undefined || isUnfenced(guard.migration)) return ending;
+    const isNew = provenOf(guard.migration).newVaultDb === (await versionOf(context.files, path));
+    const facts = { vaultDb: isNew ? 'new' : 'old' } satisfies StepFacts['admit'];
+    return { ...ending, info: { ...ending.info, ...facts } };
+  };
+}
+
+/** A complete copy without a proof is not used. It may still be the last readable one. */
+async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNames): Promise<void> {
+  const { context, guard } = step;
+  const { files } = context;
+  if (provenOf(guard.migration).newVaultDb === (await versionOf(files, staged))) return;
+  if (!(await holdsData(files, parked)) || (await transactionOf(step, staged)) === 0n) return;
+  try {
+    await paced(step, { bytesTotal: 0 }, (pace) =>
+      databaseOf(context, guard.migration).digest({ files, path: parked }, pace),
+    );
+  } catch (cause) {
+    if (!hasCode(cause, 'data.corrupt')) throw cause;
+    const found = `${parked} is damaged and must be moved away; ${staged} is an unproven copy`;
+    throw fail('vault-db.misplaced', { path, found }, { cause });
+  }
+}
+
 /** Either file may have changed since the proof, during a wait. */
 async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
   const { guard, phase } = step;
   const { files } = step.context;
-  const proven = resultsOf(guard.migration, 'validate')[0]?.info ?? {};
+  const proven = provenOf(guard.migration);
   if (proven.newVaultDb !== (await versionOf(files, names.staged))) return 'old';
   if (proven.oldVaultDb === (await versionOf(files, names.parked))) {
     return phase === 'admit' ? 'new' : 'old';
@@ -124,22 +159,19 @@ async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
   return transaction > BigInt(proven.vaultDbTransaction ?? 0) ? 'old' : 'new';
 }
 
-export const ifVaultDbIsThere = before(({ context }, { path }) =>
-  requireVaultDb(context.files, path),
+export const ifVaultDbIsThere = before(({ context, guard }, { path }) =>
+  isUnfenced(guard.migration)
+    ? requireCurrentVaultDb(context, guard.migration)
+    : requireVaultDb(context.files, path),
 );
 
 /** At the end of a migration. The old file is kept only with the log that it belongs to. */
-export async function dropOldVaultDb({ context: { files }, guard, phase }: Step): Promise<void> {
+export async function dropOldVaultDb({ context, guard, phase }: Step): Promise<void> {
   const names = vaultDbOf(guard.migration);
   const isKept = phase === 'finalize' && !guard.migration.input.policy.deleteSource;
-  if (names === null || isKept || !(await holdsData(files, names.path))) return;
-  await remove(files, names.retired);
-}
-
-function databaseOf({ context, guard }: Step): ExternalDatabase {
-  const { externalDatabase } = context.families.familyOf(guard.migration.source.uris);
-  assert(externalDatabase !== undefined, 'only a family that can compact the file includes it');
-  return externalDatabase;
+  if (names === null || isKept || !(await holdsData(context.files, names.path))) return;
+  if ((await vaultDbDoubt(context, guard.migration)) === null)
+    await remove(context.files, names.retired);
 }
 
 function paced<Result>(step: Step, totals: BulkTotals, work: (pace: Pace) => Promise<Result>) {
@@ -154,14 +186,12 @@ function paced<Result>(step: Step, totals: BulkTotals, work: (pace: Pace) => Pro
   });
 }
 
-async function versionOf(files: FileLayer, path: string): Promise<string> {
-  const found = await files.stat(path);
-  return found === null ? 'missing' : `${found.bytes} bytes at ${found.modifiedNs ?? 0}`;
-}
-
 /** 0 if the file is missing or unreadable. */
 async function transactionOf(step: Step, path: string): Promise<bigint> {
-  const reading = databaseOf(step).lastTransaction({ files: step.context.files, path });
+  const reading = databaseOf(step.context, step.guard.migration).lastTransaction({
+    files: step.context.files,
+    path,
+  });
   return reading.catch((error: unknown) => {
     if (hasCode(error, 'data.corrupt')) return 0n;
     throw error;

@@ -47,6 +47,8 @@ interface Cutover {
 }
 
 interface Saving {
+  /** Which `vault.db` has the path. The old one stays if either has changed since the proof. */
+  vaultDb: 'old' | 'new';
   /** In place: the size of the old files less that of the new ones. */
   savedBytes: number;
 }

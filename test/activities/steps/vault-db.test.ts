@@ -107,6 +107,7 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     await rename(vault.path, `${vault.root}/vault.db`);
     await symlink('../vault.db', vault.path);
     expect(await finding()).toMatchObject({ ok: false, measured: expect.stringMatching('link') });
+    expect((await vault.plan()).space, 'so that no threshold hides it').toBeUndefined();
   });
 
   it('fences, proves and replaces it, in a record that earlier releases refuse', async () => {
@@ -178,6 +179,34 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     await driver.drive();
     expect(before.equals(await readFile(vault.path))).toBe(true);
     expect(await vault.left(disk)).toEqual([]);
+  });
+
+  it('keeps an unproven copy if the old file has become unreadable', async () => {
+    const vault = await vaultOnDisk();
+    const driver = await driveTo(vault.driverOn(disk), 'validate');
+    await truncate(vault.parked, 9000);
+    await expect(driver.drive()).rejects.toThrow(`${vault.staged} is an unproven copy`);
+    await rm(vault.parked);
+    await rename(vault.staged, vault.path);
+    await vault.driverOn(disk, {}, { ...driver.memory, step: 50 }).drive();
+    expect(await vault.startsOn(disk)).toBe('1');
+  });
+
+  it.each<[string, (vault: Vault) => Promise<void>]>([
+    ['is cut', ({ path }) => truncate(path, 9000)],
+    ['is deleted', ({ path }) => rm(path)],
+    ['is replaced with the old one', ({ retired, path }) => rename(retired, path)],
+  ])('neither stops nor starts a server whose new file %s', async (_what, change) => {
+    const refusals = [
+      ['start', 'vault-db.misplaced'],
+      ['rollback-stop', 'rollback.refused'],
+    ] as const;
+    for (const [phase, code] of refusals) {
+      const vault = await vaultOnDisk();
+      const driver = await driveTo(vault.driverOn(disk, { rollbackAt: 'soak' }), phase);
+      await change(vault);
+      await expect(driver.perform(await driver.next())).rejects.toMatchObject({ code });
+    }
   });
 
   it('does not start on a file that Vault has made in place of a deleted fence', async () => {

@@ -7,6 +7,11 @@ import { rewriteBolt } from './rewrite-file.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
+  requireWhole: ({ files, path }) =>
+    withBoltFile(files, path, async ({ meta, handle, pages }) => {
+      const found = Math.floor((await handle.size()) / meta.pageSize);
+      if (found < meta.pages) throw pages.damaged(found, 'it ends before its last page');
+    }),
   lastTransaction: ({ files, path }) => withBoltFile(files, path, async ({ meta }) => meta.txid),
   digest: ({ files, path }, pace) =>
     withBoltFile(files, path, (file) => digestBolt(new BucketWalk(file, pace))),

@@ -6,12 +6,13 @@
 import { hasCode } from '../../../../core/errors.ts';
 import { BoltFile, childFor, type Bucket } from './bolt-file.ts';
 import { maxBucketDepth } from './bucket-walk.ts';
+import { packedBytes } from './page-writer.ts';
 import { childOf, isBucket, itemOf, keyOf, type TreePage } from './pages.ts';
 
 const sampledLeaves = 8192;
 const attempts = 20;
-/** For branches, and for the unused ends of leaves. */
-const overhead = 1.1;
+/** For branches, and for items of unequal size. */
+const overhead = 1.05;
 
 /** A node by its place in the file, which outlasts its page. */
 interface Place {
@@ -53,7 +54,9 @@ async function bytesBelow(
     // An inline bucket has been counted with its parent's leaf.
     if (child.page !== 0) bytes += await bytesBelow(file, child, place, budget / sampled);
   }
-  return (node.isLeaf ? node.used : 0) + (bytes * below.length) / Math.max(1, sampled);
+  const items = node.isLeaf ? node.count : 0;
+  const own = items && items * packedBytes(node.used / items, file.meta.pageSize);
+  return own + (bytes * below.length) / Math.max(1, sampled);
 }
 
 async function childAt({ pages }: BoltFile, branch: TreePage, i: number): Promise<TreePage> {

@@ -79,6 +79,12 @@ interface Planned extends Extent {
  */
 const bulkLeafBytes = 32 * 1024;
 
+/** The share of the bulk leaves that each of many items of this size takes. */
+export function packedBytes(bytes: number, pageSize: number): number {
+  const perLeaf = Math.max(1, Math.floor((bulkLeafBytes - pageHeaderBytes) / bytes));
+  return (Math.ceil((pageHeaderBytes + perLeaf * bytes) / pageSize) * pageSize) / perLeaf;
+}
+
 /** From this count on, a freelist states its length in its first element. */
 const longList = 0xffff;
 

@@ -20,6 +20,7 @@ const walking = <Result>(path: string, work: (walk: BucketWalk) => Promise<Resul
 describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 240_000 }, () => {
   test.each([
     { what: 'many leaves', count: 60_000, size: 3000, keep: 2 },
+    { what: 'values that fill half a leaf', count: 2000, size: 16_400, keep: 4 },
     { what: 'large values', count: 40, size: 2_000_000, keep: 4 },
   ])('with $what keeps every bucket, sequence, key and value', async ({ count, size, keep }) => {
     const source = join(await scratch(), 'vault.db');

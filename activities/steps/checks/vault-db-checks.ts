@@ -1,0 +1,68 @@
+/** Whether a server can start on the `vault.db` that a compaction has left at its path (CUT-17). */
+import { assert, fail, hasCode, messageOf } from '../../../core/errors.ts';
+import type { StepFacts } from '../../../core/migration/step-facts.ts';
+import type { MigrationState } from '../../../schemas/binding-record.ts';
+import { requireVaultDb } from '../../../storage/binding/fences/vault-db-fence.ts';
+import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
+import type { ExternalDatabase } from '../../../storage/external-database.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
+import type { AgentContext } from '../../agent-context.ts';
+
+export function databaseOf(
+  { families }: AgentContext,
+  { source }: MigrationState,
+): ExternalDatabase {
+  const { externalDatabase } = families.familyOf(source.uris);
+  assert(externalDatabase !== undefined, 'only a family that can compact the file includes it');
+  return externalDatabase;
+}
+
+export async function versionOf(files: FileLayer, path: string): Promise<string> {
+  const found = await files.stat(path);
+  return found === null ? 'missing' : `${found.bytes} bytes at ${found.modifiedNs ?? 0}`;
+}
+
+export function provenOf(migration: MigrationState): StepFacts['validate'] {
+  return resultsOf(migration, 'validate')[0]?.info ?? {};
+}
+
+/** The file is fenced only once, so the server may have written to it ever since. */
+export function isUnfenced(migration: MigrationState): boolean {
+  return (['admit', 'unfence'] as const).some((did) =>
+    resultsOf(migration, did).some(({ outcome }) => outcome === 'done'),
+  );
+}
+
+/** The server may be running. @throws `vault-db.misplaced` */
+export async function requireCurrentVaultDb(
+  context: AgentContext,
+  migration: MigrationState,
+): Promise<void> {
+  const path = migration.vaultDb;
+  if (path === undefined || !isUnfenced(migration)) return;
+  await requireVaultDb(context.files, path);
+  const found = await vaultDbDoubt(context, migration);
+  if (found !== null) throw fail('vault-db.misplaced', { path, found });
+}
+
+/** Null unless the new file has taken the path, and is no longer there as a readable one. */
+export async function vaultDbDoubt(
+  context: AgentContext,
+  migration: MigrationState,
+): Promise<string | null> {
+  const { files } = context;
+  const path = migration.vaultDb;
+  const isReplaced = resultsOf(migration, 'admit').some(({ info }) => info.vaultDb === 'new');
+  if (path === undefined || !isReplaced) return null;
+  const hasTimes = (await files.stat(path))?.modifiedNs !== undefined;
+  if (hasTimes && provenOf(migration).oldVaultDb === (await versionOf(files, path))) {
+    return 'the retired file is there';
+  }
+  try {
+    await databaseOf(context, migration).requireWhole({ files, path });
+    return null;
+  } catch (error) {
+    if (hasCode(error, 'data.corrupt')) return messageOf(error);
+    throw error;
+  }
+}
