@@ -74,7 +74,9 @@ export function untilRescued(server: Machine): Promise<void> {
 
 /** @returns a function that ends the writes, and checks them and the quorum */
 export function underWrites(cluster: InstalledCluster, each = async () => {}) {
-  const path = cluster.program === 'vault' ? 'sys/health?standbyok=true' : 'status/leader';
+  // A standby still votes while it has no connection to an active server.
+  const path =
+    cluster.program === 'vault' ? 'sys/health?standbyok=true&haunhealthycode=200' : 'status/leader';
   const ending = new AbortController();
   const serving: number[] = [];
   const writing = (async () => {
