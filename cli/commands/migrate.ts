@@ -17,7 +17,7 @@ import { findJob } from '../migrate/find-job.ts';
 import { ask, follow } from '../migrate/follow.ts';
 import { Machines } from '../migrate/machines.ts';
 import { resultOf, resultText, type Outcome } from '../migrate/migrate-text.ts';
-import { goalOf, usage, type MigrateOptions } from '../migrate/options.ts';
+import { goalOf, requireOneEach, usage, type MigrateOptions } from '../migrate/options.ts';
 import { startControlPlane, type OwnControlPlane } from '../migrate/own-control-plane.ts';
 import { rolloutDriver, type Driver } from '../migrate/rollout-driver.ts';
 import { hasRun, keepOnlyLogs, runDirectory } from '../migrate/run-directory.ts';
@@ -45,6 +45,7 @@ interface Running extends Command {
 export async function migrate(program: ProgramName | undefined, given: MigrateOptions) {
   const options = { ...given, program };
   requireUsable(options);
+  requireOneEach(options);
   const stream = options.output === 'text' ? process.stdout : process.stderr;
   const write = (text: string) => void stream.write(`${text}\n`);
   const say: Log = (line) => write(`${new Date().toTimeString().slice(0, 8)} ${oneLine(line)}`);
@@ -92,7 +93,8 @@ async function run(command: Command, found: Job | Draft): Promise<void> {
   if (isContinued) {
     say(`continuing ${rollout.rolloutId}${isKnown ? '' : ' from the records on the machines'}`);
     if (options.finalize === true && options.yes !== true) await confirmName(rollout.cluster);
-    const wasRollingBack = options.finalize !== true && jobs().every((it) => it?.isRollingBack);
+    // A machine may have been disconnected when the rollback was noted.
+    const wasRollingBack = options.finalize !== true && jobs().some((it) => it?.isRollingBack);
     const isRollingBack = options.rollback ?? wasRollingBack;
     const job = { ...found, runId, operator: identity(), isRollingBack };
     await machines.each((link) => link.keepJob(job));
@@ -181,9 +183,9 @@ async function carryOut(running: Running, job: Job, isContinued: boolean): Promi
   const hasEnded = state === 'ended' && records.every((record) => record.state !== 'open');
   const isComplete = hasEnded && !isRollingBack && (await running.driver.isComplete());
   const outcome = hasEnded ? endOf(records, isComplete) : state === 'soaked' ? state : 'stuck';
-  if (hasEnded) await machines.each((link) => link.call('uninstall'));
+  if (hasEnded) await machines.uninstall();
   const result = resultOf(job, outcome, records, runDirectory(options, runId));
-  print(options.output, result, () => resultText(result));
+  print(options.output, result, () => resultText(result, job));
   process.exitCode = {
     finalized: isRollingBack ? exitCodes.missed : exitCodes.ok,
     soaked: exitCodes.ok,

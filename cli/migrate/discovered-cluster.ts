@@ -13,8 +13,10 @@ import type { Link } from './link.ts';
 import type { Machines } from './machines.ts';
 import {
   firstDestination,
+  firstNames,
   overridesOf,
   requireKnownNames,
+  requireOwnUrls,
   sshHostOf,
   type MigrateOptions,
 } from './options.ts';
@@ -24,7 +26,7 @@ type Options = MigrateOptions & { readonly program: ProgramName };
 /** Asks the first machine for the others, and connects to them. Without SSH there are no others. */
 export async function findServers(machines: Machines, first: Link, options: Options) {
   const asked = sshHostOf(firstDestination(options));
-  const question = { program: options.program, ...overridesOf(options, asked) };
+  const question = { program: options.program, ...overridesOf(options, ...firstNames(options)) };
   const { raftId, cluster } = await first.call('discover', question);
   const all = named(cluster.servers);
   const own = all.find((server) => server.raftId === raftId);
@@ -68,6 +70,7 @@ export async function discoveredCluster(
   const all = setups
     .flatMap((setup) => setup.machines.map((machine) => ({ ...machine, setup })))
     .toSorted((a, b) => (a.member < b.member ? -1 : 1));
+  if (options.url !== undefined) requireOwnUrls(all.map(({ access }) => access.url));
   const moving = setups.find(({ from, to }) => from !== to);
   const model = moving ?? setups[0];
   assert(model !== undefined, 'a cluster has a server');
@@ -77,7 +80,8 @@ export async function discoveredCluster(
   // Without `compact`, a server that is at its target stays as it is.
   const wanted = { ...rules, compact: options.compact === true };
   const rows = all.map(({ member, setup, unit, serverConfig, raftDir }) => {
-    const change = options.compact ? `compact ${setup.from}` : `${setup.from} → ${setup.to}`;
+    const same = options.compact ? `compact ${setup.from}` : 'none';
+    const change = setup.from === setup.to ? same : `${setup.from} → ${setup.to}`;
     return [member, setup.release, unit, serverConfig, raftDir, change].map(oneLine);
   });
   const hasWork = moving !== undefined || wanted.compact;

@@ -20,6 +20,11 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
     await machines.openAll(options, draft.addresses);
     const job = await commonJob(machines, options);
     if (job === null) return draft;
+    const hosts = Object.keys(job.addresses);
+    if (hosts.some((host) => !machines.links.has(host)))
+      throw usage(
+        `the inventory must have all machines of the open migration: ${hosts.join(', ')}`,
+      );
     const { rolloutId, requestedBy } = job.rollout;
     const isSame = isDeepStrictEqual({ ...draft.rollout, rolloutId, requestedBy }, job.rollout);
     const isDecided = options.finalize === true || options.rollback === true;
@@ -50,7 +55,7 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   machines.links.set(own?.member ?? '', first);
   await machines.openAll(options, job.addresses);
   await commonJob(machines, options);
-  await machines.each((link) => link.call('keepSecrets', secrets));
+  if (options.dryRun !== true) await machines.each((link) => link.call('keepSecrets', secrets));
   return job;
 }
 
@@ -94,7 +99,7 @@ async function commonJob(machines: Machines, options: MigrateOptions): Promise<J
   if (open === undefined) for (const link of holders) link.job = null;
   const reason =
     open === undefined
-      ? 'an interrupted command had left files on the other machines, which are now removed'
+      ? 'no migration is open, but an interrupted command had left files, which are now removed'
       : `it has no part in the open migration of ${oneLine(open.member)}; finish that with the command that began it`;
   throw fail('migrate.refused', { machine: other.name, reason });
 }

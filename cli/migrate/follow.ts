@@ -12,6 +12,9 @@ const lookEveryMs = 1_000;
 /** For this long after a request, a status may still show the failure that the request answers. */
 const takenUpMs = 10_000;
 
+/** A rollout and its members report apart, so one look may fall between a failure and its rollback. */
+const stuckLooks = 3;
+
 /** The machine is connected again, or the next status shows what has overtaken the request. */
 const passing = [
   'migrate.unreachable',
@@ -57,6 +60,7 @@ export async function follow(given: Followed): Promise<Exclude<Standing['state']
   let patientUntilMs = decision === null ? 0 : beganMs + takenUpMs;
   let shown: readonly string[] = [];
   let lastLine = '';
+  let timesStuck = 0;
 
   function show(news: readonly string[]): void {
     for (const line of news.filter((one) => !shown.includes(one) && one !== lastLine)) {
@@ -87,17 +91,19 @@ export async function follow(given: Followed): Promise<Exclude<Standing['state']
     try {
       const standing = await driver.advance(decision);
       const { state, news } = standing;
+      timesStuck = state === 'stuck' ? timesStuck + 1 : 0;
       // A rollback ends before its last server is unsealed.
       const all = state === 'ended' || state === 'soaked' ? await records() : [];
       const sealed = all.filter(({ isSealed }) => isSealed);
       show([...news, ...sealed.map(({ member }) => `waiting: ${member} is sealed: unseal it`)]);
       if (state === 'working' || sealed.length > 0) continue;
       if (state === 'ended') return state;
-      if (Date.now() < patientUntilMs) continue;
+      if (Date.now() < patientUntilMs || (state === 'stuck' && timesStuck < stuckLooks)) continue;
       const choice = await choose(standing);
       if (choice === 'later') return state;
       patientUntilMs = Date.now() + takenUpMs;
-      if (choice === 'resume') {
+      timesStuck = 0;
+      if (choice === 'resume' || choice === decision) {
         say('resuming');
         await driver.resume(decision);
       } else decision = choice;

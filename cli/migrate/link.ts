@@ -75,6 +75,7 @@ export class Link {
 
   /** Connects again after each loss. @throws `migrate.refused` if another command has taken over */
   async stayConnected(runId: string, namespace: string, say: Log): Promise<void> {
+    let lastProblem = '';
     for (let wasConnected = true; ; await delay(reconnectMs)) {
       await this.#session?.ended;
       if (this.#isClosed) return;
@@ -87,9 +88,13 @@ export class Link {
           throw fail('migrate.refused', { machine: this.name, reason });
         await this.call('admitAgent', namespace);
         say(`${this.name}: connected again`);
-        wasConnected = true;
+        [wasConnected, lastProblem] = [true, ''];
       } catch (error) {
         if (!hasCode(error, 'migrate.unreachable')) throw error;
+        // Only the operator can renew an SSH certificate, for example.
+        if (!this.#isClosed && messageOf(error) !== lastProblem)
+          say(`waiting: ${messageOf(error)}`);
+        lastProblem = messageOf(error);
       }
     }
   }

@@ -51,6 +51,13 @@ export class Machines {
     return records.flat().toSorted((a, b) => (a.member < b.member ? -1 : 1));
   }
 
+  /** The first machine goes last, because a repeated command learns of the others from its job. */
+  async uninstall(): Promise<void> {
+    const [first, ...others] = this.links.values();
+    await allEnded(others.map((link) => link.call('uninstall')));
+    await first?.call('uninstall');
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#opened.values()].map((link) => link.close()));
   }

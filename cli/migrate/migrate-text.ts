@@ -52,7 +52,10 @@ export function resultOf(
   return { t: 'migrate', cluster, rolloutId, outcome, members, directory: logs };
 }
 
-export function resultText({ outcome, members, directory }: ReturnType<typeof resultOf>): string {
+export function resultText(
+  { outcome, members, directory }: ReturnType<typeof resultOf>,
+  { goal }: Job,
+): string {
   const rows = members.map(({ member, storage, downtimeMs, bytesBefore, bytesAfter, proof }) => {
     const sizes = [bytesBefore, bytesAfter].map(bytesText);
     const downtime = `${(downtimeMs / 1000).toFixed(1)} s`;
@@ -65,11 +68,14 @@ export function resultText({ outcome, members, directory }: ReturnType<typeof re
     ...members.map(({ member, kept }) => `  ${oneLine(`${member}: ${kept.join(', ')}`)}`),
     `  here: ${directory} (audit log)`,
   ].join('\n');
+  const setting = goal.includes('--to')
+    ? '\nThe log store is set in each migrated server’s configuration. If a tool manages those files, make the same change there.'
+    : '';
   const ending = {
-    finalized: `Finalized. ${removed}`,
+    finalized: `Finalized. ${removed}${setting}`,
     'rolled-back': `Rolled back. ${removed}`,
-    partly: `Only some servers were migrated. ${removed}`,
-    soaked: `The soak has ended. Run this command again with --finalize or --rollback.\n${stays}`,
+    partly: `Only some servers were migrated. ${removed}${setting}`,
+    soaked: `The soak has ended. Run this command again with --finalize or --rollback.\n${stays}${setting}`,
     stuck: `The migration has stopped. Fix the cause and run this command again, or add --rollback.\n${stays}`,
   };
   return `\n${table}\n\n${ending[outcome]}`;

@@ -38,6 +38,28 @@ function byName(values: readonly string[] = []): Map<string, string> {
   return new Map(parts.map(([, name = '', value = '']) => [name, value]));
 }
 
+/** @throws `usage.invalid` if a value would be ignored in favor of a later one */
+export function requireOneEach(options: PerMachine): void {
+  for (const option of [...overrideNames, 'ssh' as const]) {
+    if (byName(options[option]).size === new Set(options[option]).size) continue;
+    const flag = `--${option.replace(/[A-Z]/, '-$&').toLowerCase()}`;
+    throw usage(
+      `${flag} takes one plain value, and one ${flag} <server>=<value> for each server that differs`,
+    );
+  }
+}
+
+/** @throws `usage.invalid` if one server would answer for another, which may be stopped */
+export function requireOwnUrls(urls: readonly string[]): void {
+  const shared = urls
+    .filter((url) => !/^(localhost|127\.[\d.]+|\[::1\])$/.test(new URL(url).hostname))
+    .find((url, i, all) => all.indexOf(url) < i);
+  if (shared === undefined) return;
+  throw usage(
+    `each server must be asked itself, not at ${shared}: use a loopback address, or --url <server>=<url>`,
+  );
+}
+
 /** @param names the member's, and its SSH host */
 export function overridesOf(options: PerMachine, ...names: string[]): Overrides {
   const chosen = overrideNames.flatMap((option) => {
@@ -62,6 +84,13 @@ export function firstDestination({ ssh }: PerMachine): Destination {
   return given.get('') ?? [...given.values()][0] ?? null;
 }
 
+/** The names that options can have for the first machine before its server is found. */
+export function firstNames(options: PerMachine): string[] {
+  const first = firstDestination(options);
+  const named = [...byName(options.ssh)].filter(([name, to]) => name !== '' && to === first);
+  return [...named.map(([name]) => name), sshHostOf(first)];
+}
+
 function partsOf(destination: string) {
   const pattern = destination.startsWith('ssh://')
     ? /^(ssh:\/\/(?:.*@)?)(.*?)(:\d+)?$/s
@@ -79,7 +108,12 @@ export function destinationOf(options: PerMachine, name: string, address: string
   const first = firstDestination(options);
   if (first === null) return null;
   const { before, after } = partsOf(first);
-  return byName(options.ssh).get(name) ?? `${before}${address.replaceAll(/^\[|\]$/g, '')}${after}`;
+  const given = byName(options.ssh);
+  return (
+    given.get(name) ??
+    given.get(address) ??
+    `${before}${address.replaceAll(/^\[|\]$/g, '')}${after}`
+  );
 }
 
 /** Such as `vault --to wal`; only its beginning if the options do not say more. */

@@ -49,9 +49,29 @@ export function hasFailedToStart({ status }: MigrationReport): boolean {
   return isStarting && status.waiting?.kind === 'failed' && status.actions.includes('rollback');
 }
 
+/**
+ * Requests each rollback once. One that fails returns the server to its target (AVAIL-3), and a
+ * repeated request would turn it around again and again.
+ */
+export function rollingBackOnce(client: MigrationClient) {
+  const sent = new Set<string>();
+  /** @returns whether it has made the request */
+  return async ({ replica, migrationId, status }: MigrationReport, reason: string) => {
+    const request = `${replica.member} ${migrationId} ${reason}`;
+    const isSettled = status?.waiting?.kind === 'soak' || status?.waiting?.kind === 'finalize';
+    if (sent.has(request) && !isSettled) return false;
+    await client.rollback(replica, reason);
+    sent.add(request);
+    return true;
+  };
+}
+
 /** A rollout that has stopped may still be bringing this member back. */
 function isMoving({ run, status }: MigrationReport): boolean {
-  return run === 'running' && status?.waiting === null && isInTransition(status.phase);
+  if (run !== 'running') return false;
+  if (status === null) return true;
+  const { waiting, phase } = status;
+  return isInTransition(phase) && (waiting === null || waiting.kind === 'host-unreachable');
 }
 
 export function rolloutDriver({
@@ -63,6 +83,7 @@ export function rolloutDriver({
   const client = new ClusterClient(clientOptions);
   const { cluster, rolloutId, policy } = rollout;
   const isAnyOpen = async () => (await records()).some(({ state }) => state === 'open');
+  const rollBack = rollingBackOnce(new MigrationClient(clientOptions));
   let isStarted = false;
   let sent: Decision | null = null;
 
@@ -112,8 +133,8 @@ export function rolloutDriver({
       } else if (decision === 'finalize' && sent !== decision && isSoaking) {
         await client.finalize(cluster);
         sent = decision;
-      } else if (down !== undefined) {
-        await new MigrationClient(clientOptions).rollback(down.replica, failedStartReason);
+      } else if (down !== undefined && (await rollBack(down, failedStartReason))) {
+        return { state: 'working', news };
       } else if (waiting?.kind === 'approval') {
         // The operator has confirmed the plan.
         await client.approve(cluster);

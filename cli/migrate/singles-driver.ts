@@ -21,6 +21,7 @@ import {
   failedStartReason,
   hasFailedToStart,
   rollbackReason,
+  rollingBackOnce,
   type Decision,
   type Driven,
   type Driver,
@@ -34,6 +35,7 @@ export function singlesDriver({
   undoesFailedStart,
 }: Driven): Driver {
   const client = new MigrationClient(clientOptions);
+  const rollBack = rollingBackOnce(client);
   const { cluster, rolloutId, policy } = rollout;
   const specs = rollout.members.filter(
     ({ source, target }) => policy.compact === true || !isDeepStrictEqual(source, target),
@@ -73,14 +75,10 @@ export function singlesDriver({
       return 'working';
     }
     const { actions, waiting } = replicaView(report);
-    if (decision === 'rollback' && actions.includes('rollback')) {
-      await client.rollback(report.replica, rollbackReason);
-      return 'working';
-    }
-    if (undoesFailedStart && hasFailedToStart(report)) {
-      await client.rollback(report.replica, failedStartReason);
-      return 'working';
-    }
+    const isAsked = decision === 'rollback' && actions.includes('rollback');
+    if (isAsked && (await rollBack(report, rollbackReason))) return 'working';
+    const isDown = undoesFailedStart && hasFailedToStart(report);
+    if (isDown && (await rollBack(report, failedStartReason))) return 'working';
     if (watchedReplica(report).needsOperator) return 'stuck';
     if (decision === 'rollback') return 'working';
     if (waiting?.kind === 'finalize') return 'soaked';

@@ -11,7 +11,14 @@ import { identity } from '../../cli/connection/identity.ts';
 import { whyNotOwn } from '../../cli/migrate/find-job.ts';
 import { blocksOf, flagsOf, unitOf } from '../../cli/migrate/machine/server-settings.ts';
 import { openEntrance } from '../../cli/migrate/machine/tunnel-entrance.ts';
-import { destinationOf, overridesOf, requireKnownNames } from '../../cli/migrate/options.ts';
+import {
+  destinationOf,
+  firstNames,
+  overridesOf,
+  requireKnownNames,
+  requireOneEach,
+  requireOwnUrls,
+} from '../../cli/migrate/options.ts';
 import { Disconnected, Peer } from '../../cli/migrate/peer.ts';
 import { obstacleIn, rootCommand } from '../../cli/migrate/root-shell.ts';
 import { temporalGateway } from '../../cli/migrate/temporal-gateway.ts';
@@ -38,6 +45,7 @@ describe('SSH', () => {
     [['a'], '[fd00::2]', 'fd00::2'],
     [['ssh://admin@a:2222'], 'b', 'ssh://admin@b:2222'],
     [['admin@a', 'n2=root@alias'], 'b', 'root@alias'],
+    [['admin@a', '10.0.0.2=root@alias'], '10.0.0.2', 'root@alias'],
   ] as const)('with %j reaches %s as %s', ([ssh, address, expected]) => {
     expect(destinationOf({ ssh }, 'n2', address)).toBe(expected);
   });
@@ -119,6 +127,14 @@ describe('discovery', () => {
     expect(overridesOf(options, 'n1')).toEqual({ unit: 'a', raftDir: '/x=y' });
     expect(overridesOf(options, 'n2').unit).toBe('b');
     expect(() => requireKnownNames(options, ['n1'])).toThrow('"n2"');
+    expect(overridesOf(options, ...firstNames({ ssh: ['n2=root@10.0.0.2'] })).unit).toBe('b');
+    expect(() => requireOneEach(options)).not.toThrow();
+    expect(() => requireOneEach({ raftDir: ['/a', '/b'] })).toThrow('--raft-dir <server>=');
+  });
+
+  test('refuses the address of a load balancer', () => {
+    expect(() => requireOwnUrls(['https://lb', 'https://lb'])).toThrow('not at https://lb');
+    expect(() => requireOwnUrls(['http://[::1]', 'http://[::1]', 'http://a'])).not.toThrow();
   });
 });
 

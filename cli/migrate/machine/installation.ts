@@ -1,7 +1,7 @@
 /** The files and the unit of `migrate` on a machine. They are durable before any stop. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { chmod, readFile, rm } from 'node:fs/promises';
+import { chmod, readFile, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -135,14 +135,19 @@ export async function openReplicas(): Promise<ReplicaName[]> {
 export async function uninstall(): Promise<void> {
   const [open] = await openReplicas();
   if (open !== undefined) throw new Error(`the migration of ${replicaText(open)} is still open`);
-  await rm(jobFile, { force: true });
   await removeUnit();
+  for (const file of Object.values(secretFiles())) await rm(file);
   if (existsSync(firstUseFile)) {
     const { stateDir } = await readAgentConfig(agentConfigFile);
     const isUnused = (await knownReplicas(nodeFileLayer, stateDir)).length === 0;
     if (isUnused) await rm(stateDir, { recursive: true, force: true });
   }
-  await run('rm', ['-rf', home]);
+  // The job goes at once with all else. Nothing can write to the old name during the deletion, and a
+  // kill leaves no half of a runtime for the next command to run.
+  const removed = `${home}.removed`;
+  await run('rm', ['-rf', removed]);
+  await rename(home, removed);
+  await run('rm', ['-rf', removed]);
 }
 
 async function removeUnit(): Promise<void> {

@@ -58,14 +58,17 @@ async function memberRecord(
     isSealed: answer instanceof Sealed,
     storage: families.familyOf(uris).name,
     bytes: await fileBytes(files, [...ownPaths(families, uris), ...compacted]),
-    downtimeMs: downtimeMs(lines),
+    downtimeMs: downtimeMs(lines, ended === 'open' ? Date.now() : null),
     proof: proofs.at(-1) ?? null,
     kept: [context.config.stateDir, ...new Set((await Promise.all(paths.map(keptBeside))).flat())],
   };
 }
 
-/** The sum of the times from a stop hook's beginning to the end of the next probe. */
-function downtimeMs(lines: readonly JournalLine[]): number {
+/**
+ * The sum of the times from a stop hook's beginning to the end of the next probe.
+ * @param nowMs ends the time of a server that is still down; null if its migration has ended
+ */
+function downtimeMs(lines: readonly JournalLine[], nowMs: number | null): number {
   let sum = 0;
   let sinceMs: number | null = null;
   for (const { event, phase, step, at } of lines) {
@@ -77,7 +80,7 @@ function downtimeMs(lines: readonly JournalLine[]): number {
       sinceMs = null;
     }
   }
-  return sum;
+  return sinceMs === null || nowMs === null ? sum : sum + nowMs - sinceMs;
 }
 
 async function keptBeside(path: string): Promise<string[]> {

@@ -77,23 +77,36 @@ async function admitAgent(namespace: string): Promise<void> {
   });
 }
 
+let lastChange: Promise<unknown> = Promise.resolve();
+
+/** A change that an interrupted command has requested must end before the removal begins. */
+function inTurn<Given extends unknown[], Result>(change: (...given: Given) => Promise<Result>) {
+  return (...given: Given) => {
+    const result = lastChange.then(() => change(...given));
+    lastChange = result.catch(() => {});
+    return result;
+  };
+}
+
 const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   claim,
-  keepSecrets,
+  keepSecrets: inTurn(keepSecrets),
   discover,
-  configure,
-  startAgent,
+  configure: inTurn(configure),
+  startAgent: inTurn(startAgent),
   admitAgent,
-  keepJob,
+  keepJob: inTurn(keepJob),
   records: memberRecords,
-  uninstall: async () => {
+  uninstall: inTurn(async () => {
+    if (held.lock === undefined) return;
     await uninstall();
     // A directory of that name is now the next command's.
-    await held.lock?.release();
+    await held.lock.release();
     delete held.lock;
-  },
+  }),
 } satisfies MachineCalls);
 for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => operator.close());
 await operator.closed;
+await lastChange;
 if (held.lock !== undefined && (await readJob()) === null) await uninstall();
 process.exit();

@@ -1,5 +1,5 @@
 /** `migrate` with Consul: a cut connection, a reboot, and the other two forms of the command. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -35,8 +35,13 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
       sed -i 's|/opt/consul|/opt/a b;$(c)|' /etc/kv.d/consul.hcl
       sed -i 's|/consul\.d/|/kv.d/|' /usr/lib/systemd/system/consul.service
       systemctl enable --now consul`);
-    await last.until('curl -sf localhost:8500/v1/operator/autopilot/health');
   }, patienceMs);
+  // Autopilot may have removed a stopped server, and calls the other two healthy.
+  beforeEach(() =>
+    last.until(
+      `curl -sf localhost:8500/v1/operator/autopilot/health | grep '"FailureTolerance":1'`,
+    ),
+  );
   afterAll(() => cluster.network.close());
 
   test('refuses a machine with an installed agent, and leaves nothing behind', async () => {
@@ -61,7 +66,9 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
     expect([code, text]).toEqual([8, expect.stringContaining('consul.service failed')]);
     for (const server of cluster.servers)
       await server.run(`rm ${file}; systemctl daemon-reload; systemctl is-active consul`);
-    const { members } = await startMigrate(cluster, `${command} --rollback`).result();
+    // As after a command with --rollback that was killed when one machine had noted it.
+    await last.run(`sed -i '/isRollingBack/ s/false/true/' /opt/quorumshift-migrate/job.json`);
+    const { members } = await startMigrate(cluster, command).result();
     expect(members.map(({ state }) => state).toSorted()).toEqual([
       'rolled-back',
       'untouched',
@@ -89,6 +96,7 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
     await Promise.all([migrate.kill(), rebooted.reboot()]);
     await untilRescued(rebooted);
     await rebooted.run('systemctl is-active consul');
+    await rebooted.until('test ! -e /run/nologin');
 
     expect((await startMigrate(cluster, command).result()).outcome).toBe('soaked');
     const { outcome, members } = await startMigrate(cluster, `${command} --finalize`).result();
@@ -118,7 +126,6 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
       sed -i '/"consul-3":/,$ s|/opt/consul|/opt/a b;$(c)|' kv/inventory.yaml
       sed -i 's|/opt/consul|/opt/a b;$(c)|' kv/machines/consul-3/agent.json
       sed -i 's/finalize: manual/finalize: per-cluster/' kv/policy.yaml`);
-    await last.until('curl -sf localhost:8500/v1/operator/autopilot/health');
     const files = '--inventory kv/inventory.yaml --policy kv/policy.yaml';
     const migrate = startMigrate(cluster, `${files} --ssh admin@consul-1 --soak 1 --yes`);
     expect((await migrate.result()).outcome).toBe('finalized');

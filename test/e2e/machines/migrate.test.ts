@@ -20,12 +20,13 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     onTestFinished(() => cluster.network.close());
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
     let migrate = startMigrate(cluster, command);
-    // The operator unseals only when the command says so.
-    let read = 0;
+    // The operator unseals only a server that the command has named.
     const expectUnharmed = underWrites(cluster, async () => {
-      const { text } = migrate.said;
-      if (/vault-\d.* is sealed/.test(text.slice(read))) await cluster.unseal();
-      read = text.length;
+      for (const { name } of cluster.servers) {
+        if (!new RegExp(`${name}.* is sealed`).test(migrate.said.text)) continue;
+        const status = await cluster.call(name, 'sys/seal-status');
+        if (status?.includes('"sealed":true') === true) await cluster.unseal();
+      }
     });
 
     const stopped = await migrate.before(untilStopped());
@@ -53,7 +54,10 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     }
     for (const server of cluster.servers) await server.run('grep raft_wal /etc/vault.d/vault.hcl');
 
-    await cluster.network.operator.run('rm -r state');
+    await cluster.network.operator.run('rm -r state; echo wrong >wrong');
+    const dryRun = startMigrate(cluster, `${command} --token-file wrong --dry-run`);
+    expect((await dryRun.result()).outcome).toBe('open');
+    expect(await stopped.run('cat /opt/quorumshift-migrate/tokenFile')).toBe(cluster.token);
     migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback');
     expect((await migrate.result()).outcome).toBe('rolled-back');
     for (const server of cluster.servers) {
