@@ -12,7 +12,7 @@ const lookEveryMs = 1_000;
 /** For this long after a request, a status may still show the failure that the request answers. */
 const takenUpMs = 10_000;
 
-/** A rollout and its members report apart, so one look may fall between a failure and its rollback. */
+/** A rollout and its members report apart, so a failure may show before its rollback. */
 const stuckLooks = 3;
 
 /** The machine is connected again, or the next status shows what has overtaken the request. */

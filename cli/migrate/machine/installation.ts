@@ -142,7 +142,7 @@ export async function uninstall(): Promise<void> {
     const isUnused = (await knownReplicas(nodeFileLayer, stateDir)).length === 0;
     if (isUnused) await rm(stateDir, { recursive: true, force: true });
   }
-  // The job goes at once with all else. Nothing can write to the old name during the deletion, and a
+  // The job goes with all else. Nothing can write to the old name during the deletion, and a
   // kill leaves no half of a runtime for the next command to run.
   const removed = `${home}.removed`;
   await run('rm', ['-rf', removed]);

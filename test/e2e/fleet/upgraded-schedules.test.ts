@@ -66,7 +66,7 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
     return text.match(/\d+ runs of schedule once were missed/g) ?? [];
   };
 
-  /** The code of that queue watches it, and has reported what it had to: it waits for the next run. */
+  /** That queue watches it, and has reported what it had to: it waits for the next run. */
   const untilWatched = (schedule: string, queue: string = controlTaskQueue) =>
     eventually(`it is watched on ${queue}`, async () => {
       const { taskQueue } = await watcherOf(schedule).describe();
