@@ -120,9 +120,12 @@ export function thenNameVaultDb(body: StepBody): StepBody {
   return async (step) => {
     const { context, guard } = step;
     const ending = await body(step);
-    const path = guard.migration.vaultDb;
-    if (path === undefined || isUnfenced(guard.migration)) return ending;
-    const isNew = provenOf(guard.migration).newVaultDb === (await versionOf(context.files, path));
+    const names = vaultDbOf(guard.migration);
+    if (names === null || isUnfenced(guard.migration)) return ending;
+    // A supervisor may have started the server already, which changes the new file.
+    const isNew =
+      (await holdsData(context.files, names.retired)) ||
+      provenOf(guard.migration).newVaultDb === (await versionOf(context.files, names.path));
     const facts = { vaultDb: isNew ? 'new' : 'old' } satisfies StepFacts['admit'];
     return { ...ending, info: { ...ending.info, ...facts } };
   };

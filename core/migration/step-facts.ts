@@ -47,7 +47,7 @@ interface Cutover {
 }
 
 interface Saving {
-  /** Which `vault.db` has the path. The old one stays if either has changed since the proof. */
+  /** Which `vault.db` has the path. */
   vaultDb: 'old' | 'new';
   /** In place: the size of the old files less that of the new ones. */
   savedBytes: number;
