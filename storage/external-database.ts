@@ -22,7 +22,7 @@ export interface ExternalDatabase {
   liveBytes(file: DatabaseFile): Promise<number>;
   /** Checks only its header and its length. The program may be writing to the file. */
   requireWhole(file: DatabaseFile): Promise<void>;
-  /** Rises with each write of the program. */
+  /** Rises with each write of the program, and with a rewrite. */
   lastTransaction(file: DatabaseFile): Promise<bigint>;
   digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;
   /** @param target an empty file, whose contents are durable when this resolves */

@@ -54,13 +54,15 @@ export async function vaultDbDoubt(
   const path = migration.vaultDb;
   const isReplaced = resultsOf(migration, 'admit').some(({ info }) => info.vaultDb === 'new');
   if (path === undefined || !isReplaced) return null;
-  const hasTimes = (await files.stat(path))?.modifiedNs !== undefined;
-  if (hasTimes && provenOf(migration).oldVaultDb === (await versionOf(files, path))) {
-    return 'the retired file is there';
-  }
+  const database = databaseOf(context, migration);
+  const { oldVaultDb = '', vaultDbTransaction } = provenOf(migration);
   try {
-    await databaseOf(context, migration).requireWhole({ files, path });
-    return null;
+    await database.requireWhole({ files, path });
+    // A lower number proves nothing, because Vault installs a snapshot as a new file.
+    const isRetired =
+      String(await database.lastTransaction({ files, path })) === vaultDbTransaction &&
+      oldVaultDb.startsWith(`${(await files.stat(path))?.bytes} bytes`);
+    return isRetired ? 'the retired file is there' : null;
   } catch (error) {
     if (hasCode(error, 'data.corrupt')) return messageOf(error);
     throw error;

@@ -196,6 +196,7 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     ['is cut', ({ path }) => truncate(path, 9000)],
     ['is deleted', ({ path }) => rm(path)],
     ['is replaced with the old one', ({ retired, path }) => rename(retired, path)],
+    ['is overwritten with a copy of the old one', ({ retired, path }) => cp(retired, path)],
   ])('neither stops nor starts a server whose new file %s', async (_what, change) => {
     const refusals = [
       ['start', 'vault-db.misplaced'],
@@ -207,6 +208,26 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
       await change(vault);
       await expect(driver.perform(await driver.next())).rejects.toMatchObject({ code });
     }
+  });
+
+  it('rolls back on the file that Vault has installed from a snapshot', async () => {
+    const vault = await vaultOnDisk();
+    const driver = await driveTo(vault.driverOn(disk, { rollbackAt: 'soak' }), 'rollback-stop');
+    await rm(vault.path);
+    await writeSecret(disk, vault.path, '2');
+    await driver.drive();
+    expect(await vault.startsOn(disk)).toBe('2');
+  });
+
+  it('knows the new file although the server has written to it before admit ends', async () => {
+    const vault = await vaultOnDisk();
+    const driver = await driveTo(vault.driverOn(disk), 'admit');
+    await rename(vault.parked, vault.retired);
+    await rename(vault.staged, vault.path);
+    await writeSecret(disk, vault.path, 'later');
+    await driveTo(driver, 'start');
+    await cp(vault.retired, vault.path);
+    await expect(driver.perform(await driver.next())).rejects.toThrow('the retired file is there');
   });
 
   it('does not start on a file that Vault has made in place of a deleted fence', async () => {

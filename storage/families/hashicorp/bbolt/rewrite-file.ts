@@ -12,16 +12,16 @@ const nodesAtOnce = 1024;
 
 /** @param target an empty file, whose contents are durable when this resolves */
 export async function rewriteBolt(walk: BucketWalk, target: FileHandle): Promise<void> {
-  const { pageSize } = walk.file.meta;
+  const { pageSize, txid: last } = walk.file.meta;
   const [output, free] = [new WriteBehind(target), new FreePages(2)];
   const writer = new PageWriter({ output, free, pageSize });
   try {
     const root = await copyBucket(walk, await walk.file.rootBucket(), writer);
     const { page: freelist } = await writer.freelist();
     await output.sync();
-    for (const page of [0, 1]) {
-      const meta = { pageSize, root, freelist, pages: free.end, txid: BigInt(2 + page) };
-      await target.write(encodeMeta(meta), page * pageSize);
+    for (const txid of [last + 1n, last + 2n]) {
+      const meta = { pageSize, root, freelist, pages: free.end, txid };
+      await target.write(encodeMeta(meta), Number(txid % 2n) * pageSize);
     }
     await target.sync();
   } finally {
