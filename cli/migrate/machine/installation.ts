@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, readFile, rename, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
@@ -147,6 +147,7 @@ export async function uninstall(): Promise<void> {
   const removed = `${home}.removed`;
   await run('rm', ['-rf', removed]);
   await rename(home, removed);
+  await nodeFileLayer.syncDirectory(dirname(home));
   await run('rm', ['-rf', removed]);
 }
 
