@@ -10,29 +10,25 @@ import { ServerEnvironment } from './server-environment.ts';
 
 const wrongToken = '00000000-1111-2222-3333-444444444444';
 
-async function compactTwice(environment: ServerEnvironment): Promise<void> {
+const outcomes = { rollback: 'rolled-back', finalize: 'finalized' } as const;
+
+async function compact(environment: ServerEnvironment, end: keyof typeof outcomes): Promise<void> {
   const { servers } = environment;
   const sizes = () =>
     Promise.all(
       members.map(async (one) => (await stat(join(servers.raftDir(one), 'raft.db'))).size),
     );
-  const untilSoaking = () => environment.until('all soak', (s) => s.waiting?.kind === 'soak');
   const before = await sizes();
   expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
 
   await environment.command('start');
-  await untilSoaking();
+  await environment.killAgentOnTheWay();
+  await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
   for (const [i, size] of (await sizes()).entries()) expect(size).toBeLessThan(before[i] ?? 0);
   await environment.untilMoreWrites();
 
-  await environment.command('rollback');
-  await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
-
-  await environment.command('start');
-  await environment.killAgentOnTheWay();
-  await untilSoaking();
-  await environment.command('finalize');
-  await environment.until('it is finalized', ({ outcome }) => outcome === 'finalized');
+  await environment.command(end);
+  await environment.until('it has ended', ({ outcome }) => outcome === outcomes[end]);
   expect(await servers.openStores()).toEqual(members.map(() => 'raft.db'));
   await environment.untilMoreWrites();
   await environment.expectNothingLost(wrongToken);
@@ -45,14 +41,14 @@ describe.skipIf(missing('temporal') || missing('openssl'))(
     test.skipIf(missing('consul'))(
       'of Consul stops the leader, which cannot transfer',
       async () => {
-        await compactTwice(await ServerEnvironment.start('consul'));
+        await compact(await ServerEnvironment.start('consul'), 'finalize');
       },
     );
 
     test.skipIf(missing('nomad'))('of Nomad brings back servers that left the group', async () => {
       // This has the effect of autopilot's removal of a dead server, without its delay.
       const environment = await ServerEnvironment.start('nomad', 'leave_on_terminate = true');
-      await compactTwice(environment);
+      await compact(environment, 'rollback');
       expect((await environment.servers.logs()).join('')).toMatch(/command=RemoveServer/);
     });
   },

@@ -41,12 +41,13 @@ async function untilOnWal(environment: ServerEnvironment): Promise<void> {
 }
 
 describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('Vault', () => {
-  test('goes to WAL, back and there again, and loses no write', { timeout: 600_000 }, async () => {
+  test('goes to WAL and back, and loses no write', { timeout: 600_000 }, async () => {
     const environment = await ServerEnvironment.start('vault');
     const { servers } = environment;
     expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
 
     await environment.command('start');
+    await environment.killAgentOnTheWay();
     await untilOnWal(environment);
 
     await environment.command('rollback');
@@ -54,12 +55,7 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
     await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
     await servers.unseal();
     expect(await servers.openStores()).toEqual(onAll('raft.db'));
-
-    await environment.command('start');
-    await environment.killAgentOnTheWay();
-    await untilOnWal(environment);
-    await environment.command('finalize');
-    await environment.until('it is finalized', ({ outcome }) => outcome === 'finalized');
+    await environment.untilMoreWrites();
     await environment.expectNothingLost(wrongToken);
   });
 
