@@ -34,3 +34,19 @@ test.skipIf(missing('temporal'))(
     await expect.poll(triedByNow).toBeGreaterThanOrEqual(tries);
   },
 );
+
+test.skipIf(missing('temporal'))(
+  'a call that outlives its connection and its server fails, and the process continues',
+  async () => {
+    const server = await startTestServer();
+    onTestFinished(() => server.kill());
+    const client = await connectClient(server);
+    const run = await client.workflow.start('any', { workflowId: 'w', taskQueue: 'unserved' });
+    const ended = run.result().catch((error: unknown) => error);
+    await run.describe();
+    await client.connection.close();
+    await server.kill();
+    expect(await ended).toMatchObject({ cause: { details: 'Channel has been shut down' } });
+    await expect(client.workflowService.getSystemInfo({})).rejects.toThrow('has been shut down');
+  },
+);

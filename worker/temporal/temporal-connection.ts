@@ -5,6 +5,7 @@ import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporali
 import { NamespaceNotFoundError } from '@temporalio/common';
 
 import { messageOf } from '../../core/errors.ts';
+import { callRetries } from './call-retries.ts';
 import { clientConnectionOptions } from './certificates.ts';
 import { proxyChannelArgs, proxyVariableFor } from './grpc-proxy.ts';
 import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './temporal-target.ts';
@@ -38,7 +39,7 @@ export async function connectClient(
       ...proxyChannelArgs(address),
     };
     const options = { ...configured, address, channelArgs, connectTimeout: withinMs };
-    const connection = await Connection.connect(options);
+    const connection = await Connection.connect({ ...options, interceptors: callRetries });
     return new Client({ connection, namespace });
   } catch (cause) {
     const proxy = proxyVariableFor(address);
