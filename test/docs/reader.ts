@@ -87,7 +87,9 @@ export class Reader {
     while (!this.#stdout.endsWith(endOfScript)) {
       const printed = once(this.#bash.stdout, 'data').then(() => true);
       const isAlive = await Promise.race([printed, this.#exited.then(() => false)]);
-      if (!isAlive) throw new Error(`a command exited with ${this.#bash.exitCode} in:\n${script}`);
+      if (isAlive) continue;
+      await this.#noteLogs();
+      throw new Error(`a command exited with ${this.#bash.exitCode} in:\n${script}`);
     }
     return this.#stdout.slice(0, -endOfScript.length);
   }
@@ -112,6 +114,15 @@ export class Reader {
 
   #note(text: string): void {
     this.#transcript = (this.#transcript + text).slice(-shownCharacters);
+  }
+
+  /** A process in the background says only in its log why it has failed. */
+  async #noteLogs(): Promise<void> {
+    for (const name of await readdir(this.#root, { recursive: true })) {
+      if (!/\/(dev|agent\w*|cluster)\.log$/.test(name)) continue;
+      const text = await readFile(join(this.#root, name), 'utf8');
+      this.#transcript += `\n${name}:\n${text.slice(-shownCharacters / 3)}`;
+    }
   }
 
   /** Every descendant of the session inherits its TMPDIR, even one that a hook has detached. */
