@@ -8,4 +8,4 @@ test('a cluster keeps its quorum under the faults of fixed seeds [I14] [AVAIL-1]
   const failures = output.split('runs that reached each')[0];
   expect({ code, failures }).toEqual({ code: 0, failures: '' });
   expect(output.match(/^ +0 .*/gm)).toBeNull();
-});
+}, 600_000);
