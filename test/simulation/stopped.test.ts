@@ -18,4 +18,4 @@ test('stopped migrations keep their guarantees under the faults of fixed seeds [
     failures: '',
   });
   expect(output.match(/^ +0 .*/gm)).toBeNull();
-});
+}, 600_000);

@@ -81,6 +81,17 @@ export async function fencePath(
   await files.syncDirectory(dirname(path));
 }
 
+/** Writes the fence of a parked directory again, if somebody has deleted it. */
+export async function restoreFence(
+  files: FileLayer,
+  place: FencedPath,
+  owner: FenceOwner,
+): Promise<void> {
+  const { path, parked } = await look(files, place);
+  if (path.kind !== 'absent' || parked.kind !== 'directory') return;
+  await writeFence(files, place.path, { ...owner, parked: place.parked, holds: 'directory' });
+}
+
 /**
  * Writes the fence at the parked name in advance, so that {@link fencePath} is quick. Does nothing
  * if the path is not a directory.

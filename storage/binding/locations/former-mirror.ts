@@ -19,6 +19,7 @@ import {
   moveToTrash,
   parkedName,
   removeTrash,
+  restoreFence,
   trashName,
 } from '../fences/path-fence.ts';
 import { readJournal } from '../record/journal.ts';
@@ -136,9 +137,11 @@ async function putBehindFence(
   const owner = { replica: replicaText(store.replica), migration: former.tag };
   const parked = parkedName(path, retiredTag(former));
   const isParked = await store.locked(async () => {
-    const fence = await readFence(files, path);
     const { parkedTag } = former.ref;
     const before = parkedTag === null ? null : parkedName(path, parkedTag);
+    for (const name of before === null ? [parked] : [parked, before])
+      await restoreFence(files, { path, parked: name }, owner);
+    const fence = await readFence(files, path);
     if (fence?.parked === parked) await files.syncDirectory(dirname(path));
     else if (fence !== null && fence.parked === before) {
       // Behind a fence already, under another name.
