@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
-import { windowAt } from '../../control/rollouts/windows.ts';
+import { windowAt, type WindowState } from '../../control/rollouts/windows.ts';
 import { windowSchema, type MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 const minuteMs = 60_000;
@@ -58,6 +58,17 @@ describe('a window', () => {
     expect(windowAt([one], at(text) - 1).open).toBe(from < '02:00');
   });
 
+  test('two that cover the whole day in winter close when summer time parts them', () => {
+    const windows = [
+      window({ from: '00:00', to: '12:00' }),
+      window({ from: '13:00', to: '01:00', timeZone: 'Europe/Berlin' }),
+    ];
+    expect(windowAt(windows, at('2026-01-05T00:00'))).toEqual({
+      open: true,
+      closesInMs: at('2026-03-29T23:00') - at('2026-01-05T00:00'),
+    });
+  });
+
   test('one that the clock skips as a whole does not open that day', () => {
     const skipped = window({ from: '02:10', to: '02:50', timeZone: 'Europe/Berlin' });
     const state = windowAt([skipped], at('2026-03-28T12:00'));
@@ -107,13 +118,20 @@ describe('against a clock that is read each minute', () => {
           const openAt = new MinuteByMinute(given, moment);
           for (const offset of offsets) {
             const ms = moment + offset * minuteMs;
-            expect(windowAt(given, ms)).toEqual(openAt.state(ms));
+            expect(withinNineDays(windowAt(given, ms))).toEqual(withinNineDays(openAt.state(ms)));
           }
         },
       ),
-      { numRuns: 60 },
+      // Shrinking would block for minutes, and the failure would never be shown.
+      { numRuns: 60, endOnFailure: true },
     );
   }, 300_000);
+
+  /** The clock is not read far enough for a gap that only daylight saving time opens. */
+  function withinNineDays(state: WindowState) {
+    const inMs = state.open ? state.closesInMs : state.opensInMs;
+    return { open: state.open, inMs: Math.min(inMs ?? Infinity, 9 * dayMs) };
+  }
 
   class MinuteByMinute {
     readonly #startMs: number;
@@ -149,11 +167,10 @@ describe('against a clock that is read each minute', () => {
     }
 
     /** As far as its minutes go: nothing is asked that lies near their end. */
-    state(ms: number) {
+    state(ms: number): WindowState {
       const i = (ms - this.#startMs) / minuteMs;
       const open = this.#open[i] === true;
       const change = this.#open.indexOf(!open, i);
-      // Nine days without a change are for ever: windows repeat by the week.
       const inMs = change < 0 ? null : (change - i) * minuteMs;
       return open ? { open, closesInMs: inMs } : { open, opensInMs: inMs };
     }
