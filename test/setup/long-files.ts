@@ -46,7 +46,6 @@ export const gateAndAll: readonly string[] = [
   'e2e/cluster/cluster-shapes.test.ts',
   'e2e/cluster/cluster.test.ts',
   'e2e/demo.test.ts',
-  'e2e/dev.test.ts',
   'e2e/failures/interrupted-copy.test.ts',
   'e2e/failures/interrupted-start.test.ts',
   'e2e/failures/kill-at-random.test.ts',
@@ -171,7 +170,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'docs/hashicorp-tutorials.test.ts': 'e2e/hashicorp/ rolls out the same real servers',
   'docs/rollout-tutorials.test.ts': 'e2e/cluster/ and e2e/fleet/fleet make the same journeys',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
-  'e2e/dev-status.test.ts': 'Checks texts of dev, which e2e/dev and the tutorials run',
+  'e2e/dev-status.test.ts': 'Checks texts of dev, which docs/tutorials runs',
+  'e2e/dev.test.ts': 'Starts dev again for each of its failures. docs/tutorials runs dev too',
   'e2e/failures/busy-processes.test.ts': 'Waits for the time-outs of stopped processes',
   'e2e/failures/machine-down.test.ts':
     'Waits out absences in real time. e2e/replica/operator has an absent agent',
