@@ -1,6 +1,7 @@
 // npm test: sets a fresh machine up and runs tests. Without arguments it runs the quick suite, with
 // `--gate` that of continuous integration, and with `--all` every file (test/setup/long-files.ts).
 // Other arguments go to vitest. Ends with "N passed, N failed" on a line of its own.
+import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
@@ -70,6 +71,12 @@ await launch(async () => {
   requireNode();
   await install();
   await build();
+  if (given.includes(everyTest)) {
+    process.env.QUORUMSHIFT_EXHAUSTIVE = '1';
+    process.env.QUORUMSHIFT_SEED ??= String(randomInt(1_000_000));
+  }
+  const { seed } = await setup('sampling');
+  console.log(`QUORUMSHIFT_SEED=${seed}`);
   const excluded = await filesOutside(chosenSuite());
   const result = await part('tests', () => runTests(excluded, forVitest));
   const { code, passed, failed, failures, seconds } = result;

@@ -10,10 +10,10 @@ import { isLong } from '../setup/long.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
+import { seed } from '../setup/sampling.ts';
 
 /** Of each operation, beyond those that cover every border of its schema. */
 const examples = isLong ? 20 : 2;
-const seed = 20_260_101;
 
 /**
  * Left out: what a schema lets through may break a rule that no schema says; the streams, which end

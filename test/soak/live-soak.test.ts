@@ -4,8 +4,8 @@ import { isLong } from '../setup/long.ts';
 import { missing } from '../setup/toolchain.ts';
 import { runHostCampaign } from './live/host-campaign.ts';
 import { runLiveCampaign } from './live/live-campaign.ts';
+import { seed } from '../setup/sampling.ts';
 
-const seed = Number(process.env['SEED'] ?? 1);
 /** More by QUORUMSHIFT_LONG=1. */
 const kills = isLong ? 10 : 6;
 const options = { kills, fewestMigrations: 1, seed, log: () => {} };
@@ -13,7 +13,7 @@ const options = { kills, fewestMigrations: 1, seed, log: () => {} };
 /** A loaded machine takes several times as long. */
 const patienceMs = 600_000;
 
-describe(`short campaigns of random kills beside live migrations (SEED=${seed})`, () => {
+describe(`short campaigns of random kills beside live migrations (seed ${seed})`, () => {
   test(
     'of a host with four replicas: after each kill a replica holds what its client was told and at most what was in flight; every migration ends; pairs are equal [I1] [I8] [I17] [DUAL-3] [DUAL-4] [CUT-1] [CUT-4]',
     async () => {

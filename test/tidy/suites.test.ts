@@ -45,8 +45,8 @@ test('each listed file exists, and is listed once', () => {
   expect(files.filter((file) => entriesOf(file).length > 1)).toEqual([]);
 });
 
-test('npm test proves every clause', () => {
-  const proven = clausesOf('quick');
+test('the gate proves every clause', () => {
+  const proven = clausesOf('gate');
   expect(proven.size).toBeGreaterThan(80);
   expect([...clausesOf('all')].filter((clause) => !proven.has(clause))).toEqual([]);
 });

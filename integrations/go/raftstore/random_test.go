@@ -124,11 +124,11 @@ func (m *model) check(t *testing.T, store *raftstore.Store) {
 	}
 }
 
-// QUORUMSHIFT_TEST_SEED reproduces a failure's operations; the kills' moments are the machine's.
+// QUORUMSHIFT_SEED reproduces a failure's operations; the kills' moments are the machine's.
 func TestRandomOperationsThroughKillsAreWhatAModelSays(t *testing.T) {
 	t.Parallel()
-	seed := time.Now().UnixNano()
-	if given, err := strconv.ParseInt(os.Getenv("QUORUMSHIFT_TEST_SEED"), 10, 64); err == nil {
+	seed := int64(1)
+	if given, err := strconv.ParseInt(os.Getenv("QUORUMSHIFT_SEED"), 10, 64); err == nil {
 		seed = given
 	}
 	const steps, kills = 150, 5

@@ -16,8 +16,7 @@ import { callName } from './machine-driver.ts';
 import { checkEnd, checkMachine, namesOf } from './machine-invariants.ts';
 import { scenarios, uriA } from './machine-scenarios.ts';
 import { killedAt } from './process-file-layer.ts';
-
-const seed = Number(process.env['SEED'] ?? 20263);
+import { seed } from '../../setup/sampling.ts';
 
 /** Losses looked at for each place of a crash; the seeds of neighbouring places give others. */
 const lossesPerPlace = 1;

@@ -14,8 +14,7 @@ import { callName, machineContext, MachineDriver, migrationInput } from './machi
 import { namesOf, recordStoreOf } from './machine-invariants.ts';
 import { killedAt } from './process-file-layer.ts';
 import { firstWrites, laterWrite } from './two-disks.ts';
-
-const seed = Number(process.env['SEED'] ?? 20264);
+import { seed } from '../../setup/sampling.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 300 });
 const families = new FamilyRegistry([local, nestedFamily(local)]);

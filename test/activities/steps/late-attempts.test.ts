@@ -21,8 +21,7 @@ import { callName, families } from './machine-driver.ts';
 import { checkEnd, checkMachine, recordStoreOf, treeOf } from './machine-invariants.ts';
 import { scenarios, uriA, uriB } from './machine-scenarios.ts';
 import { stalledAt } from './process-file-layer.ts';
-
-const seed = Number(process.env['SEED'] ?? 20264);
+import { seed } from '../../setup/sampling.ts';
 
 /** How a late attempt ended. */
 type Outcome = { readonly answered: true } | { readonly answered: false; readonly error: unknown };

@@ -29,8 +29,7 @@ import {
 } from './machine-driver.ts';
 import { recordStoreOf } from './machine-invariants.ts';
 import { killedAt } from './process-file-layer.ts';
-
-const seed = Number(process.env['SEED'] ?? 20271);
+import { seed } from '../../setup/sampling.ts';
 
 /** A server whose secret is the index of its last entry, so the two files must agree. */
 function vaultAt(root: string) {

@@ -7,6 +7,7 @@ import { isLong } from '../../setup/long.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { begun } from './cluster-journals.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const isSkipped = missing('temporal') || missing('go') || !isLong;
 
@@ -24,7 +25,6 @@ describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', 
     'migrates under load, the learner first and the leader last, with the control worker, an agent and a host killed at random; nothing is lost [ROLL-3] [ROLL-5] [OPS-1] [I14]',
     { timeout: 300_000 },
     async () => {
-      const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? Date.now() % 1_000_000);
       console.log(`seed ${seed}`);
       const random = seededRandom(seed);
       const { kv, client, members } = environment;

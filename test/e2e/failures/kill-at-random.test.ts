@@ -4,6 +4,7 @@ import { isLong } from '../../setup/long.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { KillableFleet } from '../../soak/fleet/killable-fleet.ts';
 import { runCampaign } from '../../soak/kill-campaign.ts';
+import { seed } from '../../setup/sampling.ts';
 
 /** More by QUORUMSHIFT_LONG=1. */
 const kills = isLong ? 20 : 4;
@@ -22,7 +23,6 @@ describe.skipIf(missing('temporal'))('kill -9 at random moments', () => {
     'kills of agents, control worker and server, each inside a phase: every migration ends as without [OPS-1] [I13] [I17]',
     { timeout: 300_000 },
     async () => {
-      const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? Date.now() % 1_000_000);
       console.log(`seed ${seed}`);
       const log = (line: string) => console.log(line);
       const { hits, migrations } = await runCampaign(fleet, { kills, seed, log });

@@ -14,9 +14,9 @@ import { makeDirectories } from '../../../storage/files/durable-files.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import type { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const seed = Number(process.env['SEED'] ?? 20267);
 const replica = { cluster: 'kv', member: 'n1' };
 const uris = families.expand('local:///data/a');
 const written = 9n;
@@ -51,7 +51,7 @@ async function withProcess(files: CrashFileLayer): Promise<void> {
   await writeHolder(files, directory.holder, { by: 'process', uris });
 }
 
-test(`a change of hands, there and back, stopped at every operation: exactly one has the replica, with everything (SEED=${seed}) [I1] [CUT-7] [CUT-10]`, async () => {
+test(`a change of hands, there and back, stopped at every operation: exactly one has the replica, with everything (seed ${seed}) [I1] [CUT-7] [CUT-10]`, async () => {
   const ends = new Set<string>();
   const operations = await everyCrash({
     seed,

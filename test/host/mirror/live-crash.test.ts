@@ -13,9 +13,9 @@ import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const seed = Number(process.env['SEED'] ?? 20265);
 const target = families.expand('local:///data/b');
 
 function optionsOn(files: FileLayer): ServedReplicaOptions {
@@ -200,7 +200,7 @@ describe('a cutover long after its proof', () => {
   });
 });
 
-describe(`a live migration stopped at every operation (SEED=${seed})`, () => {
+describe(`a live migration stopped at every operation (seed ${seed})`, () => {
   test('the replica opens with all that was acknowledged, on what its record names; the migration goes on to its end [I1] [I4] [I8] [I11] [CUT-1] [CUT-2] [CUT-4] [DUAL-3]', async () => {
     const operations = await everyCrash({
       seed,
@@ -242,7 +242,7 @@ describe(`a live migration stopped at every operation (SEED=${seed})`, () => {
   }, 600_000);
 });
 
-describe(`a copy that was overtaken and is made anew, stopped at every operation (SEED=${seed})`, () => {
+describe(`a copy that was overtaken and is made anew, stopped at every operation (seed ${seed})`, () => {
   test('it is made anew again: nothing that was half discarded is in its way [DUAL-3] [BOOT-4] [OPS-1]', async () => {
     const operations = await everyCrash({
       seed,

@@ -13,9 +13,9 @@ import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { seededRandom, type SeededRandom } from '../../../storage/testing/seeded-random.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
+import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const firstSeed = Number(process.env['SEED'] ?? 1);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 400 : 8;
 const hostsInALife = 4;
 
@@ -134,14 +134,14 @@ async function untilClosed(work: () => Promise<never>): Promise<void> {
 }
 
 describe('a host that is stopped while operators ask for anything', () => {
-  test(`${lives} seeds from SEED=${firstSeed}, each with ${hostsInALife} hosts: nothing acknowledged is missing, and the record is true [I1] [I2] [I8] [DUAL-3] [CUT-2]`, async () => {
+  test(`${lives} seeds from seed ${firstSeed}, each with ${hostsInALife} hosts: nothing acknowledged is missing, and the record is true [I1] [I2] [I8] [DUAL-3] [CUT-2]`, async () => {
     let ended = 0;
     for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
       const life = new Life(seed);
       try {
         await life.run();
       } catch (cause) {
-        throw new Error(`SEED=${seed}: ${String(cause)}`, { cause });
+        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
       }
       ended += life.ended;
     }

@@ -23,9 +23,9 @@ import {
 } from '../../../storage/testing/state-model.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { FailingFiles } from '../support/failing-files.ts';
+import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const firstSeed = Number(process.env['SEED'] ?? 1);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 200 : 3;
 const hostsInALife = 4;
 
@@ -226,13 +226,13 @@ class Life {
 }
 
 describe('a live replica whose disks fail and whose machine stops', () => {
-  test(`${lives} seeds from SEED=${firstSeed}: all that was acknowledged is there whenever it opens, and nothing but what was in flight besides [I1] [I2] [I3] [I4] [I19] [DUAL-4] [DUAL-8] [CUT-2]`, async () => {
+  test(`${lives} seeds from seed ${firstSeed}: all that was acknowledged is there whenever it opens, and nothing but what was in flight besides [I1] [I2] [I3] [I4] [I19] [DUAL-4] [DUAL-8] [CUT-2]`, async () => {
     for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
       const life = new Life(seed);
       try {
         await life.run();
       } catch (cause) {
-        throw new Error(`SEED=${seed}: ${String(cause)}\n${life.done.slice(-30).join('\n')}`, {
+        throw new Error(`seed ${seed}: ${String(cause)}\n${life.done.slice(-30).join('\n')}`, {
           cause,
         });
       }

@@ -18,9 +18,9 @@ import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const seed = Number(process.env['SEED'] ?? 20266);
 const replica = { cluster: 'kv', member: 'n1' };
 const target = families.expand('local:///data/b');
 const written = 12n;
@@ -46,7 +46,7 @@ async function withoutPrimary(files: CrashFileLayer): Promise<void> {
 
 const wish = { side: 'mirror', by: 'somebody', reason: 'its disk is gone' } as const;
 
-test(`a promotion stopped at every operation: the replica is as before, or on its mirror; asked again, it is (SEED=${seed}) [CUT-5] [I8] [I18] [I19]`, async () => {
+test(`a promotion stopped at every operation: the replica is as before, or on its mirror; asked again, it is (seed ${seed}) [CUT-5] [I8] [I18] [I19]`, async () => {
   const operations = await everyCrash({
     seed,
     prepare: withoutPrimary,

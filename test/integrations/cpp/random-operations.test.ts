@@ -11,9 +11,8 @@ import { missing } from '../../setup/toolchain.ts';
 import { buildMs, cppPrograms, type Flavour } from './cpp-programs.ts';
 import { repeatedly } from './repeatedly.ts';
 import { StoreDriver } from './store-driver.ts';
+import { seed } from '../../setup/sampling.ts';
 
-/** `SEED=…` repeats a failure's operations; the moments of the host's ends are the machine's. */
-const seed = Number(process.env['SEED'] ?? 1);
 const flavours: readonly Flavour[] = isLong ? ['plain', 'address', 'thread'] : ['plain'];
 const firstTerm = 1000;
 const operations = isLong ? 400 : 100;
@@ -102,7 +101,7 @@ class ModelLog {
   }
 }
 
-describe.skipIf(missing('cpp'))(`random operations (SEED=${seed})`, () => {
+describe.skipIf(missing('cpp'))(`random operations (seed ${seed})`, () => {
   test.each(flavours)(
     '%s: log, votes and readers at once come to what a model says, through kills, restarts and pauses of the host',
     async (flavour) => {

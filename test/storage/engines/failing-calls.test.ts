@@ -15,7 +15,6 @@ import {
   lacksManifest,
   openedAt,
   resumeImport,
-  seed,
   spread,
   unfinished,
 } from './survivors.ts';
@@ -23,6 +22,7 @@ import type { ToldFailure } from './traced-case.ts';
 import { TracedDisk } from './traced-disk.ts';
 import { long, testTimeoutMs, TracedProcesses, type TracedRun } from './traced-process.ts';
 import { importedModel, lifeModels, lifeMutations } from './workloads.ts';
+import { seed } from '../../setup/sampling.ts';
 
 vi.setConfig({ testTimeout: testTimeoutMs });
 

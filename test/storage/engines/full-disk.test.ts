@@ -4,10 +4,11 @@ import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { toldIn, type TraceRecord } from './operation-trace.ts';
-import { appliedIn, expectOneOf, inPlace, openedAt, seed, spread } from './survivors.ts';
+import { appliedIn, expectOneOf, inPlace, openedAt, spread } from './survivors.ts';
 import { TracedDisk } from './traced-disk.ts';
 import { long, testTimeoutMs, TracedProcesses, type TracedRun } from './traced-process.ts';
 import { growthMutations, lifeModels, lifeMutations } from './workloads.ts';
+import { seed } from '../../setup/sampling.ts';
 
 vi.setConfig({ testTimeout: testTimeoutMs });
 

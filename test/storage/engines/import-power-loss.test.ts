@@ -4,10 +4,11 @@ import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { toldIn, type TraceRecord } from './operation-trace.ts';
-import { atPlaces, expectOneOf, openedAt, resumeImport, seed, unfinished } from './survivors.ts';
+import { atPlaces, expectOneOf, openedAt, resumeImport, unfinished } from './survivors.ts';
 import { TracedDisk } from './traced-disk.ts';
 import { testTimeoutMs, TracedProcesses } from './traced-process.ts';
 import { importedModel } from './workloads.ts';
+import { seed } from '../../setup/sampling.ts';
 
 vi.setConfig({ testTimeout: testTimeoutMs });
 

@@ -11,12 +11,12 @@ import {
   expectOneOf,
   expectUnfinishedCreation,
   openedAt,
-  seed,
   spread,
 } from './survivors.ts';
 import { digestsBelow, TracedDisk } from './traced-disk.ts';
 import { long, testTimeoutMs, TracedProcesses } from './traced-process.ts';
 import { lifeModels, lifeMutations, stateText } from './workloads.ts';
+import { seed } from '../../setup/sampling.ts';
 
 /** Past what makes RocksDB write a table (8 MiB), and SQLite a checkpoint (16 MiB). */
 const largeBytes = 17 * 1024 * 1024;

@@ -9,6 +9,7 @@ import { dumpState, type StateDump } from '../../../storage/testing/state-dump.t
 import { dumpModel, type StateModel } from '../../../storage/testing/state-model.ts';
 import { long } from './traced-process.ts';
 import { importOnce } from './workloads.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const families = defaultFamilies();
 const context = { files: nodeFileLayer };
@@ -84,9 +85,6 @@ export function spread(total: number, count: number): number[] {
   const some = Math.min(total, count);
   return Array.from({ length: some }, (_, i) => Math.round(((i + 1) * total) / some));
 }
-
-/** Of this run; a failure names it. */
-export const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? Date.now() % 1_000_000);
 
 /**
  * Calls `check` for some of the places `1..total`, or for all, ascending; a failure says where it

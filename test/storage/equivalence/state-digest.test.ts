@@ -5,9 +5,9 @@ import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { LogDigest, type LogDigestState } from '../../../storage/image/digest/digest-tree.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { createInstance, sampleEntries, sampleInstance } from '../image/sample-state.ts';
+import { seed } from '../../setup/sampling.ts';
 
 test('the digest of a log does not depend on how it was cut into batches [IMG-7]', () => {
-  const seed = Date.now() % 1_000_000;
   const random = seededRandom(seed);
   const firstIndex = 4000n;
   const whole = batchOf(sampleEntries({ entries: 9000, firstIndex, maxPayloadBytes: 40 }));

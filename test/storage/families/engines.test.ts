@@ -16,6 +16,7 @@ import { entriesOf, rejectsWith, snapshotOf } from '../../../storage/testing/con
 import { dumpSnapshot, dumpState } from '../../../storage/testing/state-dump.ts';
 import { applyToInstance, dumpModel, emptyModel } from '../../../storage/testing/state-model.ts';
 import { killWriterAfter, seededSteps } from './killed-writer.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const context = { files: nodeFileLayer };
 let root = '';
@@ -62,7 +63,6 @@ describe.each([rocksdbFamily, sqliteFamily])('family $name', (family) => {
 
   test('its writer killed at seeded moments: all that was acknowledged is there, and at most the next mutation, whole [LOG-1] [BOOT-4]', async () => {
     for (let round = 0; round < 5; round += 1) {
-      const seed = Math.floor(Math.random() * 2 ** 31);
       const { uris } = freshPlace(family);
       const told = await killWriterAfter(uris, { seed, acknowledged: 20 + (seed % 60) });
       const models = [emptyModel];

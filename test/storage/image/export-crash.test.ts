@@ -7,11 +7,11 @@ import { exportImage, verifyImage } from '../../../storage/image/transfer-image.
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
 import { sampleInstance } from './sample-state.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const path = '/images/a.image';
 
 test('a crash at any operation of an export leaves no image or the whole one, and the next export works [BOOT-4]', async () => {
-  const seed = Date.now() % 1_000_000;
   const source = await sampleInstance({ entries: 50 });
   const { root } = await exportedDigest(source);
   const operations = await everyCrash({

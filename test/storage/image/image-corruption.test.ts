@@ -7,6 +7,7 @@ import { verifyImage } from '../../../storage/image/transfer-image.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { framesOf, imageOfFrames, type TestFrame } from './reframe.ts';
 import { imageOf, piecesOf, sampleInstance } from './sample-state.ts';
+import { seed } from '../../setup/sampling.ts';
 
 let image: Buffer;
 let root: string;
@@ -108,7 +109,6 @@ describe('an altered image is refused [IMG-5] [I16]', () => {
   });
 
   test('or decodes to the same state, whatever is done at random offsets', async () => {
-    const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? Date.now() % 1_000_000);
     const random = seededRandom(seed);
     let refused = 0;
     for (let i = 0; i < 300; i += 1) {

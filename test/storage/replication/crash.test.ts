@@ -21,6 +21,7 @@ import {
   dumpModel,
   type ModelMutation,
 } from '../../../storage/testing/state-model.ts';
+import { seed } from '../../setup/sampling.ts';
 
 /** About five entries in each segment. */
 const local = createLocalFamily({ maxSegmentBytes: 200 });
@@ -31,7 +32,6 @@ const pair: PairFamilyOptions = {
   window: { entries: 6, bytes: 100_000 },
 };
 const uris: InstanceUris = { log: 'pair:', meta: 'pair:', snapshot: 'pair:' };
-const seed = Number(process.env['SEED'] ?? 20264);
 
 async function openAfter(files: CrashFileLayer, before: readonly ModelMutation[]) {
   const { instance } = await openPairAt(pair, uris, { mode: 'create', context: { files } });
@@ -62,7 +62,7 @@ async function dumpAlone(files: CrashFileLayer, side: 'primary' | 'mirror'): Pro
   return found;
 }
 
-describe(`a crash at every operation of a pair (SEED=${seed}) during`, () => {
+describe(`a crash at every operation of a pair (seed ${seed}) during`, () => {
   test.each(Object.entries(mutations))(
     '%s: both end equal, with everything acknowledged [DUAL-2] [DUAL-4] [DUAL-5] [DUAL-6] [I1] [I19]',
     async (_, mutation) => {

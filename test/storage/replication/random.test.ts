@@ -20,6 +20,7 @@ import {
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
 import { slowFiles } from './slow-files.ts';
+import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 200 });
 const pair: PairFamilyOptions = {
@@ -29,7 +30,6 @@ const pair: PairFamilyOptions = {
   window: { entries: 40, bytes: 100_000 },
 };
 const uris: InstanceUris = { log: 'pair:', meta: 'pair:', snapshot: 'pair:' };
-const firstSeed = Number(process.env['SEED'] ?? 1);
 /** Lives of a pair, each of several crashes. */
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 2000 : 60;
 const crashesInALife = 6;
@@ -123,12 +123,12 @@ class Life {
 }
 
 describe('a pair through random mutations and crashes', () => {
-  test(`${lives} lives from SEED=${firstSeed}: after each crash both sides are equal, all that was acknowledged is there, and nothing but what was in flight besides [I1] [I2] [I4] [I19] [DUAL-4] [DUAL-5] [DUAL-6]`, async () => {
+  test(`${lives} lives from seed ${firstSeed}: after each crash both sides are equal, all that was acknowledged is there, and nothing but what was in flight besides [I1] [I2] [I4] [I19] [DUAL-4] [DUAL-5] [DUAL-6]`, async () => {
     for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
       try {
         await new Life(seed).run();
       } catch (cause) {
-        throw new Error(`SEED=${seed}: ${String(cause)}`, { cause });
+        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
       }
     }
   }, 600_000);

@@ -22,9 +22,9 @@ import {
   type Damage,
 } from './damage-map.ts';
 import { damagedLife, finalModel, type LifeEnd } from './ended-life.ts';
+import { seed } from '../../../setup/sampling.ts';
 
 /** Another seed flips other bits of another instance; more of each file take longer. */
-const seed = Number(process.env['QUORUMSHIFT_SEED'] ?? 1);
 const flips = Number(process.env['QUORUMSHIFT_FLIPS'] ?? (isLong ? 6 : 3));
 
 let root = '';

@@ -24,8 +24,8 @@ import { applyToInstance, dumpModel } from '../../../../storage/testing/state-mo
 import { isLong } from '../../../setup/long.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { formats, libraryDump, oracle, scratch } from './raft-directories.ts';
+import { seed } from '../../../setup/sampling.ts';
 
-const seed = Number(process.env['SEED'] ?? 20271);
 /** About eight entries in each segment. */
 const families = {
   boltdb: anyStateFamily(boltdbFamily),
@@ -57,7 +57,7 @@ async function copyToDisk(files: CrashFileLayer, from: string, to: string): Prom
   }
 }
 
-describe.each(formats)(`%s: a crash at every operation (SEED=${seed}) of`, (format) => {
+describe.each(formats)(`%s: a crash at every operation (seed ${seed}) of`, (format) => {
   const family = families[format];
   const uri = `${format}:///data/raft`;
   const uris = family.expand(uri);

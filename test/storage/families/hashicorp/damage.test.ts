@@ -10,8 +10,8 @@ import { seededRandom, type SeededRandom } from '../../../../storage/testing/see
 import { dumpState } from '../../../../storage/testing/state-dump.ts';
 import { isLong } from '../../../setup/long.ts';
 import { formatOf, opened, unpack } from './raft-directories.ts';
+import { seed } from '../../../setup/sampling.ts';
 
-const seed = Number(process.env['SEED'] ?? 20272);
 const rounds = isLong ? 10_000 : 250;
 
 /** The state, or the code of its refusal. */
@@ -50,7 +50,7 @@ function forge(bytes: Buffer, random: SeededRandom): void {
   if (at + 4 <= bytes.length) bytes.writeUInt32LE(values[random.below(values.length)] ?? 0, at);
 }
 
-describe(`forged numbers (SEED=${seed})`, () => {
+describe(`forged numbers (seed ${seed})`, () => {
   test.each([
     ['boltdb-nomad-1.11-killed', 'raft.db'],
     ['wal-cut-tail-0.4.0', 'wal/wal-meta.db'],
@@ -142,7 +142,7 @@ describe('raft.db', () => {
 });
 
 describe('wal', () => {
-  test(`a flipped bit in any segment: the same state, or refused (SEED=${seed}) [FAM-11]`, async () => {
+  test(`a flipped bit in any segment: the same state, or refused (seed ${seed}) [FAM-11]`, async () => {
     const directory = await unpack('wal-cut-tail-0.4.0');
     const uri = `wal://${directory}`;
     const whole = await outcome(uri);

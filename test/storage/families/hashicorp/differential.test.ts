@@ -26,8 +26,8 @@ import {
   type Format,
   type LibraryEntry,
 } from './raft-directories.ts';
+import { seed as first } from '../../../setup/sampling.ts';
 
-const first = Number(process.env['SEED'] ?? 20270);
 const seeds = Array.from({ length: isLong ? 30 : 2 }, (_, i) => first + i);
 const families = { boltdb: boltdbFamily, wal: raftFamily(walFormat(200_000)) };
 
@@ -89,7 +89,7 @@ async function libraryTurn(
 
 describe.skipIf(missing('go')).each(formats)('%s', (format) => {
   test.each(seeds)(
-    'Quorumshift and the library write in turns (SEED=%i) [FAM-12] [LOG-1]',
+    'Quorumshift and the library write in turns (seed %i) [FAM-12] [LOG-1]',
     async (seed) => {
       const random = seededRandom(seed);
       const directory = join(await scratch(), 'raft');

@@ -25,11 +25,11 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../../storage/testing/state-model.ts';
+import { seed } from '../../../setup/sampling.ts';
 
 /** About five entries in each segment. */
 const family = createLocalFamily({ maxSegmentBytes: 200 });
 const uris = family.expand('local:///data/a');
-const seed = Number(process.env['SEED'] ?? 20261);
 
 async function openAfter(files: CrashFileLayer, before: readonly ModelMutation[]) {
   const instance = await family.open(uris, 'create', { files });
@@ -83,7 +83,7 @@ function isPrefix(part: readonly string[], whole: readonly string[]): boolean {
   return part.every((entry, i) => entry === whole[i]);
 }
 
-describe(`a crash at every operation (SEED=${seed}) of`, () => {
+describe(`a crash at every operation (seed ${seed}) of`, () => {
   test.each(Object.entries(mutations))(
     '%s: old state, a prefix of the order, or all; all once acknowledged [LOG-1] [LOG-3]',
     async (_, mutation) => {
@@ -214,7 +214,7 @@ function isSame(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && isPrefix(a, b);
 }
 
-describe(`opening for writing (SEED=${seed})`, () => {
+describe(`opening for writing (seed ${seed})`, () => {
   test('makes durable what it has read, as written by one that syncs nothing [LOG-8]', async () => {
     const model = modelAfter(history);
     const source = new CrashFileLayer(seed);
@@ -253,7 +253,7 @@ async function copyUnsynced(copy: {
   }
 }
 
-describe(`an import stopped at every operation (SEED=${seed})`, () => {
+describe(`an import stopped at every operation (seed ${seed})`, () => {
   test('never opens before it is whole, and goes on to the same state [BOOT-4] [BOOT-2]', async () => {
     await everyCrash({
       seed,

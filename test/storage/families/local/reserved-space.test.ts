@@ -14,13 +14,13 @@ import {
   dumpModel,
   type ModelMutation,
 } from '../../../../storage/testing/state-model.ts';
+import { seed } from '../../../setup/sampling.ts';
 
 /** Some 800 of the entries below have space; with one more, the first segment is closed. */
 const entriesOfSegment = 820;
 const family = createLocalFamily({ maxSegmentBytes: entriesOfSegment * 324 - 1 });
 const uris = family.expand('local:///data/a');
 const segment = '/data/a/log/log_inprogress_00000000000000000001';
-const seed = Number(process.env['SEED'] ?? 20261);
 const pageBytes = 4096;
 
 /** Appends one by one, as of a node with one client: the last of them are written into space. */
@@ -115,7 +115,7 @@ function withoutLocks(files: CrashFileLayer): CrashFileLayer {
   });
 }
 
-describe(`a crash at every operation (SEED=${seed}) of an append`, () => {
+describe(`a crash at every operation (seed ${seed}) of an append`, () => {
   test.each([
     ['that is the first to get space', 16],
     ['into space', 40],
