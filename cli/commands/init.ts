@@ -10,7 +10,7 @@ import { quoted } from '../../core/text/shell-word.ts';
 import { serverAccessSchema, type ServerAccess } from '../../schemas/agent-config.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
-import { askCluster } from '../init/ask-cluster.ts';
+import { askCluster } from '../../remote/ask-cluster.ts';
 import { clusterFiles, uriOf, type NewFile } from '../init/cluster-files.ts';
 import { clusterSetup, type ClusterSetup, type SetupOptions } from '../init/cluster-setup.ts';
 import { print, type OutputFormat } from '../text/output.ts';

@@ -1,6 +1,7 @@
 /** The files that `init` writes. Each is checked by the code that reads it later. */
 import { posix } from 'node:path';
 
+import type { NewFile } from '../../remote/contract.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
@@ -11,12 +12,7 @@ import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
 import { hookScript, probeSeconds } from './hook-script.ts';
 
-export interface NewFile {
-  /** Relative to the new directory. */
-  readonly path: string;
-  readonly text: string;
-  readonly mode: number;
-}
+export type { NewFile };
 
 /** @throws `inventory.invalid`, `policy.invalid`, `rollout.invalid`, `config.invalid` */
 export function clusterFiles(setup: ClusterSetup): NewFile[] {

@@ -14,8 +14,8 @@ import {
   type ProgramName,
 } from '../../core/raft/programs.ts';
 import type { ServerAccess } from '../../schemas/agent-config.ts';
-import type { FoundCluster, FoundServer } from './ask-cluster.ts';
-import { storeAt } from './detect-store.ts';
+import type { FoundCluster, FoundServer } from '../../remote/ask-cluster.ts';
+import { storeAt } from '../../remote/detect-store.ts';
 
 export interface SetupOptions {
   readonly cluster?: string;

@@ -18,7 +18,7 @@ import { controlPlaneFamilies as families } from '../../storage/families/registr
 import { identity } from '../connection/identity.ts';
 import type { NewFile } from '../init/cluster-files.ts';
 import { textTable } from '../text/text-table.ts';
-import { home } from './contract.ts';
+import { home } from '../../remote/contract.ts';
 import { readGiven, requireKnownNames, usage, type MigrateOptions } from './options.ts';
 
 /** A migration that has not been confirmed. */

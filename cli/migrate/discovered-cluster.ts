@@ -7,11 +7,12 @@ import { clusterFiles, machineFiles } from '../init/cluster-files.ts';
 import { clusterSetup, named } from '../init/cluster-setup.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
-import { home, type Secrets } from './contract.ts';
+import { home, type Secrets } from '../../remote/contract.ts';
 import { draftOf, type Draft } from './declared-cluster.ts';
-import type { Link } from './link.ts';
-import type { Machines } from './machines.ts';
+import type { Link } from '../../remote/link.ts';
+import type { Machines } from '../../remote/machines.ts';
 import {
+  destinationsOf,
   firstDestination,
   firstNames,
   overridesOf,
@@ -43,7 +44,7 @@ export async function findServers(machines: Machines, first: Link, options: Opti
   addresses[own.name] = asked;
   requireKnownNames(options, Object.entries(addresses).flat());
   machines.links.set(own.name, first);
-  await machines.openAll(options, addresses);
+  await machines.openAll(destinationsOf(options, addresses));
   return { servers, addresses };
 }
 

@@ -4,12 +4,19 @@ import { isDeepStrictEqual } from 'node:util';
 import { fail } from '../../core/errors.ts';
 import { identity } from '../connection/identity.ts';
 import { oneLine } from '../text/output.ts';
-import type { Job } from './contract.ts';
+import type { Job } from '../../remote/contract.ts';
 import { declaredCluster, type Draft } from './declared-cluster.ts';
 import { discoveredCluster, findServers } from './discovered-cluster.ts';
-import type { Link } from './link.ts';
-import type { Machines } from './machines.ts';
-import { firstDestination, goalOf, readSecrets, usage, type MigrateOptions } from './options.ts';
+import type { Link } from '../../remote/link.ts';
+import type { Machines } from '../../remote/machines.ts';
+import {
+  destinationsOf,
+  firstDestination,
+  goalOf,
+  readSecrets,
+  usage,
+  type MigrateOptions,
+} from './options.ts';
 import { hasRun } from './run-directory.ts';
 
 export async function findJob(machines: Machines, options: MigrateOptions): Promise<Job | Draft> {
@@ -17,7 +24,7 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   const secrets = await readSecrets(options);
   if (program === undefined) {
     const draft = await declaredCluster(options);
-    await machines.openAll(options, draft.addresses);
+    await machines.openAll(destinationsOf(options, draft.addresses));
     const job = await commonJob(machines, options);
     if (job === null) return draft;
     const hosts = Object.keys(job.addresses);
@@ -53,7 +60,7 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   // A stopped server cannot be asked who it is.
   const [own] = await first.call('records', job.rollout);
   machines.links.set(own?.member ?? '', first);
-  await machines.openAll(options, job.addresses);
+  await machines.openAll(destinationsOf(options, job.addresses));
   await commonJob(machines, options);
   if (options.dryRun !== true) await machines.each((link) => link.call('keepSecrets', secrets));
   return job;

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { hasCode } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
-import type { MemberRecord } from './contract.ts';
+import type { MemberRecord } from '../../remote/contract.ts';
 import type { Decision, Driver, Standing } from './rollout-driver.ts';
 
 const lookEveryMs = 1_000;

@@ -5,7 +5,7 @@ import { bytesText, oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 import { stateText } from '../text/view-text.ts';
 import { progressNews } from '../watch/watched.ts';
-import { home, type Job, type MemberRecord } from './contract.ts';
+import { home, type Job, type MemberRecord } from '../../remote/contract.ts';
 
 export function memberNews(
   view: Pick<MemberView, 'member' | 'headline' | 'phase' | 'progress' | 'waiting'>,

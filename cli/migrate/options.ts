@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { fail, messageOf } from '../../core/errors.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
 import type { OutputFormat } from '../text/output.ts';
-import { overrideNames, secretNames, type Overrides, type Secrets } from './contract.ts';
-import type { Destination } from './root-shell.ts';
+import { overrideNames, secretNames, type Overrides, type Secrets } from '../../remote/contract.ts';
+import type { Destination } from '../../remote/root-shell.ts';
 
 /** Each value is for all machines, or has the form `<name>=<value>`. */
 type PerMachine = Partial<Record<keyof Overrides | 'ssh', readonly string[]>>;
@@ -113,6 +113,16 @@ export function destinationOf(options: PerMachine, name: string, address: string
     given.get(name) ??
     given.get(address) ??
     `${before}${address.replaceAll(/^\[|\]$/g, '')}${after}`
+  );
+}
+
+/** @param addresses the SSH host of each machine */
+export function destinationsOf(
+  options: PerMachine,
+  addresses: Readonly<Record<string, string>>,
+): Map<string, Destination> {
+  return new Map(
+    Object.entries(addresses).map(([name, at]) => [name, destinationOf(options, name, at)]),
   );
 }
 

@@ -26,9 +26,9 @@ import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { identity } from '../connection/identity.ts';
-import type { Machines } from './machines.ts';
+import type { Machines } from '../../remote/machines.ts';
 import { usage } from './options.ts';
-import { temporalGateway } from './temporal-gateway.ts';
+import { temporalGateway } from '../../remote/temporal-gateway.ts';
 
 export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
 

@@ -10,7 +10,7 @@ import type { Wait } from '../../core/view/run-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
-import type { MemberRecord } from './contract.ts';
+import type { MemberRecord } from '../../remote/contract.ts';
 import { memberNews, soakNews, waitNews } from './migrate-text.ts';
 
 export type Decision = 'finalize' | 'rollback';

@@ -10,6 +10,7 @@ import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
 export { bytesText, durationText } from '../../core/text/amount-text.ts';
+export { oneLine } from '../../core/text/one-line.ts';
 
 export const outputFormats = ['text', 'json', 'jsonl'] as const;
 export type OutputFormat = (typeof outputFormats)[number];
@@ -92,14 +93,6 @@ function explained(thrown: unknown) {
     remedy: known ? error.definition.remedy : 'This is a bug. Please report it.',
     exitCode: known ? error.definition.exitCode : exitCodes.unexpected,
   };
-}
-
-/**
- * Puts untrusted text on one line and removes terminal control characters, so that it cannot
- * imitate a line of the command's own output.
- */
-export function oneLine(text: string): string {
-  return text.replaceAll(/\s+/g, ' ').replaceAll(/\p{Cc}/gu, '\u{fffd}');
 }
 
 /** Parses a whole number that is not negative. */

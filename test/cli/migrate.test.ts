@@ -9,8 +9,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { identity } from '../../cli/connection/identity.ts';
 import { whyNotOwn } from '../../cli/migrate/find-job.ts';
-import { blocksOf, flagsOf, unitOf } from '../../cli/migrate/machine/server-settings.ts';
-import { openEntrance } from '../../cli/migrate/machine/tunnel-entrance.ts';
+import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
+import { openEntrance } from '../../remote/machine/tunnel-entrance.ts';
 import {
   destinationOf,
   firstNames,
@@ -19,9 +19,9 @@ import {
   requireOneEach,
   requireOwnUrls,
 } from '../../cli/migrate/options.ts';
-import { Disconnected, Peer } from '../../cli/migrate/peer.ts';
-import { obstacleIn, rootCommand } from '../../cli/migrate/root-shell.ts';
-import { temporalGateway } from '../../cli/migrate/temporal-gateway.ts';
+import { Disconnected, Peer } from '../../remote/peer.ts';
+import { obstacleIn, rootCommand } from '../../remote/root-shell.ts';
+import { temporalGateway } from '../../remote/temporal-gateway.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';

@@ -6,6 +6,7 @@ import { importsOf, sourceFiles, type Import, type SourceFile } from './source-f
 const layers = [
   'library',
   'cli',
+  'remote',
   'api',
   'web',
   'client',

@@ -1,12 +1,11 @@
 /** What `migrate` keeps on a machine, and the calls between the two. */
 import { z } from 'zod';
 
-import type { FoundCluster } from '../../activities/members/adapters/server-program.ts';
-import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
-import type { ServerAccess } from '../../schemas/agent-config.ts';
-import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { nameSchema } from '../../schemas/names.ts';
-import type { NewFile } from '../init/cluster-files.ts';
+import type { FoundCluster } from '../activities/members/adapters/server-program.ts';
+import type { LogStore, ProgramName } from '../core/raft/programs.ts';
+import type { ServerAccess } from '../schemas/agent-config.ts';
+import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
+import { nameSchema } from '../schemas/names.ts';
 
 /** Only root can enter it. It is not below /var, which hardened machines mount with `noexec`. */
 export const home = '/opt/quorumshift-migrate';
@@ -41,6 +40,13 @@ export type Secrets = Partial<Record<(typeof secretNames)[number], string>>;
 export const overrideNames = ['url', 'serverName', 'unit', 'raftDir', 'serverConfig'] as const;
 
 export type Overrides = Partial<Record<(typeof overrideNames)[number], string>>;
+
+export interface NewFile {
+  /** Relative to the new directory. */
+  readonly path: string;
+  readonly text: string;
+  readonly mode: number;
+}
 
 export interface Discovered {
   readonly raftId: string;

@@ -7,10 +7,10 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
-import { agentContext } from '../../../worker/agent/configured-agent.ts';
-import { endRun } from '../../../worker/agent/crash-counter.ts';
-import { processLog } from '../../../worker/process-log.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { agentContext } from '../../worker/agent/configured-agent.ts';
+import { endRun } from '../../worker/agent/crash-counter.ts';
+import { processLog } from '../../worker/process-log.ts';
 import { agentConfigFile, home, sessionSocket, type SessionCalls } from '../contract.ts';
 import { Peer } from '../peer.ts';
 import { openReplicas } from './installation.ts';
@@ -28,7 +28,7 @@ async function rescueUntil(signal: AbortSignal): Promise<void> {
   for (let waitMs = graceMs; await delay(waitMs, true, { signal }).catch(() => false);) {
     try {
       for (const replica of await openReplicas()) {
-        const { rescueReplica } = await import('../../../worker/recovery/rescue.ts');
+        const { rescueReplica } = await import('../../worker/recovery/rescue.ts');
         if (!signal.aborted) await rescueReplica(await agentContext(config, log), replica);
       }
       waitMs = graceMs;
@@ -58,7 +58,7 @@ void session.closed.then(async () => {
   process.kill(process.pid, 'SIGKILL');
 });
 const { openEntrance } = await import('./tunnel-entrance.ts');
-const { runAgent } = await import('../../../worker/agent/run-agent.ts');
+const { runAgent } = await import('../../worker/agent/run-agent.ts');
 const { address, secret } = await openEntrance((call) => session.call('temporal', call));
 // Hooks do not inherit it, and /proc shows only the environment of the start.
 process.env['TEMPORAL_GRPC_META_SECRET'] = secret;

@@ -2,18 +2,18 @@
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
-import { recordStore, type AgentContext } from '../../../activities/agent-context.ts';
-import { Sealed } from '../../../activities/members/adapters/member-adapter.ts';
-import { fileBytes } from '../../../activities/preflight/state-size.ts';
-import { replicaText } from '../../../core/ids.ts';
-import { quiet } from '../../../core/log.ts';
-import type { ClusterRollout, RolloutMember } from '../../../schemas/cluster-rollout.ts';
-import { ownPaths } from '../../../storage/binding/fences/parking.ts';
-import { rescuer } from '../../../storage/binding/migration/operator-recovery.ts';
-import { readJournal, type JournalLine } from '../../../storage/binding/record/journal.ts';
-import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
-import { agentContext } from '../../../worker/agent/configured-agent.ts';
-import { rolloutIdOf } from '../../../workflows/cluster/member-input.ts';
+import { recordStore, type AgentContext } from '../../activities/agent-context.ts';
+import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
+import { fileBytes } from '../../activities/preflight/state-size.ts';
+import { replicaText } from '../../core/ids.ts';
+import { quiet } from '../../core/log.ts';
+import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
+import { readJournal, type JournalLine } from '../../storage/binding/record/journal.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { agentContext } from '../../worker/agent/configured-agent.ts';
+import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import { agentConfigFile, type MemberRecord } from '../contract.ts';
 
 export async function memberRecords(rollout: ClusterRollout): Promise<MemberRecord[]> {

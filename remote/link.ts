@@ -2,10 +2,10 @@
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { fail, hasCode, messageOf } from '../../core/errors.ts';
-import type { Log } from '../../core/log.ts';
-import { identity } from '../connection/identity.ts';
-import { oneLine } from '../text/output.ts';
+import { fail, hasCode, messageOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
+import { ownIdentity } from '../client/own-identity.ts';
+import { oneLine } from '../core/text/one-line.ts';
 import { jobSchema, type Job, type MachineCalls, type OperatorCalls } from './contract.ts';
 import { Disconnected, Peer } from './peer.ts';
 import { obstacleIn, scripts, startAsRoot, type Destination } from './root-shell.ts';
@@ -121,7 +121,7 @@ export class Link {
     });
     this.#isClaimed = false;
     this.#session = { peer, ended };
-    this.job = jobSchema.nullable().parse(await this.call('claim', identity()));
+    this.job = jobSchema.nullable().parse(await this.call('claim', ownIdentity()));
     this.#isClaimed = true;
   }
 

@@ -13,16 +13,17 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { productCache } from '../../worker/dev/product-cache.ts';
+import { productCache } from '../worker/dev/product-cache.ts';
 
 export interface Upload {
   readonly bytes: Buffer;
   readonly digest: string;
 }
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 
-const layers = 'activities cli client control core host native schemas storage worker workflows';
+const layers =
+  'activities cli client control core host native remote schemas storage worker workflows';
 
 /** The API, the control store, the bundler of workflows, and types. */
 const unusedPackages =

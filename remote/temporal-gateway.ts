@@ -8,8 +8,8 @@ import { status } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
-import { messageOf } from '../../core/errors.ts';
-import { hostControlTaskQueue, hostTaskQueue } from '../../core/ids.ts';
+import { messageOf } from '../core/errors.ts';
+import { hostControlTaskQueue, hostTaskQueue } from '../core/ids.ts';
 import { agentMethods, type OperatorCalls } from './contract.ts';
 
 interface Request {

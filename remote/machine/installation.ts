@@ -11,16 +11,15 @@ import {
   readSigningKey,
   signingKeyFile,
   trustedKeysFile,
-} from '../../../control/signing/key-directory.ts';
-import { publicKeyOf } from '../../../control/signing/signatures.ts';
-import { replicaText, type ReplicaName } from '../../../core/ids.ts';
-import { agentConfigSchema } from '../../../schemas/agent-config.ts';
-import { knownReplicas } from '../../../storage/binding/record/named-instances.ts';
-import { writeDurably } from '../../../storage/files/durable-files.ts';
-import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
-import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
-import { rolloutIdOf } from '../../../workflows/cluster/member-input.ts';
-import type { NewFile } from '../../init/cluster-files.ts';
+} from '../../control/signing/key-directory.ts';
+import { publicKeyOf } from '../../control/signing/signatures.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
+import { writeDurably } from '../../storage/files/durable-files.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
+import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import {
   agentConfigFile,
   agentUnit,
@@ -28,6 +27,7 @@ import {
   jobSchema,
   secretNames,
   type Job,
+  type NewFile,
   type Secrets,
 } from '../contract.ts';
 
@@ -109,7 +109,7 @@ export async function configure(files: readonly NewFile[]): Promise<void> {
 export async function startAgent(orderKey: string): Promise<string> {
   if (!existsSync(signingKeyFile(home))) await createSigningKey(home);
   await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
-  const command = `#!/bin/sh\nexec ${process.execPath} ${beside('../../main.js')} "$@"\n`;
+  const command = `#!/bin/sh\nexec ${process.execPath} ${beside('../../cli/main.js')} "$@"\n`;
   await write(`${home}/quorumshift`, command, 0o700);
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);

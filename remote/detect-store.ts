@@ -1,8 +1,8 @@
 /** Tells a server's log store by its files, if they are on this machine. */
 import { statSync } from 'node:fs';
 
-import type { LogStore } from '../../core/raft/programs.ts';
-import { defaultFamilies } from '../../storage/families/registry.ts';
+import type { LogStore } from '../core/raft/programs.ts';
+import { defaultFamilies } from '../storage/families/registry.ts';
 
 /** A server that finds both uses BoltDB, whatever its setting is. */
 export function storeAt(raftDir: string): LogStore | undefined {

@@ -7,18 +7,23 @@ import { existsSync, statSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 
-import { serverPrograms } from '../../../activities/members/adapters/registry.ts';
-import { messageOf } from '../../../core/errors.ts';
-import { programs, type ProgramName } from '../../../core/raft/programs.ts';
-import { serverProcesses, type Listener } from '../../../core/raft/server-processes.ts';
-import { serverAccessSchema } from '../../../schemas/agent-config.ts';
-import { portHolder } from '../../../worker/dev/port-holder.ts';
-import { askCluster } from '../../init/ask-cluster.ts';
-import { storeAt } from '../../init/detect-store.ts';
+import { serverPrograms } from '../../activities/members/adapters/registry.ts';
+import { messageOf } from '../../core/errors.ts';
+import { programs, type ProgramName } from '../../core/raft/programs.ts';
+import { serverProcesses, type Listener } from '../../core/raft/server-processes.ts';
+import { serverAccessSchema } from '../../schemas/agent-config.ts';
+import { portHolder } from '../../worker/dev/port-holder.ts';
+import { askCluster } from '../ask-cluster.ts';
+import { storeAt } from '../detect-store.ts';
 import type { Discovered, Overrides } from '../contract.ts';
 import { secretFiles } from './installation.ts';
-import { openPaths, processes, procText } from './processes.ts';
-import { blocksOf, flagsOf, unitOf, type Setting } from './server-settings.ts';
+import { openPaths, processes, procText } from '../../activities/server/processes.ts';
+import {
+  blocksOf,
+  flagsOf,
+  unitOf,
+  type Setting,
+} from '../../activities/server/server-settings.ts';
 
 type Question = Overrides & { readonly program: ProgramName };
 

@@ -1,14 +1,11 @@
 /** Asks one server of Consul, Nomad or Vault for its cluster, with the adapters' own requests. */
-import { serverPrograms } from '../../activities/members/adapters/registry.ts';
-import { ServerApi } from '../../activities/members/adapters/server-api.ts';
-import type {
-  FoundCluster,
-  FoundServer,
-} from '../../activities/members/adapters/server-program.ts';
-import { Obstacle } from '../../activities/preflight/findings.ts';
-import { fail, messageOf } from '../../core/errors.ts';
-import type { ServerAccess } from '../../schemas/agent-config.ts';
-import { oneLine } from '../text/output.ts';
+import { serverPrograms } from '../activities/members/adapters/registry.ts';
+import { ServerApi } from '../activities/members/adapters/server-api.ts';
+import type { FoundCluster, FoundServer } from '../activities/members/adapters/server-program.ts';
+import { Obstacle } from '../activities/preflight/findings.ts';
+import { fail, messageOf } from '../core/errors.ts';
+import type { ServerAccess } from '../schemas/agent-config.ts';
+import { oneLine } from '../core/text/one-line.ts';
 
 export type { FoundCluster, FoundServer };
 

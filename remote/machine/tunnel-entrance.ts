@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 import { Server, ServerCredentials, status, type handleUnaryCall } from '@grpc/grpc-js';
 
-import { messageOf } from '../../../core/errors.ts';
+import { messageOf } from '../../core/errors.ts';
 import { agentMethods, type OperatorCalls } from '../contract.ts';
 
 /** Longer than a poll. */

@@ -5,9 +5,9 @@
 import { spawn } from 'node:child_process';
 import { machine } from 'node:os';
 
-import { fail } from '../../core/errors.ts';
-import { quoted } from '../../core/text/shell-word.ts';
-import { oneLine } from '../text/output.ts';
+import { fail } from '../core/errors.ts';
+import { quoted } from '../core/text/shell-word.ts';
+import { oneLine } from '../core/text/one-line.ts';
 import { home } from './contract.ts';
 
 /** Null is this machine. */
@@ -73,7 +73,7 @@ export const scripts = {
     ].join('; '),
 
   session: (digest: string) =>
-    `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/cli/migrate/machine/session-main.js`,
+    `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js`,
 };
 
 /** Why `migrate` cannot use a machine, from the output of `inspect`; null if it can. */

@@ -8,8 +8,8 @@ import { open, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import type { PathLock } from '../../../storage/files/file-layer.ts';
-import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import type { PathLock } from '../../storage/files/file-layer.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import {
   agentUnit,
   home,
@@ -22,7 +22,7 @@ import { Peer, silenceMs } from '../peer.ts';
 import { discover } from './discover.ts';
 import { configure, keepJob, keepSecrets, readJob, startAgent, uninstall } from './installation.ts';
 import { memberRecords } from './member-records.ts';
-import { processes } from './processes.ts';
+import { processes } from '../../activities/server/processes.ts';
 
 const holderFile = `${home}/holder`;
 const agentStartMs = 120_000;

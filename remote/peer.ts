@@ -7,7 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 
 import { z } from 'zod';
 
-import { messageOf } from '../../core/errors.ts';
+import { messageOf } from '../core/errors.ts';
 
 type Calls<T> = Record<keyof T, (given: never) => Promise<unknown>>;
 

@@ -1,9 +1,9 @@
 /** The connections to the machines of one cluster. */
-import type { Log } from '../../core/log.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { Log } from '../core/log.ts';
+import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MemberRecord } from './contract.ts';
 import { Link } from './link.ts';
-import { destinationOf, usage, type MigrateOptions } from './options.ts';
+import { fail } from '../core/errors.ts';
 import type { Destination } from './root-shell.ts';
 import type { Upload } from './upload.ts';
 
@@ -26,15 +26,16 @@ export class Machines {
     return link;
   }
 
-  /** Uploads nothing before all are found fit. @param addresses the SSH host of each machine */
-  async openAll(options: MigrateOptions, addresses: Readonly<Record<string, string>>) {
+  /** Uploads nothing before all are found fit. */
+  async openAll(destinations: ReadonlyMap<string, Destination>): Promise<void> {
     const fresh: Link[] = [];
     // One at a time, because `ssh` may ask about a host key.
-    for (const [host, address] of Object.entries(addresses)) {
+    for (const [host, destination] of destinations) {
       if (this.links.has(host)) continue;
-      const destination = destinationOf(options, host, address);
-      if (this.#opened.has(destination))
-        throw usage(`${host} needs a machine of its own: name it with --ssh ${host}=<destination>`);
+      if (this.#opened.has(destination)) {
+        const reason = `${host} needs a machine of its own: name it with --ssh ${host}=<destination>`;
+        throw fail('usage.invalid', { reason });
+      }
       const link = await this.#inspected(destination);
       this.links.set(host, link);
       fresh.push(link);
