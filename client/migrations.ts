@@ -5,6 +5,7 @@
 import type { ProofName, StepProgress } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { Loss } from '../core/migration/losses.ts';
+import type { Override } from '../core/migration/overrides.ts';
 import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from './migration-request.ts';
@@ -63,6 +64,12 @@ export interface Migrations {
   /** Running ones first, then those that ended last; it lags by a moment. */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
   pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  allow(
+    replica: ReplicaName,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted>;
   /** Ends a pause, and retries a step that waits for an operator. */
   resume(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */

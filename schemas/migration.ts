@@ -4,6 +4,7 @@
 import { z } from 'zod';
 
 import { migrationDefaults as defaults } from '../core/migration/migration-defaults.ts';
+import { overrideNames } from '../core/migration/overrides.ts';
 import { nameSchema } from './names.ts';
 
 export const replicaNameSchema = z.strictObject({ cluster: nameSchema, member: nameSchema });
@@ -15,6 +16,9 @@ export const instanceUrisSchema = z.strictObject({
   snapshot: z.string(),
   groupId: z.string().min(1).exactOptional(),
 });
+
+/** Refusals that the operator overrides. A default would change the digests of running inputs. */
+export const overridesSchema = z.array(z.enum(overrideNames)).max(100);
 
 export const migrationPolicySchema = z.strictObject({
   /** `manual`: the cutover waits until an operator approves the proof by its digest. */
@@ -44,6 +48,7 @@ export const migrationPolicySchema = z.strictObject({
   compact: z.literal(true).exactOptional(),
   /** The throttle for copies and comparisons; none if null. */
   bytesPerSecond: z.number().int().min(1).nullable().default(defaults.bytesPerSecond),
+  allow: overridesSchema.exactOptional(),
 });
 
 /**

@@ -1,7 +1,7 @@
 /** How carefully clusters are migrated: the policy of a cluster's or a fleet's rollout. */
 import { z } from 'zod';
 
-import { instanceUrisSchema, migrationPolicySchema } from './migration.ts';
+import { instanceUrisSchema, migrationPolicySchema, overridesSchema } from './migration.ts';
 import { nameSchema } from './names.ts';
 
 /** A count, or a share of all clusters, rounded up: `3`, `"10%"`. */
@@ -108,6 +108,7 @@ export const rolloutPolicySchema = z
      * has no default, which would change the digests of running rollouts.
      */
     stopLeader: z.boolean().exactOptional(),
+    allow: overridesSchema.exactOptional(),
     /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
     /**

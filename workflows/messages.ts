@@ -8,6 +8,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 import type { ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
+import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
@@ -51,6 +52,11 @@ export interface Decision {
   readonly reason: string;
 }
 
+/** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+export interface Allowance {
+  readonly allow: readonly Override[];
+}
+
 /** The response to every update. Its effect appears in the status. */
 export interface Accepted {
   /** False when this operation id had been seen before. */
@@ -71,7 +77,7 @@ export interface GroupRoster {
   readonly policy: Pick<RolloutPolicy, 'maxLagEntries'>;
 }
 
-export interface MigrateReplicaRequest extends Signed {
+export interface MigrateReplicaRequest extends Signed, WithSiteTerms {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Who has started this run from the machine's record. The input names the first requester. */
@@ -117,6 +123,7 @@ export type MemberOrder = Operation & {
   /** Sent with a rollback, because the members may have changed since the start. */
   readonly roster?: GroupRoster;
 } & OfCancel &
+  WithSiteTerms &
   // A step that has not begun by `notAfterMs` (Unix time; the end of the window) needs a new
   // permission.
   (
@@ -191,7 +198,7 @@ export interface GroupLeaseRequest {
 
 /* A cluster's rollout: `cluster/<name>`. */
 
-export interface MigrateClusterRequest extends Signed {
+export interface MigrateClusterRequest extends Signed, WithSiteTerms {
   /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
@@ -250,7 +257,7 @@ interface OfSlot {
   readonly slotMs?: number;
 }
 
-interface OfFleet extends Operation, OfSlot {
+interface OfFleet extends Operation, OfSlot, WithSiteTerms {
   /** Another rollout of the cluster, begun while the order was on its way, ignores it. */
   readonly rolloutId?: string;
 }
@@ -282,7 +289,7 @@ export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
 
 export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterReport');
 
-export interface MigrateFleetRequest extends Signed {
+export interface MigrateFleetRequest extends Signed, WithSiteTerms {
   readonly fleet: string;
   readonly rolloutId: string;
   /** The digest of the pinned configuration (inventory and policy). */

@@ -3,6 +3,7 @@ import type { ReplicaName } from '../../core/ids.ts';
 import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
 import type { Space } from '../../core/migration/compaction.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import type { WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -35,10 +36,12 @@ export interface Finding {
   readonly remedy: string;
   /** The error code, if the check failed with one. Absent in older histories. */
   readonly code?: string;
+  /** The override that turns, or has turned, its refusal into a warning (SITE-1). */
+  readonly override?: string;
 }
 
 /** What else a preflight checks. Agents of earlier releases ignore it. */
-export interface PreflightScope extends Signed {
+export interface PreflightScope extends Signed, WithSiteTerms {
   /** The member is part of a rollout, which transfers the leadership. */
   readonly rollout?: { readonly stopLeader: boolean };
   /** For a plan: the public key with which its client would sign the start; null without one. */
@@ -118,7 +121,7 @@ export type OwnAnswer =
     }
   | { readonly kind: 'ended'; readonly result: 'finalized' | 'rolled-back' | 'abandoned' };
 
-export interface StepRequest extends Addressee, Signed {
+export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly migrationId: string;
   readonly lease: number;
   readonly step: number;

@@ -24,7 +24,7 @@ import { rolloutsOf } from '../requests/rollout-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { shownMigration } from './migrations.ts';
-import { steering } from './steering.ts';
+import { allowing, steering } from './steering.ts';
 
 const tags = ['clusters'];
 
@@ -165,6 +165,11 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     summary: 'Continue after a pause, and retry what failed',
     body: mayReasonSchema,
     run: ({ clusters }, { cluster }, { options }) => clusters.resume(cluster, options),
+  });
+  steer('allow', {
+    ...allowing,
+    run: ({ clusters }, { cluster }, { options, body }) =>
+      clusters.allow(cluster, body.allow, options),
   });
   steer('throttle', {
     role: 'operate',

@@ -24,7 +24,7 @@ import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
-import { steering } from './steering.ts';
+import { allowing, steering } from './steering.ts';
 
 const tags = ['fleets'];
 
@@ -185,6 +185,10 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     summary: 'Continue after a pause or a stop, and retry what failed',
     body: mayReasonSchema,
     run: ({ fleets }, { fleet }, { options }) => fleets.resume(fleet, options),
+  });
+  steer('allow', {
+    ...allowing,
+    run: ({ fleets }, { fleet }, { options, body }) => fleets.allow(fleet, body.allow, options),
   });
   steer('throttle', {
     role: 'operate',

@@ -29,7 +29,7 @@ import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { migrationInput } from '../requests/migration-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
-import { steering } from './steering.ts';
+import { allowing, steering } from './steering.ts';
 
 const tags = ['migrations'];
 
@@ -209,6 +209,11 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     summary: 'Continue after a pause, or retry a failed step',
     body: mayReasonSchema,
     run: ({ migrations }, replica, { options }) => migrations.resume(replica, options),
+  });
+  steer('allow', {
+    ...allowing,
+    run: ({ migrations }, replica, { options, body }) =>
+      migrations.allow(replica, body.allow, options),
   });
   steer('throttle', {
     role: 'operate',

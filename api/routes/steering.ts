@@ -5,7 +5,7 @@
 import type { z } from 'zod';
 
 import type { Role } from '../../control/store/token-table.ts';
-import { steeringSchema } from '../../schemas/http/operation.ts';
+import { allowSchema, steeringSchema } from '../../schemas/http/operation.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
 
 interface Steered<Params extends z.ZodType> {
@@ -17,6 +17,15 @@ interface Steered<Params extends z.ZodType> {
   readonly params: Params;
   readonly workflowId: (params: z.output<Params>) => string;
 }
+
+/** What the routes `allow` have in common. */
+export const allowing = {
+  role: 'approve',
+  summary: 'Override these refusals from now on; a resume then retries',
+  body: allowSchema,
+  audited: ({ allow, reason }: z.output<typeof allowSchema>) =>
+    [allow.join(', '), reason].filter(Boolean).join(': '),
+} as const;
 
 type ReasonBody = z.ZodType<{ readonly reason?: string }>;
 

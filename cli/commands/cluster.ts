@@ -3,6 +3,7 @@
 import type { Clusters } from '../../client/control-plane.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { assert } from '../../core/errors.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
@@ -28,6 +29,7 @@ interface SteerOptions extends ClusterOptions, WaitOptions {
   readonly reason: string;
   readonly member?: string;
   readonly yes?: boolean;
+  readonly allow?: readonly Override[];
 }
 
 /** The polling interval of a watched status. */
@@ -160,7 +162,10 @@ function steer(
 }
 
 export const pause = steer((client, name) => client.pause(name));
-export const resume = steer((client, name) => client.resume(name), goals.resume);
+export const resume = steer(async (client, name, { allow }) => {
+  if (allow !== undefined) await client.allow(name, allow);
+  return client.resume(name);
+}, goals.resume);
 export const approve = steer((client, name) => client.approve(name));
 export const rollback = steer(
   (client, name, { member = null, reason }) => client.rollback(name, { member, reason }),

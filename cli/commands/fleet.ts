@@ -3,6 +3,7 @@
 import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
@@ -26,6 +27,7 @@ interface FleetOptions extends ConnectionOptions {
 interface SteerOptions extends FleetOptions, WaitOptions {
   readonly reason: string;
   readonly yes?: boolean;
+  readonly allow?: readonly Override[];
 }
 
 type InputOptions = FleetOptions & RolloutInputOptions & SelectionOptions;
@@ -148,7 +150,10 @@ function steer(
 }
 
 export const pause = steer((client, name) => client.pause(name));
-export const resume = steer((client, name) => client.resume(name), goals.resume);
+export const resume = steer(async (client, name, { allow }) => {
+  if (allow !== undefined) await client.allow(name, allow);
+  return client.resume(name);
+}, goals.resume);
 export const approve = steer((client, name) => client.approve(name));
 export const stop = steer((client, name, { reason }) => client.stop(name, reason));
 export const rollback = steer(

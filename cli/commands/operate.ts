@@ -2,6 +2,7 @@
 import type { Migrations } from '../../client/migrations.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
 import type { Accepted, MigrationStatus } from '../../workflows/messages.ts';
 import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
@@ -18,6 +19,7 @@ interface OperateOptions extends ConnectionOptions, WaitOptions {
   readonly reason?: string;
   readonly proof?: string;
   readonly yes?: boolean;
+  readonly allow?: readonly Override[];
   readonly fromRecord?: boolean;
   readonly cancel?: boolean;
   readonly stateDir: string;
@@ -90,7 +92,12 @@ export async function resume(text: string, options: OperateOptions): Promise<voi
   if (options.fromRecord === true) {
     const { resumeFromRecord } = await import('./from-record.ts');
     await resumeFromRecord(text, options);
-  } else await steer((client, replica) => client.resume(replica))(text, options);
+  }
+  const { allow } = options;
+  if (allow !== undefined)
+    await withMigrations(options, (client) => client.allow(parseReplica(text), allow));
+  if (options.fromRecord !== true)
+    await steer((client, replica) => client.resume(replica))(text, options);
   await follow(text, options, goals.resume);
 }
 

@@ -6,6 +6,7 @@ import {
 import { fail } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
@@ -37,6 +38,7 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
   readonly proofMaxAge?: number;
   readonly validateEvery: number;
   readonly deleteSource?: boolean;
+  readonly allow?: Override[];
   readonly throttle?: number | false;
   readonly standalone?: boolean;
   readonly note?: string;
@@ -90,6 +92,7 @@ export async function migrationInput(
       proofMaxAgeSeconds: options.proofMaxAge ?? null,
       validateEverySeconds: options.validateEvery === 0 ? null : options.validateEvery,
       deleteSource: options.deleteSource ?? migrationDefaults.deleteSource,
+      ...(options.allow && { allow: options.allow }),
       ...(options.compact === true && { compact: true }),
       bytesPerSecond: options.throttle || null,
     },

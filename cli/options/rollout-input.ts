@@ -12,6 +12,7 @@ import {
 } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
@@ -23,6 +24,7 @@ import { shareWithDev } from './dev-inventory.ts';
 export interface RolloutInputOptions extends ConnectionOptions, ControlStoreOptions {
   readonly inventory?: string;
   readonly policy: string;
+  readonly allow?: readonly Override[];
   readonly id?: string;
   /** The work starts or schedules the rollouts, so a local `dev` is to show their inventory. */
   readonly isStart?: boolean;
@@ -42,10 +44,12 @@ export async function withRollouts<T>(
   if (file === undefined && byApi(options) === null) {
     throw fail('usage.invalid', { reason: '--inventory is required without --api' });
   }
-  const [declared, policy] = await Promise.all([
+  const [declared, read] = await Promise.all([
     file === undefined ? null : readInventory(families, file),
     readPolicy(families, options.policy),
   ]);
+  const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])];
+  const policy = allow.length === 0 ? read : { ...read, allow };
   const rolloutId = options.id ?? `r-${randomUUID().slice(0, 8)}`;
   const name = { rolloutId, requestedBy: identity() };
   const rolloutsOf = (inventory: DeclaredInventory) =>

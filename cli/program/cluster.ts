@@ -4,7 +4,12 @@ import type { Command } from 'commander';
 import { outputOption, parseListLimit, parseLimit } from '../text/output.ts';
 import { clusterStates } from '../watch/watched-cluster.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addRolloutInput, addWatchOptions } from './shared-options.ts';
+import {
+  addConnectionOptions,
+  addRolloutInput,
+  addWatchOptions,
+  allowOption,
+} from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/cluster.ts'));
 
@@ -51,9 +56,9 @@ export function addCommands(program: Command): void {
   onCluster('pause', 'start no further member or cutover, and suspend copies').action(
     run(({ pause }) => pause),
   );
-  awaited('resume', 'continue after a pause, or retry what failed').action(
-    run(({ resume }) => resume),
-  );
+  awaited('resume', 'continue after a pause, or retry what failed')
+    .addOption(allowOption())
+    .action(run(({ resume }) => resume));
   onCluster('approve', 'approve the cutovers').action(run(({ approve }) => approve));
   onCluster('throttle', 'limit the rate of copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)

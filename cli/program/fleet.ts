@@ -10,6 +10,7 @@ import {
   addRolloutInput,
   addSelection,
   addWatchOptions,
+  allowOption,
 } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/fleet.ts'));
@@ -66,9 +67,9 @@ export function addCommands(program: Command): void {
   onFleet('pause', 'start no further cluster, and pause those in progress').action(
     run(({ pause }) => pause),
   );
-  awaited('resume', 'continue after a pause or a stop, and retry what failed').action(
-    run(({ resume }) => resume),
-  );
+  awaited('resume', 'continue after a pause or a stop, and retry what failed')
+    .addOption(allowOption())
+    .action(run(({ resume }) => resume));
   onFleet('approve', 'approve the next wave').action(run(({ approve }) => approve));
   onFleet('throttle', 'limit the rate of each member’s copies and comparisons', '50MiB')
     .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)

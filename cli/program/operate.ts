@@ -13,7 +13,7 @@ import {
 } from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addWatchOptions } from './shared-options.ts';
+import { addConnectionOptions, addWatchOptions, allowOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/operate.ts'));
 
@@ -49,6 +49,7 @@ export function addCommands(program: Command): void {
     run(({ pause }) => pause),
   );
   awaited('resume', 'continue after a pause, or retry a failed step')
+    .addOption(allowOption())
     .option(
       '--from-record',
       'start a new workflow that continues from the record on this machine; needs Temporal',

@@ -1,6 +1,7 @@
 /** Options that several commands share: the control plane's address, and the input of a rollout. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
+import { overrideNames, type Override } from '../../core/migration/overrides.ts';
 import { parseDuration } from '../text/output.ts';
 
 export function addTemporalOptions(command: Command): Command {
@@ -51,7 +52,8 @@ export function addRolloutInput(command: Command): Command {
       '--inventory <file>',
       'file of clusters, members and machines; --api uses the API’s current inventory',
     )
-    .requiredOption('--policy <file>', 'file of targets, waves and safety settings');
+    .requiredOption('--policy <file>', 'file of targets, waves and safety settings')
+    .addOption(allowOption());
 }
 
 export function addSelection(command: Command): Command {
@@ -91,6 +93,18 @@ export function addWatchOptions(
         .argParser(parseDuration)
         .implies(implied),
     );
+}
+
+export function allowOption(): Option {
+  const names = overrideNames.join(', ');
+  const parse = (text: string) => {
+    const name = overrideNames.find((known) => known === text);
+    if (name === undefined) throw new InvalidArgumentError(`must be one of ${names}`);
+    return name;
+  };
+  return new Option('--allow <name>', `override a refusal; repeatable: ${names}`).argParser(
+    (text, earlier?: readonly Override[]) => [...(earlier ?? []), ...text.split(',').map(parse)],
+  );
 }
 
 export function waitAtStartOption(): Option {

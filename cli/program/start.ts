@@ -12,7 +12,7 @@ import {
 } from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addWatchOptions } from './shared-options.ts';
+import { addConnectionOptions, addWatchOptions, allowOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/start.ts'));
 
@@ -80,6 +80,7 @@ export function addStartOptions(command: Command): Command {
       parseCount,
       migrationDefaults.probeFailures,
     )
+    .addOption(allowOption())
     .option('--delete-source', 'delete the source at finalize, instead of moving it aside')
     .option(
       '--throttle <bytes>',

@@ -1,4 +1,5 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
+import type { Override } from '../../core/migration/overrides.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { Clusters } from '../control-plane.ts';
@@ -62,6 +63,18 @@ export class HttpClusterClient implements Clusters {
 
   pause(cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#api.steer('/v1/clusters/{cluster}/pause', { path: { cluster }, options });
+  }
+
+  allow(
+    cluster: string,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/allow', {
+      path: { cluster },
+      body: { allow: [...allow] },
+      options,
+    });
   }
 
   resume(cluster: string, options?: OperationOptions): Promise<Accepted> {

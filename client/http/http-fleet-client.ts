@@ -1,4 +1,5 @@
 /** Watches and steers fleets' rollouts through the HTTP API. */
+import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { Fleets } from '../control-plane.ts';
 import type { FleetListing, FleetReport } from '../temporal/fleet-client.ts';
@@ -33,6 +34,14 @@ export class HttpFleetClient implements Fleets {
 
   pause(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.#api.steer('/v1/fleets/{fleet}/pause', { path: { fleet }, options });
+  }
+
+  allow(fleet: string, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/allow', {
+      path: { fleet },
+      body: { allow: [...allow] },
+      options,
+    });
   }
 
   resume(fleet: string, options?: OperationOptions): Promise<Accepted> {

@@ -1,6 +1,7 @@
 /** Starts, watches and steers migrations through the HTTP API. */
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
@@ -57,6 +58,18 @@ export class HttpMigrationClient implements Migrations {
 
   pause(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
     return this.#api.steer('/v1/migrations/{cluster}/{member}/pause', { path, options });
+  }
+
+  allow(
+    replica: ReplicaName,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/allow', {
+      path: replica,
+      body: { allow: [...allow] },
+      options,
+    });
   }
 
   resume(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {

@@ -8,6 +8,7 @@ import { type Client, type WorkflowExecutionDescription } from '@temporalio/clie
 
 import { fail, hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, controlTaskQueue } from '../../core/ids.ts';
+import { strictTerms, type Override, type WithSiteTerms } from '../../core/migration/overrides.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -89,7 +90,10 @@ export class ClusterClient {
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another input;
    *   `rollout.illegal-action` when another rollout of the cluster runs; `agent.duplicate`
    */
-  async start(request: ClusterRolloutRequest): Promise<StartedRollout> {
+  async start(
+    request: ClusterRolloutRequest,
+    { site = strictTerms }: WithSiteTerms = {},
+  ): Promise<StartedRollout> {
     const input = await this.#inputOf(request);
     const { cluster, rolloutId } = input;
     const workflowId = clusterWorkflowId(cluster);
@@ -102,6 +106,7 @@ export class ClusterClient {
     await this.#untilEnded(cluster);
     const change = await this.#membersChange(input);
     if (change?.isOpen === true) {
+      if (site.allow.length > 0) await this.allow(cluster, site.allow);
       const extra = { members: input.members, ...signed };
       if (change.differs) await this.#update(cluster, 'amend', { options: undefined, extra });
       else await this.#calls.signAgain(workflowId, signed);
@@ -123,7 +128,7 @@ export class ClusterClient {
         await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
           workflowId,
           taskQueue: controlTaskQueue,
-          args: [{ rollout, coordinator: null, searchAttributes, ...signed }],
+          args: [{ rollout, coordinator: null, searchAttributes, site, ...signed }],
           memo: { rolloutId, inputDigest: rolloutDigest(input) },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
@@ -191,13 +196,17 @@ export class ClusterClient {
    * Runs the checks of a start with this input, and changes nothing.
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
-  async plan(request: ClusterRolloutRequest): Promise<ClusterPlan> {
+  async plan(
+    request: ClusterRolloutRequest,
+    { site = strictTerms }: WithSiteTerms = {},
+  ): Promise<ClusterPlan> {
     const input = await this.#inputOf(request);
     const { cluster, members } = input;
     await this.#requireOneAgent('plan', input);
     return runPlan<typeof planCluster>(this.#client, {
       workflow: 'planCluster',
       signer: this.#calls.signer,
+      site,
       input,
       subject: { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` },
       host: members.map(({ host }) => host).join(', '),
@@ -264,6 +273,15 @@ export class ClusterClient {
 
   pause(cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'pause', { options });
+  }
+
+  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  allow(
+    cluster: string,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(cluster, 'allow', { options, extra: { allow } });
   }
 
   /** Ends a pause, and retries what failed. */

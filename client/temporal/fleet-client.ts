@@ -6,6 +6,7 @@ import { type Client, type WorkflowHandle } from '@temporalio/client';
 
 import { fail } from '../../core/errors.ts';
 import { controlTaskQueue, fleetWorkflowId, isName } from '../../core/ids.ts';
+import { strictTerms, type Override } from '../../core/migration/overrides.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
@@ -105,7 +106,7 @@ export class FleetClient {
         await this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
           workflowId,
           taskQueue: controlTaskQueue,
-          args: [{ ...given, searchAttributes, ...signed }],
+          args: [{ ...given, searchAttributes, site: strictTerms, ...signed }],
           memo: { rolloutId, snapshot },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
@@ -138,6 +139,11 @@ export class FleetClient {
 
   pause(fleet: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'pause', options, {});
+  }
+
+  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  allow(fleet: string, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
+    return this.#update(fleet, 'allow', options, { allow });
   }
 
   /** Ends a pause or a stop, and retries what failed. */

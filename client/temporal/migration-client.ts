@@ -18,6 +18,7 @@ import {
   replicaWorkflowId,
   type ReplicaName,
 } from '../../core/ids.ts';
+import { strictTerms, type Override } from '../../core/migration/overrides.ts';
 import { isStoreCall } from '../../core/temporal/store-call.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -109,7 +110,9 @@ export class MigrationClient implements Migrations {
               inputDigest: digest,
               searchAttributes,
               notifies,
-              ...(options.isFromRecord === true && { resumedBy: this.#calls.identity }),
+              ...(options.isFromRecord === true
+                ? { resumedBy: this.#calls.identity }
+                : { site: strictTerms }),
               ...(rollback && { rollback }),
               ...signed,
             },
@@ -219,6 +222,15 @@ export class MigrationClient implements Migrations {
 
   pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'pause', options, {});
+  }
+
+  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  allow(
+    replica: ReplicaName,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(replica, 'allow', options, { allow });
   }
 
   /** Ends a pause, and retries a step that waits for an operator. */

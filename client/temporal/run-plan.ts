@@ -7,6 +7,7 @@ import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporal
 import type { OrderSigner } from '../../control/signing/order-signer.ts';
 import { fail, hasCode, QuorumshiftError, messageOf } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
+import { strictTerms, type SiteTerms } from '../../core/migration/overrides.ts';
 import { controlTimeoutMs, controlUnreachable, type Subject } from './workflow-calls.ts';
 
 /** A preflight reads the whole log once, which may take as long as a copy. */
@@ -31,14 +32,15 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     readonly host: string;
     /** Would sign the start; null if the client has no key. */
     readonly signer?: OrderSigner | null;
+    readonly site?: SiteTerms;
   },
 ): Promise<Awaited<ReturnType<Plan>>> {
-  const { workflow, input, subject, host, signer } = request;
+  const { workflow, input, subject, host, signer, site = strictTerms } = request;
   const scope = signer === undefined ? {} : { orderKey: signer && (await signer.publicKey()) };
   const handle: WorkflowHandle<Answering<Plan>> = await client.workflow.start(workflow, {
     workflowId: `plan/${subject.workflowId}/${randomUUID()}`,
     taskQueue: controlTaskQueue,
-    args: [input, scope],
+    args: [input, { ...scope, site }],
     workflowExecutionTimeout: planTimeoutMs,
   });
   const given = new AbortController();

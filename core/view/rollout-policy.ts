@@ -20,6 +20,7 @@ export interface ReportedPolicy {
     readonly to: string;
     readonly timeZone: string;
   }[];
+  readonly allow?: readonly string[];
   readonly replica: { readonly bytesPerSecond: number | null; readonly deleteSource: boolean };
 }
 
@@ -37,6 +38,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     { name: 'finalize', value: policy.finalize },
     { name: 'on failure', value: policy.onFailure },
     ...(replica.deleteSource ? [{ name: 'sources', value: deletedAtFinalize }] : []),
+    ...(policy.allow ?? []).map((value) => ({ name: 'allowed', value })),
     ...windows.map(({ days = ['daily'], from, to, timeZone }) => ({
       name: 'window',
       value: `${days.join('/')} ${from} to ${to} ${timeZone}`,

@@ -147,6 +147,8 @@ export const findingSchema = z
     remedy: z.string(),
     /** The error code, if it failed with one. */
     code: z.string().exactOptional(),
+    /** The override that turns, or has turned, its refusal into a warning. */
+    override: z.string().exactOptional(),
   })
   .meta({
     id: 'Finding',

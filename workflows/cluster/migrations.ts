@@ -17,7 +17,14 @@ import { signedFor, signedOf } from '../shared/signed-orders.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import { isBeginning, isOpen, type Member } from './members.ts';
 import { rules } from './rules.ts';
-import { memberNamed, rolloutOf, sendOrder, type ClusterState, type Order } from './state.ts';
+import {
+  memberNamed,
+  rolloutOf,
+  sendOrder,
+  siteTermsOf,
+  type ClusterState,
+  type Order,
+} from './state.ts';
 
 export class MemberMigrations extends Children<Order, ClusterState> {
   /** Starts the member's migration, or requests a report from the running one. */
@@ -77,6 +84,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             roster: rosterOf(state),
             searchAttributes,
             notifies: true,
+            site: siteTermsOf(state),
             ...signedOf(state),
           },
         ],
@@ -126,7 +134,15 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const { migrationId, cancelledMs = 0 } = member;
     const signed = signedFor(this.state, order);
     const roster = order.order === 'rollback' && { roster: rosterOf(this.state) };
-    const sent = { ...order, operationId: uuid4(), migrationId, cancelledMs, ...signed, ...roster };
+    const sent = {
+      ...order,
+      operationId: uuid4(),
+      migrationId,
+      cancelledMs,
+      site: siteTermsOf(this.state),
+      ...signed,
+      ...roster,
+    };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), memberOrderSignal, sent);
     if (!isThere) this.#lose(member, migrationId);
   }

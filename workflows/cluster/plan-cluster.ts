@@ -2,6 +2,7 @@
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
+import { allowing } from '../../core/migration/overrides.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { orderOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
@@ -112,7 +113,11 @@ export async function planMember(
   const calls = agentCalls(host);
   try {
     const { agentId } = await calls.ask.ping();
-    const ofRollout = { ...scope, rollout: { stopLeader: rollout.policy.stopLeader === true } };
+    const ofRollout = {
+      ...scope,
+      site: allowing(scope, rollout.policy.allow),
+      rollout: { stopLeader: rollout.policy.stopLeader === true },
+    };
     const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };
     const { findings, entries, bytes, mode, space } = await calls.measure.preflight(request);
     const size = { mode, entries, bytes, ...(space && { space }) };

@@ -1,6 +1,7 @@
 /** The requests that operators and the rollout's fleet may send to it. */
 import { setHandler } from '@temporalio/workflow';
 
+import { allowing } from '../../core/migration/overrides.ts';
 import {
   clusterOrderSignal,
   clusterStatusQuery,
@@ -51,8 +52,14 @@ import { clusterStatus, mayDecline } from './status.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
-/** These only pause or roll back, so they do not wait for the audit log. */
-const atOnce: readonly (keyof ClusterRequests)[] = ['pause', 'throttle', 'rollback', 'abandon'];
+/** These move nothing forward, so they do not wait for the audit log. */
+const atOnce: readonly (keyof ClusterRequests)[] = [
+  'pause',
+  'allow',
+  'throttle',
+  'rollback',
+  'abandon',
+];
 
 export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   pause: {
@@ -92,6 +99,11 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   approve: {
     apply: (state, { by }) => {
       state.approvedBy ??= by;
+    },
+  },
+  allow: {
+    apply: (state, { allow }) => {
+      state.site = allowing(state, allow);
     },
   },
   throttle: {
@@ -249,6 +261,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   const { rolloutId } = state.rollout ?? unreadRollout(state);
   if (order.rolloutId !== undefined && order.rolloutId !== rolloutId) return;
   takeSigned(state, order);
+  state.site = allowing(state, order.site?.allow);
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;

@@ -3,10 +3,12 @@
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
 import { isSpared } from '../../core/migration/compaction.ts';
+import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type {
+  Allowance,
   ClusterOrder,
   ClusterStage,
   Decision,
@@ -48,6 +50,7 @@ export interface ClusterRequests {
     readonly takesSlot?: boolean;
   };
   approve: object;
+  allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
   /** Leaves the member where it is. It must not be in progress. */
   skip: { readonly member: string };
@@ -108,6 +111,8 @@ export class ClusterState extends ReplayedRules {
   operationIds: readonly string[] = [];
   /** To be passed on (shared/signed-orders.ts). */
   signed?: SignedOrders;
+  /** Absent in state from earlier releases. */
+  site?: SiteTerms;
   paused: boolean;
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
@@ -137,6 +142,7 @@ export class ClusterState extends ReplayedRules {
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
     super();
+    this.site = allowing(request);
     const { rollout, coordinator, paused = false, bytesPerSecond = null } = request;
     this.request = request;
     this.startedMs = nowMs;
@@ -191,6 +197,10 @@ export function takeRollout(state: ClusterState, rollout: ClusterRollout): void 
 export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRollout {
   if (rollout === null) throw new Error('the rollout’s pinned configuration has not been read yet');
   return rollout;
+}
+
+export function siteTermsOf(state: ClusterState): SiteTerms {
+  return allowing(state, rolloutOf(state).policy.allow);
 }
 
 /** What a cluster of a fleet knows of its rollout before it has read the pinned configuration. */

@@ -1,6 +1,7 @@
 /** The requests that operators may send to a fleet rollout. */
 import { setHandler } from '@temporalio/workflow';
 
+import { allowing } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import {
@@ -28,8 +29,8 @@ import { fleetStatus, stageOf } from './status.ts';
 
 export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
 
-/** These only pause or end it, so they do not wait for the audit log. */
-const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'throttle', 'abandon'];
+/** These move nothing forward, so they do not wait for the audit log. */
+const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   pause: { apply: (state) => hold(state, () => (state.paused = true)) },
@@ -52,6 +53,11 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
     apply: (state, { isRepeated = false }) => {
       if (!isRepeated) state.approvedWaves = waveNumber(state) + 1;
+    },
+  },
+  allow: {
+    apply: (state, { allow }) => {
+      state.site = allowing(state, allow);
     },
   },
   throttle: {
@@ -166,6 +172,7 @@ export function cancelFleet(state: FleetState): void {
 
 function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'throttle') return `${given.bytesPerSecond ?? 'no limit'}`;
+  if (name === 'allow') return given.allow.join(', ');
   if (name === 'skip') return given.cluster;
   return name === 'stop' || name === 'rollback' || name === 'abandon' ? given.reason : '';
 }

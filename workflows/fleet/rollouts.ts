@@ -4,6 +4,7 @@ import { startChild, uuid4, workflowInfo } from '@temporalio/workflow';
 import type { RunAnswer } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
+import { allowing } from '../../core/migration/overrides.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { migrateCluster } from '../cluster/workflow.ts';
 import {
@@ -60,6 +61,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             searchAttributes,
+            site: allowing(state),
             ...signedOf(state),
           },
         ],
@@ -163,7 +165,15 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
     const by = workflowInfo().workflowId;
     const { rolloutId } = state.request;
-    const sent = { ...order, operationId: uuid4(), by, rolloutId, ...signedFor(state, order) };
+    const site = allowing(state);
+    const sent = {
+      ...order,
+      operationId: uuid4(),
+      by,
+      rolloutId,
+      ...(site.allow.length > 0 && { site }),
+      ...signedFor(state, order),
+    };
     const known = clusterNamed(state, to);
     const starts = known && this.#starts.get(known);
     const isThere = await this.outbox.inTurn(workflowId, async () => {

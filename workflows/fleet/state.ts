@@ -5,8 +5,10 @@
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type {
+  Allowance,
   Decision,
   FleetCounts,
   MigrateFleetRequest,
@@ -41,6 +43,7 @@ export interface FleetRequests {
     /** No wave was waiting when it was requested. */
     readonly isRepeated?: boolean;
   };
+  allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
   /** Emergency stop: within seconds, nothing starts and everything in progress pauses. */
   stop: { readonly reason: string };
@@ -120,6 +123,8 @@ export class FleetState extends ReplayedRules {
   operationIds: readonly string[] = [];
   /** To be passed on (shared/signed-orders.ts). */
   signed?: SignedOrders;
+  /** Absent in state from earlier releases. */
+  site?: SiteTerms;
   news = 0;
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
   /** To be recorded; their clusters are then forgotten here. */
@@ -129,6 +134,7 @@ export class FleetState extends ReplayedRules {
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
     super();
+    this.site = allowing(request);
     const { approval, waves } = request.policy;
     this.request = request;
     this.startedMs = nowMs;

@@ -2,6 +2,7 @@
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
+import { allowing } from '../../core/migration/overrides.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -128,7 +129,11 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
 
   async preflight({ state, calls }) {
     const { input, machine } = state;
-    const answer = await calls.measure.preflight({ ...addresseeOf(state), input });
+    const answer = await calls.measure.preflight({
+      ...addresseeOf(state),
+      input,
+      site: allowing(state),
+    });
     state.findings = answer.findings;
     requirePassed(replicaText(input.replica), answer.findings);
     machine.mode = answer.mode;
@@ -207,6 +212,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
+      ...((phase === 'stop' || phase === 'finalize') && { site: allowing(state) }),
       ...absent,
       ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
     };

@@ -32,6 +32,7 @@ interface Line {
 interface Asked extends Operation {
   readonly reason?: string;
   readonly loss?: string;
+  readonly allow?: readonly string[];
   readonly digest?: string;
   readonly bytesPerSecond?: number | null;
 }
@@ -58,7 +59,10 @@ export class MigrationLog {
 
   requested(name: string, given: Asked): void {
     const { by, operationId: key, loss, digest, bytesPerSecond } = given;
-    const said = name === 'throttle' ? [bytesPerSecond ?? 'no limit'] : [loss, given.reason];
+    const said =
+      name === 'throttle'
+        ? [bytesPerSecond ?? 'no limit']
+        : [loss, given.allow?.join(', '), given.reason];
     const reason = said.filter((part) => part !== undefined).join(': ');
     const action = name === 'approveCutover' ? 'approve' : name;
     this.#add({ by, action, reason, digests: digest === undefined ? [] : [digest], key });

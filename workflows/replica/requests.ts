@@ -4,17 +4,19 @@ import { setHandler } from '@temporalio/workflow';
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import { allowing } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
-  type CoordinateRequest,
   coordinateSignal,
+  leaseAnswerSignal,
+  memberOrderSignal,
+  statusQuery,
+  type Allowance,
+  type CoordinateRequest,
   type Decision,
   type LeaseAnswer,
-  leaseAnswerSignal,
   type MemberOrder,
-  memberOrderSignal,
   type Operation,
-  statusQuery,
 } from '../messages.ts';
 import {
   applyRequest,
@@ -50,6 +52,7 @@ interface Because {
 interface ReplicaRequests {
   pause: object;
   resume: object;
+  allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
   approveCutover: ProofName;
   rollback: Because;
@@ -80,6 +83,11 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       state.cancelled = false;
       // Its rollout is gone, so the operator takes responsibility for the group.
       if (state.rollout.isGone && isAsked) state.rollout.mayStopUntilMs = never;
+    },
+  },
+  allow: {
+    apply: (state, { allow }) => {
+      state.site = allowing(state, allow);
     },
   },
   throttle: {
@@ -210,6 +218,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   const { migrationId } = state.input;
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
   takeSigned(state, order);
+  state.site = allowing(state, order.site?.allow);
   state.rollout.asked += 1;
   if (order.roster !== undefined) state.node.roster = order.roster;
   // Before it owns the replica it is not known what is possible.

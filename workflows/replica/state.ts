@@ -5,6 +5,7 @@
  */
 import type { BindingView, Finding, ProofName } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
 import {
   forwardStart,
   isInTransition,
@@ -76,6 +77,8 @@ export class ReplicaState extends ReplayedRules {
   operationIds: readonly string[] = [];
   /** To be passed on (shared/signed-orders.ts). */
   signed?: SignedOrders;
+  /** Absent in state from earlier releases. */
+  site?: SiteTerms;
   paused = false;
   bytesPerSecond: number | null;
   /** Raised by each pause and throttle: the machine is sent the newest. */
@@ -113,6 +116,7 @@ export class ReplicaState extends ReplayedRules {
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
     super();
+    this.site = allowing(request);
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;
     this.inputDigest = inputDigest;

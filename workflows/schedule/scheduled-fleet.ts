@@ -12,6 +12,7 @@ import {
 } from '@temporalio/workflow';
 
 import { fleetWorkflowId, scheduledRolloutId, scheduleWatchWorkflowId } from '../../core/ids.ts';
+import { strictTerms } from '../../core/migration/overrides.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
   lateRunSignal,
@@ -80,7 +81,18 @@ async function start(
   try {
     return await startChild<typeof migrateFleet>('migrateFleet', {
       workflowId: fleetWorkflowId(fleet),
-      args: [{ fleet, rolloutId, snapshot, policy, requestedBy, searchAttributes, ...signed }],
+      args: [
+        {
+          fleet,
+          rolloutId,
+          snapshot,
+          policy,
+          requestedBy,
+          searchAttributes,
+          site: strictTerms,
+          ...signed,
+        },
+      ],
       memo: { rolloutId, snapshot },
       typedSearchAttributes: attributePairs(searchAttributes, {
         QuorumshiftFleet: fleet,
