@@ -22,6 +22,7 @@ import {
   isGoingBack,
   isOpen,
   isWaitingPaused,
+  needsOperator,
   type Member,
 } from './members.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
@@ -57,7 +58,7 @@ const longestAskMs = 60_000;
 export function alarmMs(state: ClusterState, nowMs: number): number {
   // Under `detach` the end of a window counts for a member that waits for something else.
   const times = [deadlineMsOf(state), state.window?.untilMs ?? Infinity];
-  const silences = state.members.filter(isOpen).map(silentUntilMs);
+  const silences = membersToReach(state).map(silentUntilMs);
   return Math.min(...times.filter((ms) => ms > nowMs), ...silences);
 }
 
@@ -80,6 +81,17 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   );
 }
 
+/**
+ * A new run of a failed member would retry its step, although the fleet has given the cluster's
+ * slot away. It is therefore started only after a resume, or for a rollback.
+ */
+function membersToReach(state: ClusterState): Member[] {
+  const awaitsDecision = ({ stage, back, report }: Member) =>
+    stage === 'failed' && back === null && needsOperator.includes(report?.waiting?.kind ?? '');
+  const needsSlot = state.fleet.coordinator !== null && rules.leavesFailedMember(state);
+  return state.members.filter((one) => isOpen(one) && !(needsSlot && awaitsDecision(one)));
+}
+
 /** When a member is to be asked again whether its migration still runs; Infinity: never. */
 function silentUntilMs(member: Member): number {
   const { contact, stage, foreign } = member;
@@ -95,7 +107,7 @@ function silentUntilMs(member: Member): number {
 /** A migration whose workflow is gone, or silent, is started again or queried. */
 function toReach(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.found === 'no') return null;
-  const silent = state.members.find((one) => isOpen(one) && nowMs >= silentUntilMs(one));
+  const silent = membersToReach(state).find((one) => nowMs >= silentUntilMs(one));
   return silent === undefined ? null : { do: 'attach', member: silent.spec.member };
 }
 

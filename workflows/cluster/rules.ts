@@ -12,6 +12,7 @@ export class ReplayedRules {
   hasSecondRules = false;
   hasThirdRules = false;
   hasFourthRules = false;
+  restartsFailedMember = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -47,6 +48,8 @@ export const rules = {
   rollsBackUnhealthyGroup: fifth,
   keepsOwnRollback: fifth,
 
+  leavesFailedMember: (state: ReplayedRules): boolean => !state.restartsFailedMember,
+
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
   notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
@@ -65,6 +68,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('cluster-rules-2');
   chooseReportRules(state);
   state.hasFourthRules = !patched('cluster-rules-5');
+  state.restartsFailedMember = !patched('failed-member-waits');
 }
 
 /** The same for the rules that apply to a member's report. */

@@ -33,7 +33,8 @@ export class LiveOperator extends Operator {
   #troubledLooks = 0;
   /** A promotion that fails may have had its effect. */
   #hasTried = false;
-  #isUnanswered = false;
+  /** The host was down or its disk refused writes, so the promotion is tried again. */
+  #triesAgain = false;
   /** Likewise, until the operator has resumed the migration to find out. */
   #mayHavePromoted = false;
 
@@ -58,7 +59,7 @@ export class LiveOperator extends Operator {
     if (shown === null) return true;
     const isEnded = shown.migrationId === '' && this.status()?.outcome === 'abandoned';
     this.hasPromoted ||= this.#hasTried && isEnded;
-    this.#isUnanswered = false;
+    this.#triesAgain = false;
     const { reason = '', remedy = '' } = this.status()?.waiting ?? {};
     const advice = [...shown.next, remedy].filter((text) => text.includes('replica promote'));
     const isTroubled = shown.refusal !== '' || advice.length > 0 || !nodeRuns;
@@ -73,7 +74,7 @@ export class LiveOperator extends Operator {
     if (this.#troubledLooks === looksFirst) this.#restartHost();
     if (this.#troubledLooks <= looksFirst + 1) return shown.refusal !== '';
     if (await this.#promote(advice)) this.#troubledLooks = 0;
-    else if (!this.#isUnanswered)
+    else if (!this.#triesAgain)
       await this.#giveUp(shown.refusal || reason || 'the node does not start');
     return true;
   }
@@ -96,9 +97,10 @@ export class LiveOperator extends Operator {
       } catch (error) {
         this.#world.note('operator', `cannot promote the ${side}: ${messageOf(error)}`);
         this.#hasTried = true;
-        this.#isUnanswered = hasCode(error, 'host.unreachable');
+        this.#triesAgain =
+          hasCode(error, 'host.unreachable') || /ENOSPC|EROFS/.test(messageOf(error));
         this.#mayHavePromoted ||= !hasCode(error, 'promotion.refused');
-        if (this.#isUnanswered) return false;
+        if (this.#triesAgain) return false;
         if (!this.#mayHavePromoted || !messageOf(error).includes('promoted already')) continue;
         this.#mayHavePromoted = false;
         await this.request('resume');
