@@ -466,13 +466,16 @@ export interface Family {
   externalSnapshot?(uris: InstanceUris): string;
   readonly externalDatabase?: ExternalDatabase;
   /**
-   * Estimates the bytes that the instance would take if it were written anew. Takes no lock, and
+   * At least the bytes that the instance would take if it were written anew. Takes no lock, and
    * may fail if the files change meanwhile. Absent if its files hold little unused space.
+   * @param targetFamily the name of the family that writes it; this one if absent
    */
-  compactedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
+  compactedBytes?(uris: InstanceUris, context: OpenContext, targetFamily?: string): Promise<number>;
   /**
    * Likewise, the bytes that writing it anew would free for good. That leaves out what the program
    * soon takes again, such as an older snapshot. If absent, all freed bytes count.
    */
   unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
+  /** The part of {@link unusedBytes} that is room inside pages, which later writes leave again. */
+  refilledBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
 }

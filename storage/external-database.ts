@@ -16,10 +16,19 @@ export interface DatabaseDigest {
   readonly keys: number;
 }
 
+export interface DatabaseSpace {
+  /** At least the size after a rewrite. */
+  readonly liveBytes: number;
+  /** The room inside pages that a rewrite frees, and that ordinary writes soon take again. */
+  readonly refilledBytes: number;
+}
+
 /** None takes a lock. Each throws `data.corrupt` for a file that is damaged or missing. */
 export interface ExternalDatabase {
-  /** Estimates the size after a rewrite. The program may be writing to the file. */
+  /** At least the size after a rewrite. The program may be writing to the file. */
   liveBytes(file: DatabaseFile): Promise<number>;
+  /** Used instead of {@link liveBytes} if present. */
+  measure?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** Checks only its header and its length. The program may be writing to the file. */
   requireWhole(file: DatabaseFile): Promise<void>;
   /** Rises with each write of the program, and with a rewrite. */

@@ -5,18 +5,20 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import { resolveExisting } from '../../storage/binding/fences/fence-obstacles.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { holdsData } from '../../storage/binding/fences/vault-db-fence.ts';
+import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { ownerProblem } from '../../storage/files/node-file-access.ts';
 import { isMountPoint } from '../../storage/os/mount-points.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { PreflightAnswer } from '../contract.ts';
 import { Obstacle, unchecked, type Check } from './findings.ts';
 import { readRunning } from './running-checks.ts';
-import { fileBytes } from './state-size.ts';
 
 interface FileSpace {
   readonly stored: number;
   /** After a rewrite. */
   readonly used: number;
+  /** What later writes soon add to `used`. */
+  readonly refilled?: number;
   /** The file could not be measured, so no threshold may spare its member. */
   readonly isUnknown?: boolean;
 }
@@ -49,7 +51,7 @@ export async function checkVaultDb(
   if (input.policy.compact !== true || (named === undefined && found === null)) return space;
   const setting = `"vaultDb" of the replica ${replica} in the agent's configuration`;
   await check('vault.db', 'a regular file beside the Raft directory', async () => {
-    const stored = found?.bytes ?? 0;
+    const stored = found?.allocatedBytes ?? found?.bytes ?? 0;
     if (named === undefined) {
       return {
         warning: `${beside} (${bytesText(stored)}) is left out of the compaction`,
@@ -63,9 +65,15 @@ export async function checkVaultDb(
     if (path === undefined || database === undefined || problem !== null) {
       throw new Obstacle(`${named}: ${problem}`, `correct or remove ${setting}`);
     }
-    const live = await readRunning(() => database.liveBytes({ files, path }));
+    const live = await readRunning(
+      async () =>
+        database.measure?.({ files, path }) ?? {
+          liveBytes: await database.liveBytes({ files, path }),
+          refilledBytes: 0,
+        },
+    );
     if (live instanceof Error) return unchecked(`its free space: ${live.message}`, 'plan again');
-    space = { stored, used: Math.min(stored, live) };
+    space = { stored, used: live.liveBytes, refilled: live.refilledBytes };
     return `${path} is included`;
   });
   return space;
@@ -88,14 +96,20 @@ export async function reportCompaction(
   const { source, policy } = input;
   let answer: Pick<PreflightAnswer, 'space'> = {};
   await check('compaction', 'nothing', async () => {
-    const stored = await fileBytes(files, innerPaths(families, source));
-    const read = async () => families.familyOf(source).unusedBytes?.(source, { files });
-    // Other checks report a source that cannot be read.
-    const unused = await readRunning(read).catch(() => null);
-    const ofLog = typeof unused === 'number' ? unused : Math.max(0, stored - bytes);
-    const reclaimableBytes = ofLog + vaultDb.stored - vaultDb.used;
+    const stored = await allocatedBytes(files, innerPaths(families, source));
+    const measure = async (what: 'unusedBytes' | 'refilledBytes') => {
+      const read = async () => families.familyOf(source)[what]?.(source, { files });
+      // Other checks report a source that cannot be read.
+      const found = await readRunning(read).catch(() => null);
+      return typeof found === 'number' ? found : null;
+    };
+    const ofLog = (await measure('unusedBytes')) ?? Math.max(0, stored - bytes);
+    const reclaimableBytes = Math.max(0, ofLog + vaultDb.stored - vaultDb.used);
     const usedBytes = stored + vaultDb.stored - reclaimableBytes;
-    if (of.vaultDb?.isUnknown !== true) answer = { space: { usedBytes, reclaimableBytes } };
+    const refilled = ((await measure('refilledBytes')) ?? 0) + (vaultDb.refilled ?? 0);
+    const refilledBytes = Math.min(reclaimableBytes, refilled);
+    if (vaultDb.isUnknown !== true)
+      answer = { space: { usedBytes, reclaimableBytes, refilledBytes } };
     const what = vaultDb.stored === 0 ? '' : ', with vault.db';
     const when = policy.deleteSource ? '' : ' once the old copy is deleted';
     return `${bytesText(stored + vaultDb.stored)} now${what}: about ${bytesText(usedBytes)} used, ${bytesText(reclaimableBytes)} reclaimable${when}`;

@@ -1,12 +1,20 @@
 /** Preflight: checks the free bytes and inodes on the target's file systems. */
 import { statfs } from 'node:fs/promises';
 
+import { messageOf } from '../../core/errors.ts';
+import {
+  allowing,
+  isAllowed,
+  overrideText,
+  strictTerms,
+  type WithSiteTerms,
+} from '../../core/migration/overrides.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
 import type { AgentContext } from '../agent-context.ts';
-import type { Check } from './findings.ts';
+import { Obstacle, type Check } from './findings.ts';
 import { fileCount } from './state-size.ts';
 
 /** For the directories, fences, stamps, temporary files and engine files of any target. */
@@ -26,14 +34,25 @@ function roomToRestart({ name }: { readonly name: string }): number {
 /** @param options.bytes the size of the state */
 export async function checkSpace(
   { files, families, config }: AgentContext,
-  { input, bytes, check }: { input: MigrationInput; bytes: number; check: Check },
+  {
+    input,
+    bytes,
+    check,
+    site = strictTerms,
+  }: { input: MigrationInput; bytes: number; check: Check } & WithSiteTerms,
 ): Promise<void> {
   const parents = () =>
     Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
   const reserve = input.policy.compact ? roomToRestart(families.familyOf(input.target)) : Infinity;
   const needed = bytes + Math.min(config.reserveBytes, reserve);
   await check('free space', `at least ${bytesText(needed)}`, async () =>
-    requireFreeBytes(await parents(), needed),
+    requireFreeBytes(await parents(), needed).catch((error: unknown) => {
+      if (error instanceof Error && 'errno' in error) throw error;
+      const found = `${messageOf(error)} is free, and ${bytesText(needed)} is needed`;
+      if (isAllowed(allowing({ site }, input.policy.allow), 'low-space'))
+        return { warning: found, remedy: 'free some space' };
+      throw new Obstacle(messageOf(error), `free some space, ${overrideText('low-space')}`);
+    }),
   );
   await check('free inodes', 'one for each file of the copy', async () => {
     // Every family stores each file of a snapshot as a file.

@@ -79,7 +79,7 @@ async function partElsewhere(files: FileLayer, directory: string): Promise<strin
   return null;
 }
 
-/** The family's estimate for a compaction; null for any other migration, or if there is none. */
+/** {@link usedBytes} for a compaction; null for any other migration. @public */
 export async function compactedBytes(
   context: AgentContext,
   input: MigrationInput,
@@ -87,13 +87,14 @@ export async function compactedBytes(
   return input.policy.compact === true ? usedBytes(context, input) : null;
 }
 
-/** The source's size without its unused space; null if its family has no estimate. */
+/** At least the size of the copy; null if the source's family cannot tell. */
 export async function usedBytes(
   { files, families }: AgentContext,
-  { source }: MigrationInput,
+  { source, target }: MigrationInput,
   check?: Check,
 ): Promise<number | null> {
-  const read = async () => families.familyOf(source).compactedBytes?.(source, { files });
+  const { name } = families.familyOf(target);
+  const read = async () => families.familyOf(source).compactedBytes?.(source, { files }, name);
   // Other checks report a source that is missing or damaged.
   const estimate = await readRunning(read).catch(() => null);
   if (!(estimate instanceof Error)) return estimate ?? null;

@@ -36,10 +36,10 @@ import { checkReplacement } from './replacement-checks.ts';
 import { checkLockedState, checkLogEnd } from './running-checks.ts';
 import { checkServer } from './server-checks.ts';
 import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
-import { checkState, limitedAt } from './state-checks.ts';
-import { fileBytes, runningEntries, stateBytes } from './state-size.ts';
+import { checkAndMeasure, limitedAt } from './state-checks.ts';
+import { fileBytes, runningEntries } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
-import { checkInPlace, compactedBytes, usedBytes } from './in-place-checks.ts';
+import { checkInPlace, usedBytes } from './in-place-checks.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -128,7 +128,7 @@ export async function preflight(
       );
     }
     const bytes = serves ? await fileBytes(files, stored) : 0;
-    await checkSpace(context, { input, bytes, check });
+    await checkSpace(context, { ...request, bytes, check });
     return { findings, mode, entries: String(entries), bytes };
   }
   await check('owner kept', 'the target can belong to the user of the source', async () => {
@@ -152,7 +152,7 @@ export async function preflight(
   if (size === null) return { findings, ...nothing };
   const vaultDb = await checkVaultDb(context, input, check);
   const bytes = size.bytes + vaultDb.used;
-  await checkSpace(context, { input, bytes, check });
+  await checkSpace(context, { ...request, bytes, check });
   const space =
     isCompaction && (await reportCompaction(context, { ...size, input, vaultDb }, check));
   return { findings, mode, entries: size.entries, bytes, ...space };
@@ -212,14 +212,22 @@ async function checkSource(
     const { firstIndex, lastIndex } = instance.state();
     const entries = String(lastIndex - firstIndex + 1n);
     const target = families.familyOf(input.target);
+    let counted = 0;
     const isSound = await check(
       'state consistent',
       `a state that a node can start on and that ${target.name} can store`,
-      () => checkState(instance, limitedAt(families, [input.source, input.target])),
+      async () => {
+        const read = await checkAndMeasure(
+          instance,
+          limitedAt(families, [input.source, input.target]),
+        );
+        counted = read.bytes;
+        return read.found;
+      },
     );
     // A state that a node would refuse may not be readable.
     const bytes = isSound
-      ? ((await compactedBytes(context, input)) ?? (await stateBytes(instance)))
+      ? ((await usedBytes(context, input)) ?? counted)
       : await fileBytes(files, ownPaths(families, input.source));
     return { entries, bytes };
   } finally {

@@ -75,7 +75,7 @@ async function checkRoom({ files, families, migration }: Inspection, check: Chec
   const { uris } = migration.target;
   const compacted = await families
     .familyOf(uris)
-    .compactedBytes?.(uris, { files })
+    .compactedBytes?.(uris, { files }, families.familyOf(migration.source.uris).name)
     .catch(() => null);
   const bytes =
     compacted ?? (await unlessFailing(() => fileBytes(files, ownPaths(families, uris))));

@@ -3,11 +3,12 @@
  * limits of the families.
  */
 import type { Family, Instance, InstanceUris, SnapshotFile } from '../../storage/contracts.ts';
-import type { EntryBatch } from '../../storage/entry-batch.ts';
+import { batchBytes, type EntryBatch } from '../../storage/entry-batch.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { checkLimits } from '../../storage/mutation-plan.ts';
 import { requireKept, requireSupported } from '../../storage/snapshots/snapshot-listing.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
+import { snapshotBytes } from './state-size.ts';
 
 type Limited = Pick<Family, 'name' | 'limits'>;
 
@@ -27,12 +28,22 @@ export async function checkState(
   instance: Instance,
   families: readonly Limited[],
 ): Promise<string> {
+  return (await checkAndMeasure(instance, families)).found;
+}
+
+/** {@link checkState}, which also counts the canonical bytes of the log and the snapshot. */
+export async function checkAndMeasure(
+  instance: Instance,
+  families: readonly Limited[],
+): Promise<{ readonly found: string; readonly bytes: number }> {
   const check = await beginCheck(instance, families);
   const { firstIndex, lastIndex } = instance.state();
+  let bytes = await snapshotBytes(instance);
   for await (const batch of instance.read(firstIndex, lastIndex, { passing: true })) {
     check.entries(batch);
+    bytes += batchBytes(batch);
   }
-  return check.end();
+  return { found: check.end(), bytes };
 }
 
 /** {@link checkState} for a caller that reads the whole log anyway. Each part throws as it does. */

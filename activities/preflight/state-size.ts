@@ -1,10 +1,8 @@
 /** How large a state is, for estimates and progress. */
-import { join } from 'node:path';
-
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
-import { isErrno } from '../../storage/files/durable-files.ts';
-import type { FileLayer, FileStat } from '../../storage/files/file-layer.ts';
+import { statsBelow } from '../../storage/files/disk-usage.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
 
 /** Entries are sampled up to this many bytes at a time. */
 const sampleBytes = 1024 * 1024;
@@ -14,6 +12,7 @@ const sampledParts = 16n;
 
 /**
  * Canonical bytes of log and snapshot: exact for files, estimated for entries from a sample.
+ * It may be far too low, so it serves only to show progress.
  * @param from the first entry that counts; if absent, all entries count
  */
 export async function stateBytes(instance: Instance, from?: bigint): Promise<number> {
@@ -31,10 +30,14 @@ export async function stateBytes(instance: Instance, from?: bigint): Promise<num
     }
     next += entries;
   }
+  return Math.round(bytes) + (await snapshotBytes(instance));
+}
+
+export async function snapshotBytes(instance: Instance): Promise<number> {
   const snapshot = await instance.snapshots.latest();
-  for (const file of snapshot?.files ?? []) bytes += file.bytes;
+  const bytes = (snapshot?.files ?? []).reduce((sum, file) => sum + file.bytes, 0);
   await snapshot?.close();
-  return Math.round(bytes);
+  return bytes;
 }
 
 /**
@@ -66,24 +69,4 @@ export async function fileCount(files: FileLayer, paths: readonly string[]): Pro
   let count = 0;
   for await (const _ of statsBelow(files, paths)) count += 1;
   return count;
-}
-
-async function* statsBelow(files: FileLayer, paths: readonly string[]): AsyncGenerator<FileStat> {
-  for (const path of paths) {
-    const stat = await files.stat(path);
-    if (stat !== null) yield stat;
-    if (stat?.kind !== 'directory') continue;
-    const below = (await listOrGone(files, path)).map((name) => join(path, name));
-    yield* statsBelow(files, below);
-  }
-}
-
-/** A running replica removes directories meanwhile. */
-async function listOrGone(files: FileLayer, path: string): Promise<string[]> {
-  try {
-    return await files.list(path);
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return [];
-    throw error;
-  }
 }

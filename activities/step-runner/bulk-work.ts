@@ -72,6 +72,20 @@ export async function underControl<T>(
   });
 }
 
+/** The same step, for work whose progress fills `bytes` of the step's `total`, from `start` on. */
+export function partOf(
+  step: Step,
+  { start, bytes, total }: Readonly<Record<'start' | 'bytes' | 'total', number>>,
+): Step {
+  let share = 0;
+  const heartbeat: Step['attempt']['heartbeat'] = (progress) => {
+    share = Math.max(share, Math.min(1, progress.bytesDone / Math.max(1, progress.bytesTotal)));
+    const bytesDone = start + Math.round(share * bytes);
+    step.attempt.heartbeat({ ...progress, bytesDone, bytesTotal: total });
+  };
+  return { ...step, attempt: { ...step.attempt, heartbeat } };
+}
+
 /**
  * Under a throttle, a piece is moved at once and the wait follows. These are the moved bytes whose
  * wait has elapsed. The remaining time is computed from them.

@@ -31,18 +31,34 @@ import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
 import { dropOldVaultDb } from '../steps/vault-db.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
+import { afterStepError, reserveRoom } from './step-space.ts';
 import type { Step, StepBody } from './step.ts';
 
 export type { Step, StepBody } from './step.ts';
+
+interface StepCall {
+  readonly phase: StepPhase;
+  readonly request: StepRequest;
+  readonly attempt: Attempt;
+  readonly body: StepBody;
+}
 
 /**
  * @throws `record.superseded` for a late attempt, `agent.*` for a wrong addressee, and whatever the
  *   body throws: the attempt may then be repeated
  */
-export async function runStep(
-  agent: AgentContext,
-  call: { phase: StepPhase; request: StepRequest; attempt: Attempt; body: StepBody },
-): Promise<StepAnswer> {
+export async function runStep(agent: AgentContext, call: StepCall): Promise<StepAnswer> {
+  try {
+    return await attemptStep(agent, call);
+  } catch (error) {
+    throw await afterStepError(error, {
+      store: recordStore(agent, call.request),
+      phase: call.phase,
+    });
+  }
+}
+
+async function attemptStep(agent: AgentContext, call: StepCall): Promise<StepAnswer> {
   const { phase, request, attempt, body } = call;
   checkAddressee(agent, request);
   const store = recordStore(agent, request);
@@ -77,6 +93,7 @@ export async function runStep(
 /** Runs `body` if the disks that it needs are there (CUT-13), and the record fits them. */
 async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
   await requireCurrentRecord(step);
+  await reserveRoom(step);
   await markLocations(step);
   await requireLocations(step);
   const ending = await body(step);

@@ -5,7 +5,7 @@ import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
-import { fileBytes } from '../preflight/state-size.ts';
+import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
@@ -48,7 +48,9 @@ async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
     before.push(vaultDb.retired);
     after.push(vaultDb.path);
   }
-  return { savedBytes: (await fileBytes(files, before)) - (await fileBytes(files, after)) };
+  const bytesBefore = await allocatedBytes(files, before);
+  const bytesAfter = await allocatedBytes(files, after);
+  return { bytesBefore, bytesAfter, savedBytes: bytesBefore - bytesAfter };
 }
 
 /**

@@ -22,12 +22,13 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
 import { recordedCopy } from './checks/copy-findings.ts';
 import { readAll } from './checks/read-copy.ts';
-import { proveVaultDb, type ProvenVaultDb } from './vault-db.ts';
+import { proveVaultDb, validationParts, type ProvenVaultDb } from './vault-db.ts';
 
 export const validate: StepBody = async (step) => {
-  const comparison = await proveVaultDb(step)
+  const { ofVaultDb, ofLog } = await validationParts(step);
+  const comparison = await proveVaultDb(ofVaultDb)
     .then(async (vaultDb) => ({
-      ...((await readInTurn(step)) ?? (await compareBoth(step))),
+      ...((await readInTurn(ofLog)) ?? (await compareBoth(ofLog))),
       vaultDb,
     }))
     .catch((error: unknown) => ({ error }));

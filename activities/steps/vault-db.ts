@@ -8,6 +8,7 @@ import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
+import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import {
   fenceVaultDb,
   holdsData,
@@ -20,7 +21,8 @@ import type { Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { Proof } from '../../schemas/proof.ts';
-import { underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
+import { fileBytes } from '../preflight/state-size.ts';
+import { partOf, underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import {
   databaseOf,
@@ -77,6 +79,25 @@ export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
 export interface ProvenVaultDb {
   readonly proof: NonNullable<Proof['vaultDb']>;
   readonly facts: StepFacts['validate'];
+}
+
+/**
+ * Gives the two parts of `validate` their shares of one total, so that its progress never falls.
+ * Each part reads two copies of about the target's size.
+ */
+export async function validationParts(step: Step): Promise<{ ofVaultDb: Step; ofLog: Step }> {
+  const { migration } = step.guard;
+  const names = vaultDbOf(migration);
+  if (names === null || migration.direction === 'back') return { ofVaultDb: step, ofLog: step };
+  const { files, families } = step.context;
+  const first = 2 * (await fileBytes(files, [names.staged]));
+  const second =
+    2 * (await fileBytes(files, ownPaths(families, urisNow(families, migration.target))));
+  const total = first + second;
+  return {
+    ofVaultDb: partOf(step, { start: 0, bytes: first, total }),
+    ofLog: partOf(step, { start: first, bytes: second, total }),
+  };
 }
 
 /** Reads both files back. Null if there is nothing to prove. @throws `data.corrupt` */

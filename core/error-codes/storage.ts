@@ -310,6 +310,13 @@ export const storageErrors = {
     remedy:
       'Nothing is damaged. Write anything to the cluster while this node runs, and try again. If a migration has stopped the node, roll it back first.',
   },
+  'disk.full': {
+    retryable: false,
+    httpStatus: 503,
+    exitCode: exitCodes.unexpected,
+    message: 'A disk of {replica} ran out of space in the step "{phase}". {reason}',
+    remedy: 'Free some space for the copy and for the state directory, then try again.',
+  },
   'io.failed': {
     retryable: true,
     httpStatus: 503,

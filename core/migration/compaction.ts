@@ -5,6 +5,8 @@ import { isMovedAlready } from './already-migrated.ts';
 export interface Space {
   readonly usedBytes: number;
   readonly reclaimableBytes: number;
+  /** The part of it that ordinary writes soon take again, which is no reason for a stop. */
+  readonly refilledBytes?: number;
 }
 
 /**
@@ -16,14 +18,15 @@ export function belowThreshold(
   threshold: number | string | undefined,
 ): string | null {
   if (space === undefined || threshold === undefined) return null;
-  const { usedBytes, reclaimableBytes } = space;
-  const percent = (100 * reclaimableBytes) / Math.max(1, usedBytes + reclaimableBytes);
+  const { usedBytes, reclaimableBytes, refilledBytes = 0 } = space;
+  const lasting = reclaimableBytes - refilledBytes;
+  const percent = (100 * lasting) / Math.max(1, usedBytes + reclaimableBytes);
   const isBelow =
-    typeof threshold === 'number'
-      ? reclaimableBytes < threshold
-      : percent < Number.parseFloat(threshold);
+    typeof threshold === 'number' ? lasting < threshold : percent < Number.parseFloat(threshold);
   if (!isBelow) return null;
-  return `${bytesText(reclaimableBytes)} (${Math.floor(percent)}%) is reclaimable, below the threshold of ${thresholdText(threshold)}`;
+  const rest =
+    refilledBytes > 0 ? `; writes would soon refill another ${bytesText(refilledBytes)}` : '';
+  return `${bytesText(lasting)} (${Math.floor(percent)}%) is reclaimable, below the threshold of ${thresholdText(threshold)}${rest}`;
 }
 
 export function thresholdText(threshold: number | string): string {

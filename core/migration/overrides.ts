@@ -12,6 +12,7 @@ export const overrideNames = [
   'leaves-cluster',
   'shrunken-group',
   'reverted-setting',
+  'low-space',
 ] as const;
 
 export type Override = (typeof overrideNames)[number];

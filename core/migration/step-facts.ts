@@ -51,6 +51,9 @@ interface Saving {
   vaultDb: 'old' | 'new';
   /** In place: the size of the old files less that of the new ones. */
   savedBytes: number;
+  /** In place: the disk space of each at the cutover, with `vault.db` if it was compacted. */
+  bytesBefore: number;
+  bytesAfter: number;
 }
 
 /** A phase is listed if code reads its facts. Those of the others are only for people. */

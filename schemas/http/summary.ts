@@ -43,7 +43,13 @@ export const tallySchema = z
   .meta({ id: 'Tally', description: 'the number of clusters in each state' });
 
 export const spaceSchema = z
-  .object({ usedBytes: count, reclaimableBytes: count })
+  .object({
+    usedBytes: count,
+    reclaimableBytes: count,
+    refilledBytes: count
+      .exactOptional()
+      .describe('the reclaimable part that writes soon take again'),
+  })
   .meta({ id: 'Space', description: 'an estimate, made only for a compaction' });
 
 export const effectSchema = z

@@ -58,6 +58,8 @@ export interface FileHandle {
 export interface FileStat {
   readonly kind: 'file' | 'directory' | 'other';
   readonly bytes: number;
+  /** The space that it takes on the disk; absent where that is its size. */
+  readonly allocatedBytes?: number;
   readonly device: bigint;
   readonly inode: bigint;
   /** Last change of its content, in nanoseconds since 1970; absent where nobody keeps it. */
@@ -111,6 +113,8 @@ export interface FileLayer {
   makeDirectory(path: string): Promise<void>;
   /** A symbolic link to `target`. Absent where there are none. */
   readonly makeLink?: (path: string, target: string) => Promise<void>;
+  /** Makes a file that takes this much space, and has no meaning. Absent if there is no disk. */
+  readonly allocate?: (path: string, bytes: number) => Promise<void>;
   removeFile(path: string): Promise<void>;
   /** Must be empty. */
   removeDirectory(path: string): Promise<void>;

@@ -2,6 +2,7 @@
  * The real file system. Linux: flock and renameat2 are called through koffi, because Node has no
  * binding.
  */
+import { randomBytes } from 'node:crypto';
 import {
   close,
   closeSync,
@@ -33,7 +34,7 @@ import koffi from 'koffi';
 import { fail } from '../../core/errors.ts';
 import { programOf } from '../os/process-info.ts';
 import { writerOf } from '../os/writing-process.ts';
-import { isErrno } from './durable-files.ts';
+import { isErrno, writeSynced } from './durable-files.ts';
 import type {
   FileHandle,
   FileLayer,
@@ -227,6 +228,7 @@ async function stat(path: string): Promise<FileStat | null> {
     return {
       kind,
       bytes: Number(found.size),
+      allocatedBytes: Number(found.blocks) * 512,
       device,
       inode,
       modifiedNs,
@@ -315,6 +317,8 @@ export const nodeFileLayer: FileLayer = {
   stat,
   makeDirectory,
   makeLink,
+  // A file system that compresses would store zeros in no space.
+  allocate: (path, bytes) => writeSynced(nodeFileLayer, path, randomBytes(bytes)),
   removeFile: promisify(unlink),
   removeDirectory: promisify(rmdir) as (path: string) => Promise<void>,
   rename: promisify(rename),

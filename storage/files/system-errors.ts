@@ -1,5 +1,7 @@
 /** Converts operating system errors to registry errors, each with its remedy. */
-import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { constants } from 'node:os';
+
+import { fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { isErrno } from './durable-files.ts';
 
 /** Null for errors that no system call has made. */
@@ -17,6 +19,18 @@ export function systemFailure(error: unknown): QuorumshiftError | null {
   const tooMany = isErrno(error, 'EMFILE') || isErrno(error, 'ENFILE');
   const code = tooMany ? 'io.too-many-open-files' : 'io.failed';
   return fail(code, { action, path: subject, reason }, { cause: error });
+}
+
+/** RocksDB and SQLite report it only in words. */
+const fullDiskText = /No space left on device|Disk quota exceeded|database or disk is full/i;
+
+/** Whether the error, or a cause of it, is a lack of blocks, inodes or quota. */
+export function isOutOfSpace(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  // Node 20 has no name for EDQUOT.
+  const isOverQuota = 'errno' in error && error.errno === -constants.errno.EDQUOT;
+  if (isErrno(error, 'ENOSPC') || isOverQuota || isOutOfSpace(error.cause)) return true;
+  return hasCode(error, 'io.failed') && fullDiskText.test(error.message);
 }
 
 /** @param address as it was configured */

@@ -21,10 +21,12 @@ import {
 } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { refuseNewerFormat } from '../../files/format-name.ts';
+import { isOutOfSpace } from '../../files/system-errors.ts';
 import { appendJournal, readJournal, verifyJournal } from './journal.ts';
 import { withPresentPlaces } from './legacy-paths.ts';
 import { lockPatiently } from './lock-with-timeout.ts';
 import { replicaDirectory, type ReplicaDirectory } from './replica-directory.ts';
+import { releaseReserve } from './reserve-file.ts';
 
 /** A record is a few kilobytes. A file larger than this is not a record. */
 const maxRecordBytes = 4 * 1024 * 1024;
@@ -296,10 +298,23 @@ export class RecordStore {
 
   async #write(before: BindingRecord | null, change: RecordChange): Promise<BindingRecord> {
     const record = following(before, change.next);
-    await this.#journal(record, change.audit);
+    await this.#withReserve(() => this.#journal(record, change.audit));
     const bytes = encode(record);
-    for (const path of this.#both()) await writeDurably(this.files, path, bytes);
+    for (const path of this.#both()) {
+      await this.#withReserve(() => writeDurably(this.files, path, bytes));
+    }
+    if (before?.migration != null && record.migration === null) await releaseReserve(this);
     return record;
+  }
+
+  /** Repeats a write that has found the disk full, in the space of the reserve. */
+  async #withReserve(write: () => Promise<void>): Promise<void> {
+    try {
+      await write();
+    } catch (error) {
+      if (!isOutOfSpace(error) || !(await releaseReserve(this))) throw error;
+      await write();
+    }
   }
 
   /** Durable before the change that it describes (I18). */

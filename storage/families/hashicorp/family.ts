@@ -6,9 +6,11 @@
 import { join } from 'node:path';
 
 import type { Family, InstanceUris, OpenContext } from '../../contracts.ts';
-import { batchBytes } from '../../entry-batch.ts';
+import { allocatedBytes } from '../../files/disk-usage.ts';
 import { occupiedDirectory } from '../../files/instance-directory.ts';
 import { boltDatabase } from './bbolt/bolt-database.ts';
+import { withBoltFile } from './bbolt/bolt-file.ts';
+import { measureBolt } from './bbolt/live-bytes.ts';
 import { boltdbFormat } from './boltdb/store.ts';
 import { limitsOf } from './limits.ts';
 import { RaftOpening, requireStore } from './opening.ts';
@@ -30,6 +32,7 @@ export function raftFamily(format: StoreFormat): Family {
     format,
     uri: parseRaftUri(uris),
   });
+  const lockedFile = (uris: InstanceUris) => join(parseRaftUri(uris).directory, format.lockedFile);
   const peeking = async <Result>(
     uris: InstanceUris,
     context: OpenContext,
@@ -64,7 +67,7 @@ export function raftFamily(format: StoreFormat): Family {
     open: async (uris, mode, context) => new RaftOpening(placeOf(uris, context), uris).open(mode),
     stage: async (uris, context) => new RaftOpening(placeOf(uris, context), uris).stage(),
     occupied: async (uris, { files }) => occupiedDirectory(files, parseRaftUri(uris).directory),
-    programLock: (uris) => join(parseRaftUri(uris).directory, format.lockedFile),
+    programLock: lockedFile,
     recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
     externalDatabase: boltDatabase,
@@ -76,34 +79,33 @@ export function raftFamily(format: StoreFormat): Family {
         hazards,
         externalIndex,
       })),
-    compactedBytes: (uris, context) =>
-      peeking(uris, context, (directory) => estimateBytes(directory, format)),
+    compactedBytes: (uris, context, targetFamily = name) =>
+      peeking(uris, context, async (directory) => {
+        // Of the two, BoltDB takes more, so it stands in for any other family.
+        const target = targetFamily === 'wal' ? walFormat() : boltdbFormat;
+        return directory.snapshots.bytes + (await logBytes(directory, target));
+      }),
     unusedBytes: (uris, context) =>
       peeking(uris, context, async (directory) => {
         // A WAL deletes its own segments, and its locked file is small.
-        const file = join(parseRaftUri(uris).directory, format.lockedFile);
-        const used = (await estimateBytes(directory, format)) - directory.snapshots.bytes;
-        return Math.max(0, ((await context.files.stat(file))?.bytes ?? 0) - used);
+        if (format.ownName !== format.lockedFile) return 0;
+        const stored = await allocatedBytes(context.files, [lockedFile(uris)]);
+        return Math.max(0, stored - (await logBytes(directory, format)));
       }),
+    refilledBytes: async (uris, { files }) =>
+      (await withBoltFile(files, lockedFile(uris), measureBolt)).refilledBytes,
   };
 }
 
-/** From a few runs of entries, spread over the log. */
-async function estimateBytes(directory: RaftDirectory, format: StoreFormat): Promise<number> {
-  const { firstIndex, lastIndex } = directory.state;
-  const count = lastIndex - firstIndex + 1n;
+/** For the meta pages, the stable keys, and the pages that an import's commits replace. */
+const emptyStoreBytes = 64 * 1024;
+
+/** Reads every entry, because a few of them may hold most of the bytes. */
+async function logBytes({ state, store }: RaftDirectory, target: StoreFormat): Promise<number> {
   const how = { maxBytes: 1024 * 1024, passing: true, statesPayloads: false, hashesLeaves: false };
-  const runs = count < 8n ? count : 8n;
-  let bytes = directory.snapshots.bytes + 32 * 1024;
-  for (let run = 0n; run < runs; run += 1n) {
-    const [from, end] = [run, run + 1n].map((n) => firstIndex + (count * n) / runs) as [
-      bigint,
-      bigint,
-    ];
-    for await (const batch of directory.store.read(from, end - 1n, how)) {
-      bytes += (batchBytes(batch) / batch.count + format.entryOverhead) * Number(end - from);
-      break;
-    }
+  let bytes = emptyStoreBytes;
+  for await (const batch of store.read(state.firstIndex, state.lastIndex, how)) {
+    bytes += target.importedBytes(batch);
   }
-  return Math.round(bytes);
+  return bytes;
 }

@@ -59,8 +59,8 @@ export interface StoreFormat {
   /** As in FamilyLimits. */
   readonly isGapless: boolean;
   readonly maxPayloadBytes: number;
-  /** About how many more bytes an entry takes on disk than in canonical form. */
-  readonly entryOverhead: number;
+  /** At least the bytes that an import writes for these entries. */
+  importedBytes(batch: EntryBatch): number;
   /** The name in the directory that belongs to this format, and the one of the other format. */
   readonly ownName: string;
   readonly rivalName: string;

@@ -1,10 +1,23 @@
-import { chmod, cp, readFile, rename, rm, stat, statfs, symlink, truncate } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import {
+  chmod,
+  cp,
+  readFile,
+  rename,
+  rm,
+  stat,
+  statfs,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 
 import { describe, expect, it } from 'vitest';
 
 import type { AgentContext } from '../../../activities/agent-context.ts';
 import { preflight } from '../../../activities/preflight/preflight.ts';
 import { contractVersion } from '../../../core/ids.ts';
+import { warningTerms, type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import type { Phase } from '../../../core/phases.ts';
 import { vaultDbNames } from '../../../storage/binding/fences/vault-db-fence.ts';
 import { batchOf } from '../../../storage/entry-batch.ts';
@@ -61,9 +74,15 @@ function vaultAt(root: string) {
     },
     driverOn: (files: FileLayer, way: Partial<Scenario> = {}, memory?: MachineDriver['memory']) =>
       new MachineDriver(contextOn(files), { name: '', input, duringSoak, ...way }, memory),
-    plan: (settings?: object) => {
+    plan: (settings?: object, terms: WithSiteTerms = {}) => {
       const context = contextOn(disk, settings);
-      return preflight(context, { contractVersion, agentId: context.agentId, replica, input });
+      return preflight(context, {
+        contractVersion,
+        agentId: context.agentId,
+        replica,
+        input,
+        ...terms,
+      });
     },
     /** The secret that a server would start on; null if a fence keeps it from starting. */
     startsOn: async (files: FileLayer) => {
@@ -299,4 +318,76 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
       }
     },
   );
+});
+
+/** A server with a few large entries among many small ones, on a small file system. */
+async function vaultOnSmallDisk(mounts: readonly string[]) {
+  const vault = vaultAt(`${await scratch()}/disk`);
+  for (const path of mounts) await mountNew(vault.root + path, ['-t', 'tmpfs', '-o', 'size=48m']);
+  await vault.install(disk);
+  const entries = Array.from({ length: 9999 }, (_, i) =>
+    raftEntry(BigInt(i + 2), 1n, i >= 1000 && i < 1020 ? 262_144 : 30),
+  );
+  const log = await families.open(vault.input.source, 'read-write', { files: disk });
+  await log.apply({ entries: { after: 1n, batches: [batchOf(entries)] } });
+  await log.close();
+  await writeSecret(disk, vault.path, '10000');
+  const leaveFree = async (mib: number) => {
+    for (const path of mounts) {
+      await writeFile(`${vault.root}${path}/filler`, '');
+      const { bavail, bsize } = await statfs(vault.root + path);
+      const length = `--length=${bavail * bsize - mib * 2 ** 20}`;
+      execFileSync('fallocate', [length, `${vault.root}${path}/filler`]);
+    }
+  };
+  return { ...vault, leaveFree };
+}
+
+describe.runIf(mayMount())('uneven entries on a nearly full disk', () => {
+  it('are refused by a plan that counts no holes as reclaimable [SPACE-1]', async () => {
+    const vault = await vaultOnSmallDisk(['']);
+    const refusals = async () => (await vault.plan()).findings.filter(({ ok }) => !ok);
+    for (const path of [vault.path, `${vault.root}/data/raft/raft.db`])
+      await truncate(path, 2 ** 26);
+    await vault.leaveFree(40);
+    expect(await refusals()).toEqual([]);
+    expect((await vault.plan()).space?.reclaimableBytes).toBeLessThan(500_000);
+    await vault.leaveFree(37);
+    expect(await refusals()).toMatchObject([{ check: 'free space' }]);
+    for (const site of [warningTerms, { allow: ['low-space'] } as const]) {
+      const { findings } = await vault.plan(undefined, { site });
+      expect(findings.find(({ check }) => check === 'free space')).toMatchObject({
+        ok: true,
+        remedy: 'free some space',
+      });
+    }
+  });
+
+  it('keep their server running if the reserve does not fit [SPACE-2]', async () => {
+    const vault = await vaultOnSmallDisk(['']);
+    const driver = await driveTo(vault.driverOn(disk), 'stop');
+    await vault.leaveFree(0.5);
+    await expect(driver.drive()).rejects.toThrow('ENOSPC');
+    expect(driver.memory.view?.phase).toBe('stop');
+  });
+
+  describe.each([[['']], [['', '/state']]])('with the mounts %j', (mounts) => {
+    it.each<[Phase, number]>([
+      ['fence', 0],
+      ['copy', 0],
+      ['copy', 3],
+      ['publish', 0],
+      ['swap', 0],
+    ])('roll back if %s finds %i MiB free [SPACE-2]', async (phase, mib) => {
+      const vault = await vaultOnSmallDisk(mounts);
+      const driver = await driveTo(vault.driverOn(disk), phase);
+      await vault.leaveFree(mib);
+      await expect(driver.drive()).rejects.toMatchObject({
+        code: 'disk.full',
+        definition: { retryable: false },
+      });
+      await vault.driverOn(disk, { rollbackAt: phase }, { ...driver.memory, step: 50 }).drive();
+      expect([await vault.startsOn(disk), await vault.left(disk)]).toEqual(['10000', []]);
+    });
+  });
 });

@@ -26,6 +26,9 @@ const limitMs = 6 * 60 * 60_000;
 /** A failed run is started again from its record so often. */
 const restarts = 3;
 
+/** The node is down during these, and a rollback needs no space for a copy (SPACE-2). */
+const copySteps = ['fence', 'look', 'copy', 'publish', 'validate', 'digest-again', 'swap'];
+
 export async function simulateReplica(world: World, plan: Plan): Promise<void> {
   await new ReplicaSimulation(world, plan).run();
 }
@@ -115,6 +118,10 @@ class ReplicaSimulation implements MachineObserver {
       const code = error instanceof ApplicationFailure ? error.type : null;
       world.reached.add(`error ${code ?? 'without a code'}`);
       this.#noteOnce(`${name} fails: ${code ?? messageOf(error)}`);
+      const isRetried = error instanceof ApplicationFailure && error.nonRetryable !== true;
+      if (isRetried && copySteps.includes(name) && error.message.includes('ENOSPC')) {
+        world.violate('the node stays down for a retry on a full disk', name);
+      }
       const isBug = error instanceof InvariantError || error instanceof TypeError;
       if (isBug) world.violate('the agent has a bug', error.stack ?? '');
     } else if (isPhase(name)) {

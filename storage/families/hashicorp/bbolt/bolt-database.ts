@@ -2,11 +2,12 @@
 import type { ExternalDatabase } from '../../../external-database.ts';
 import { withBoltFile } from './bolt-file.ts';
 import { BucketWalk, digestBolt } from './bucket-walk.ts';
-import { liveBytes } from './live-bytes.ts';
+import { liveBytes, measureBolt } from './live-bytes.ts';
 import { rewriteBolt } from './rewrite-file.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
+  measure: ({ files, path }) => withBoltFile(files, path, measureBolt),
   requireWhole: ({ files, path }) =>
     withBoltFile(files, path, async ({ meta, handle, pages }) => {
       const found = Math.floor((await handle.size()) / meta.pageSize);

@@ -28,9 +28,12 @@ import {
  */
 const maxListedPages = 8192;
 
+/** bbolt's default on most machines. */
+export const newPageSize = 4096;
+
 /** A file without buckets, as bbolt creates it. Its name is not yet durable. */
 export async function createBoltFile(files: FileLayer, path: string): Promise<void> {
-  const pageSize = 4096;
+  const pageSize = newPageSize;
   const bytes = Buffer.alloc(4 * pageSize);
   for (const txid of [0n, 1n]) {
     bytes.set(

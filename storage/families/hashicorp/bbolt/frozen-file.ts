@@ -18,22 +18,27 @@ const attempts = 100;
 /** Opens the file for reading, without a lock. @throws Error if it changes during every attempt */
 export async function openFrozen(files: FileLayer, path: string): Promise<FileHandle> {
   const handle = await files.open(path, 'read');
-  const { descriptor } = handle;
-  if (descriptor === undefined) return handle;
   try {
-    for (let attempt = 0; attempt < attempts; attempt += 1) {
-      const frozen = new FrozenFile(handle, descriptor);
-      const file = await BoltFile.of(frozen, path);
-      await readEdges(file);
-      const after = await BoltFile.of(new FrozenFile(handle, descriptor), path);
-      if (after.meta.txid === file.meta.txid && after.hasInvalidMeta === file.hasInvalidMeta)
-        return frozen.freeze();
-    }
-    throw new Error(`${path} changed during each of ${attempts} reads`);
+    return await frozenView(handle, path);
   } catch (error) {
     await handle.close();
     throw error;
   }
+}
+
+/** The newest transaction of an open file. Closing the view closes the file. */
+export async function frozenView(handle: FileHandle, path: string): Promise<FileHandle> {
+  const { descriptor } = handle;
+  if (descriptor === undefined) return handle;
+  for (let attempt = 0; attempt < attempts; attempt += 1) {
+    const frozen = new FrozenFile(handle, descriptor);
+    const file = await BoltFile.of(frozen, path);
+    await readEdges(file);
+    const after = await BoltFile.of(new FrozenFile(handle, descriptor), path);
+    if (after.meta.txid === file.meta.txid && after.hasInvalidMeta === file.hasInvalidMeta)
+      return frozen.freeze();
+  }
+  throw new Error(`${path} changed during each of ${attempts} reads`);
 }
 
 /** Listing the buckets reads their left edges. The later reader finds real damage again. */

@@ -1,92 +1,109 @@
 /**
- * Estimates the size that any bbolt file would have after a rewrite, from a sample of its leaves.
- * The list of free pages cannot tell, because Vault does not store it. The file may be in use: a
- * page that has been reused since its parent was read is looked up again from the newest root.
+ * Measures what any bbolt file would take after a rewrite, by reading every page in use. A sample
+ * would miss a few large values, and Vault stores no list of free pages. The file may be in use: at
+ * a page that has been reused since its parent was read, the walk continues from the newest root.
  */
 import { hasCode } from '../../../../core/errors.ts';
-import { BoltFile, childFor, type Bucket } from './bolt-file.ts';
+import type { DatabaseSpace } from '../../../external-database.ts';
+import { BoltFile, type Bucket } from './bolt-file.ts';
 import { maxBucketDepth } from './bucket-walk.ts';
-import { packedBytes } from './page-writer.ts';
-import { childOf, isBucket, itemOf, keyOf, type TreePage } from './pages.ts';
+import { frozenView } from './frozen-file.ts';
+import { compactLeaves, itemsOf, treeBytes } from './page-writer.ts';
+import { childOf, itemOf, keyOf, readPageId, type Item, type TreePage } from './pages.ts';
 
-const sampledLeaves = 8192;
+/** Of reading on from the same key. */
 const attempts = 20;
-/** For branches, and for items of unequal size. */
-const overhead = 1.05;
 
-/** A node by its place in the file, which outlasts its page. */
-interface Place {
-  /** The names of the buckets that lead to it. */
-  readonly names: readonly string[];
-  readonly key: string;
-  /** The root of a bucket has 0. */
-  readonly depth: number;
-}
+/** Two meta pages and the list of free pages. */
+const fixedPages = 3;
 
 /** @throws `data.corrupt` */
 export async function liveBytes(file: BoltFile): Promise<number> {
-  const place = { names: [], key: '', depth: 0 };
-  const bytes = await bytesBelow(file, await lookUp(file, place), place, sampledLeaves);
-  return Math.round(bytes * overhead) + 8 * file.meta.pageSize;
+  return (await measureBolt(file)).liveBytes;
 }
 
-async function bytesBelow(
-  file: BoltFile,
-  node: TreePage,
-  { names, depth }: Place,
-  budget: number,
-): Promise<number> {
-  if (names.length >= maxBucketDepth || depth >= maxBucketDepth) {
-    throw file.pages.damaged(node.page, `its buckets are nested more than ${maxBucketDepth} deep`);
-  }
-  const all = Array.from({ length: node.count }, (_, i) => i);
-  const below = node.isLeaf ? all.filter((i) => isBucket(node, i)) : all;
-  const sampled = Math.min(below.length, Math.ceil(budget));
-  let bytes = 0;
-  for (let n = 0; n < sampled; n += 1) {
-    const i = below[Math.floor(((n + 0.5) * below.length) / sampled)] ?? 0;
-    const key = keyOf(node, i);
-    const place = node.isLeaf
-      ? { names: [...names, key], key: '', depth: 0 }
-      : { names, key, depth: depth + 1 };
-    const known = node.isLeaf ? null : await childAt(file, node, i).catch(() => null);
-    const child = known ?? (await lookUp(file, place));
-    // An inline bucket has been counted with its parent's leaf.
-    if (child.page !== 0) bytes += await bytesBelow(file, child, place, budget / sampled);
-  }
-  const items = node.isLeaf ? node.count : 0;
-  const own = items && items * packedBytes(node.used / items, file.meta.pageSize);
-  return own + (bytes * below.length) / Math.max(1, sampled);
+/** @throws `data.corrupt` */
+export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
+  const { pageSize } = file.meta;
+  let [packed, inUse, pagesLeft] = [fixedPages * pageSize, 0, file.pages.pages];
+  const add = async (names: readonly string[]): Promise<void> => {
+    if (names.length >= maxBucketDepth || (pagesLeft -= 1) < 0) {
+      throw file.pages.damaged(0, 'its buckets are nested too deep, or share pages');
+    }
+    // Its root may be nearly empty.
+    packed += pageSize;
+    for await (const { items, pages } of groupsOf(file, names)) {
+      packed += treeBytes(itemsOf(items), { ...compactLeaves, pageSize });
+      inUse += pages * pageSize;
+      for (const { key } of items.filter(hasOwnPages)) await add([...names, key]);
+    }
+  };
+  await add([]);
+  // bbolt splits a full page in half, so writes at most double the packed pages.
+  return { liveBytes: packed, refilledBytes: Math.max(0, Math.min(packed, inUse - packed)) };
 }
 
-async function childAt({ pages }: BoltFile, branch: TreePage, i: number): Promise<TreePage> {
-  const child = await pages.node(childOf(branch, i));
-  if (child.count > 0 && keyOf(child, 0) === keyOf(branch, i)) return child;
-  throw pages.damaged(child.page, `page ${child.page} does not belong below page ${branch.page}`);
+/** An inline bucket is counted with its parent's leaf. */
+function hasOwnPages({ isBucket, value }: Item): boolean {
+  return isBucket === true && value.length >= 8 && readPageId(value, 0) !== 0;
 }
 
-async function lookUp({ handle, pages }: BoltFile, place: Place): Promise<TreePage> {
-  for (let attempt = 1; ; attempt += 1) {
+/** Each item of a bucket once. @param names of the buckets that lead to it */
+async function* groupsOf({ handle, pages: { path } }: BoltFile, names: readonly string[]) {
+  let last = '';
+  for (let failures = 0; ;) {
     try {
-      const file = await BoltFile.of(handle, pages.path);
-      let bucket = await file.rootBucket();
-      for (const key of place.names) {
-        const leaf = await descend(file, bucket, { key, depth: maxBucketDepth });
-        const item = leaf.isLeaf && leaf.count > 0 ? itemOf(leaf, childFor(leaf, key)) : null;
-        if (item?.key !== key) throw pages.damaged(leaf.page, 'a bucket is missing');
-        bucket = await file.bucketIn(item.value);
+      const file = await BoltFile.of(await frozenView(handle, path), path);
+      for await (const leaves of checkedLeaves(file, await bucketAt(file, names), last)) {
+        const items = leaves.flatMap(itemsIn).filter(({ key }) => key > last);
+        const end = items.at(-1);
+        if (end === undefined) continue;
+        [last, failures] = [end.key, 0];
+        yield { items, pages: leaves.reduce((sum, { pages }) => sum + pages, 0) };
       }
-      return await descend(file, bucket, place);
+      return;
     } catch (error) {
-      if (!hasCode(error, 'data.corrupt') || attempt === attempts) throw error;
+      if (!hasCode(error, 'data.corrupt') || (failures += 1) === attempts) throw error;
     }
   }
 }
 
-async function descend(file: BoltFile, bucket: Bucket, to: Omit<Place, 'names'>) {
-  let node = 'leaf' in bucket ? bucket.leaf : await file.pages.node(bucket.root);
-  for (let depth = 0; depth < to.depth && !node.isLeaf; depth += 1) {
-    node = await childAt(file, node, childFor(node, to.key));
+/** @throws `data.corrupt` at a page that does not begin with the key that its parent has for it */
+async function* checkedLeaves(file: BoltFile, bucket: Bucket, from: string) {
+  const firstKeys = new Map<number, string>();
+  const check = (node: TreePage) => {
+    const key = firstKeys.get(node.page);
+    firstKeys.delete(node.page);
+    if (key === undefined || (node.count > 0 && keyOf(node, 0) === key)) return;
+    throw file.pages.damaged(node.page, `page ${node.page} does not belong below its parent`);
+  };
+  const branch = (node: TreePage) => {
+    check(node);
+    for (let i = 0; i < node.count; i += 1) {
+      const child = childOf(node, i);
+      if (firstKeys.has(child)) throw file.pages.damaged(child, `page ${child} is used twice`);
+      firstKeys.set(child, keyOf(node, i));
+    }
+  };
+  for await (const leaves of file.leaves(bucket, { from, branch })) {
+    for (const leaf of leaves) check(leaf);
+    yield leaves;
   }
-  return node;
+}
+
+async function bucketAt(file: BoltFile, names: readonly string[]): Promise<Bucket> {
+  let bucket = await file.rootBucket();
+  for (const name of names) {
+    let found: Item | undefined;
+    for await (const leaves of file.leaves(bucket, { from: name, to: name })) {
+      found = leaves.flatMap(itemsIn).find(({ key }) => key === name);
+    }
+    if (found === undefined) throw file.pages.damaged(0, 'a bucket is missing');
+    bucket = await file.bucketIn(found.value);
+  }
+  return bucket;
+}
+
+function itemsIn(leaf: TreePage): Item[] {
+  return Array.from({ length: leaf.count }, (_, i) => itemOf(leaf, i));
 }

@@ -74,15 +74,56 @@ interface Planned extends Extent {
 }
 
 /**
- * An import fills leaves of this size, which wastes less than single pages do. bbolt splits such a
- * leaf when it first changes it.
+ * An import fills a log's leaves to this size, which wastes less than single pages do. bbolt splits
+ * such a leaf into half-empty pages when it first changes it, but a log changes only at its ends.
  */
 const bulkLeafBytes = 32 * 1024;
 
-/** The share of the bulk leaves that each of many items of this size takes. */
+/** The share of the bulk leaves that each of many items of this size takes. @public */
 export function packedBytes(bytes: number, pageSize: number): number {
   const perLeaf = Math.max(1, Math.floor((bulkLeafBytes - pageHeaderBytes) / bytes));
   return (Math.ceil((pageHeaderBytes + perLeaf * bytes) / pageSize) * pageSize) / perLeaf;
+}
+
+export interface LeafShape {
+  /** Only for a log. The leaves are large, and go to the end of the file. */
+  readonly bulk: boolean;
+  /** A leaf takes this many items even if it then overflows; 1 if absent. */
+  readonly minItems?: number;
+}
+
+/** The leaves of `bbolt.Compact`, for a bucket that is written to anywhere. */
+export const compactLeaves: LeafShape = { bulk: false, minItems: 2 };
+
+/** Divides the items among one leaf or more. */
+function cutLeaves(
+  items: Items,
+  { bulk, minItems = 1, pageSize }: LeafShape & { readonly pageSize: number },
+): Omit<Planned, 'page'>[] {
+  const room = bulk ? Math.max(bulkLeafBytes, pageSize) : pageSize;
+  const leaves: Omit<Planned, 'page'>[] = [];
+  let to = 0;
+  do {
+    const from = to;
+    let used = pageHeaderBytes;
+    for (; to < items.count; to += 1) {
+      const bytes = itemBytes(items, to);
+      if (to - from >= minItems && used + bytes > room) break;
+      used += bytes;
+    }
+    leaves.push({ from, to, used, pages: Math.ceil(used / pageSize) });
+  } while (to < items.count);
+  return leaves;
+}
+
+/** The bytes of the items' leaves, and of their share of branches that are at least half full. */
+export function treeBytes(items: Items, shape: LeafShape & { readonly pageSize: number }): number {
+  if (items.count === 0) return 0;
+  return cutLeaves(items, shape).reduce(
+    (sum, { from, pages }) =>
+      sum + pages * shape.pageSize + 2 * (elementBytes + items.keyBytes(from)),
+    0,
+  );
 }
 
 /** From this count on, a freelist states its length in its first element. */
@@ -99,20 +140,11 @@ export class PageWriter {
     this.#free = parts.free;
   }
 
-  /** One leaf at least. `bulk` leaves are large, and go to the end of the file. */
-  async leaves(items: Items, { bulk }: { readonly bulk: boolean }): Promise<TreeNode[]> {
-    const room = bulk ? Math.max(bulkLeafBytes, this.pageSize) : this.pageSize;
-    const plan: Planned[] = [];
-    do {
-      const from = plan.at(-1)?.to ?? 0;
-      let [to, used] = [from, pageHeaderBytes];
-      for (; to < items.count; to += 1) {
-        const bytes = itemBytes(items, to);
-        if (to > from && used + bytes > room) break;
-        used += bytes;
-      }
-      plan.push({ from, to, used, ...this.#extent(used, bulk) });
-    } while ((plan.at(-1)?.to ?? 0) < items.count);
+  /** One leaf at least. */
+  async leaves(items: Items, shape: LeafShape): Promise<TreeNode[]> {
+    const plan: Planned[] = cutLeaves(items, { ...shape, pageSize: this.pageSize }).map((leaf) =>
+      Object.assign(leaf, this.#extent(leaf.used, shape.bulk)),
+    );
     await this.#write(plan, PageFlag.leaf, (bytes, { from, to }) => {
       let at = pageHeaderBytes + (to - from) * elementBytes;
       for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {

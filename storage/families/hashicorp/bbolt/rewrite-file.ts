@@ -4,7 +4,7 @@ import { WriteBehind } from '../write-behind.ts';
 import type { Bucket } from './bolt-file.ts';
 import type { BucketWalk } from './bucket-walk.ts';
 import { FreePages } from './free-pages.ts';
-import { itemsOf, noChildren, PageWriter, type TreeNode } from './page-writer.ts';
+import { compactLeaves, itemsOf, noChildren, PageWriter, type TreeNode } from './page-writer.ts';
 import { encodeMeta, writePageId, type Item } from './pages.ts';
 
 /** This many nodes of one height get their parents, and are then forgotten. */
@@ -57,7 +57,7 @@ class GrowingTree {
   }
 
   async append(items: readonly Item[]): Promise<void> {
-    await this.#add(0, await this.#writer.leaves(itemsOf(items), { bulk: true }));
+    await this.#add(0, await this.#writer.leaves(itemsOf(items), compactLeaves));
   }
 
   /** @returns the root page */

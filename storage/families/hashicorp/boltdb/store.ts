@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import type { ReadOptions } from '../../../contracts.ts';
 import { lastIndexOf, splitBatch, type EntryBatch } from '../../../entry-batch.ts';
 import type { Bucket } from '../bbolt/bolt-file.ts';
-import { createBoltFile } from '../bbolt/bolt-writer.ts';
+import { createBoltFile, newPageSize } from '../bbolt/bolt-writer.ts';
+import { treeBytes } from '../bbolt/page-writer.ts';
 import { isBucket, keyBytes, keyStart, valueBytes, type TreePage } from '../bbolt/pages.ts';
 import { BatchBuilder, LogFields } from '../log-payload.ts';
 import { MsgpackError } from '../msgpack.ts';
@@ -34,7 +35,9 @@ export const boltdbFormat: StoreFormat = {
   isLittleEndian: false,
   isGapless: false,
   maxPayloadBytes: 64 * 1024 * 1024,
-  entryOverhead: 70,
+  // An import may cut its batches elsewhere, and each ends a leaf.
+  importedBytes: (batch) =>
+    treeBytes(entryItems(batch), { bulk: true, pageSize: newPageSize }) + newPageSize,
   ownName: fileName,
   rivalName: 'wal',
   create: (files, directory) => createBoltFile(files, join(directory, fileName)),

@@ -20,6 +20,17 @@ import {
 import type { SegmentInfo } from './segment-list.ts';
 import type { Scan } from './segment-scan.ts';
 
+/** The bytes of the entries' frames. */
+export function framesBytes(batch: EntryBatch): number {
+  const fields = new LogFields();
+  let bytes = 0;
+  for (let i = 0; i < batch.count; i += 1) {
+    fields.readCanonical(batch, i);
+    bytes += frameBytes(encodedBytes(fields));
+  }
+  return bytes;
+}
+
 export class SegmentWriter {
   /** The durable batches. It grows with each commit. */
   readonly scan: Scan;
@@ -50,12 +61,7 @@ export class SegmentWriter {
   async append(batch: EntryBatch): Promise<void> {
     const fields = new LogFields();
     const header = this.#end === 0 ? segmentHeader(this.#info) : Buffer.alloc(0);
-    let length = header.length;
-    for (let i = 0; i < batch.count; i += 1) {
-      fields.readCanonical(batch, i);
-      length += frameBytes(encodedBytes(fields));
-    }
-    const bytes = await this.#output.memory(length);
+    const bytes = await this.#output.memory(header.length + framesBytes(batch));
     for (let i = 0, at = header.copy(bytes); i < batch.count; i += 1) {
       fields.readCanonical(batch, i);
       this.#positions.push(this.#end + at);

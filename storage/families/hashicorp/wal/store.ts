@@ -25,6 +25,7 @@ import { StableFile } from '../stable-file.ts';
 import { maxEntryBytes } from './frames.ts';
 import { decodeSegmentList, idInName, segmentName, type SegmentInfo } from './segment-list.ts';
 import { damagedAt, scanSegment } from './segment-scan.ts';
+import { framesBytes } from './segment-writer.ts';
 import { checkTail } from './torn-tail.ts';
 import { WalLog } from './wal-log.ts';
 import { listBucket, listKey, WalWriter } from './wal-writer.ts';
@@ -43,7 +44,8 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
     isGapless: true,
     // The frame's own fields take at most 26 bytes more than those of the canonical payload.
     maxPayloadBytes: maxEntryBytes - 32,
-    entryOverhead: 0,
+    // With its part of the index, and room for the segment's other frames and its list entry.
+    importedBytes: (batch) => framesBytes(batch) + 4 * batch.count + 256,
     ownName: walName,
     rivalName: guardName,
     create: async (files, directory) => {

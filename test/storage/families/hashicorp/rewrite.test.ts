@@ -1,21 +1,33 @@
-import { readFile, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
+import { belowThreshold } from '../../../../core/migration/compaction.ts';
 import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
 import {
   BucketWalk,
   digestBolt,
 } from '../../../../storage/families/hashicorp/bbolt/bucket-walk.ts';
-import { liveBytes } from '../../../../storage/families/hashicorp/bbolt/live-bytes.ts';
+import { liveBytes, measureBolt } from '../../../../storage/families/hashicorp/bbolt/live-bytes.ts';
 import { rewriteBolt } from '../../../../storage/families/hashicorp/bbolt/rewrite-file.ts';
+import { defaultFamilies } from '../../../../storage/families/registry.ts';
+import { allocatedBytes } from '../../../../storage/files/disk-usage.ts';
+import { copyState } from '../../../../storage/image/copy-state.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { missing } from '../../../setup/toolchain.ts';
-import { oracle, scratch } from './raft-directories.ts';
+import { opened, oracle, scratch } from './raft-directories.ts';
 
 const walking = <Result>(path: string, work: (walk: BucketWalk) => Promise<Result>) =>
   withBoltFile(files, path, (file) => work(new BucketWalk(file, async () => {})));
+
+async function rewrite(source: string, target: string): Promise<void> {
+  const handle = await files.open(target, 'create-exclusive');
+  await walking(source, (walk) => rewriteBolt(walk, handle));
+  await handle.close();
+}
+
+const du = (path: string) => allocatedBytes(files, [path]);
 
 describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 240_000 }, () => {
   test.each([
@@ -26,14 +38,12 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 24
     const source = join(await scratch(), 'vault.db');
     const target = `${source}.new`;
     await oracle('fill-buckets', source, count, size, keep);
-    const handle = await files.open(target, 'create-exclusive');
-    await walking(source, (walk) => rewriteBolt(walk, handle));
-    await handle.close();
+    await rewrite(source, target);
 
     const { size: bytes } = await stat(target);
     expect(bytes).toBeLessThan((await stat(source)).size / 2);
     const estimate = await withBoltFile(files, source, liveBytes);
-    expect(Math.abs(estimate / bytes - 1.05)).toBeLessThan(0.1);
+    expect(Math.abs(estimate / bytes - 1.02)).toBeLessThanOrEqual(0.02);
     const proven = await walking(source, digestBolt);
     expect(proven).toMatchObject({ buckets: 10, keys: count / keep + 906 });
     expect(await walking(target, digestBolt)).toEqual(proven);
@@ -53,5 +63,86 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 24
     bytes.write('z', bytes.lastIndexOf('logical', branch + 4000));
     await writeFile(path, bytes);
     await expect(walking(path, digestBolt)).rejects.toThrow('out of order');
+  });
+});
+
+async function importLog(source: string, target: string): Promise<void> {
+  const staging = await defaultFamilies().stage(defaultFamilies().expand(target), { files });
+  await opened(source, (instance) => copyState(instance, staging, {}));
+  await staging.publish();
+  await staging.close();
+}
+
+describe.skipIf(missing('go'))('the size of a copy', { timeout: 240_000 }, () => {
+  test.each([
+    { count: 20_000, size: 800 },
+    { count: 2000, size: 9000 },
+  ])('of $count keys grows as after bbolt.Compact [SPACE-3]', async ({ count, size }) => {
+    const source = join(await scratch(), 'vault.db');
+    const [ours, theirs] = [`${source}.ours`, `${source}.theirs`];
+    await oracle('scatter', source, count, size);
+    await rewrite(source, ours);
+    await oracle('compact', source, theirs);
+    for (const added of [0, count / 20, count / 5]) {
+      for (const path of [ours, theirs]) await oracle('scatter', path, added, size);
+      expect((await du(ours)) / (await du(theirs))).toBeLessThan(1.03);
+      const { liveBytes: usedBytes, refilledBytes } = await withBoltFile(files, ours, measureBolt);
+      const space = { usedBytes, refilledBytes, reclaimableBytes: (await du(ours)) - usedBytes };
+      expect(belowThreshold(space, '10%')).toContain('below the threshold');
+    }
+  });
+
+  test('of a log grows as after bbolt.Compact while its entries are replaced [SPACE-3]', async () => {
+    const root = await scratch();
+    const [source, ours, theirs] = [`${root}/source`, `${root}/ours`, `${root}/theirs`];
+    await oracle('fill', 'boltdb', source, 10_000, 400);
+    await importLog(`boltdb://${source}`, `boltdb://${ours}`);
+    await mkdir(theirs);
+    await oracle('compact', `${source}/raft.db`, `${theirs}/raft.db`);
+    for (const count of [500, 9500]) {
+      for (const path of [ours, theirs]) {
+        await oracle('fill', 'boltdb', path, count, 400);
+        await oracle('delete', 'boltdb', path, 1, count);
+      }
+      expect((await du(ours)) / (await du(theirs))).toBeLessThan(1.03);
+    }
+  });
+
+  test.each(['boltdb', 'wal'])('of uneven entries in %s is known [SPACE-1]', async (format) => {
+    const root = await scratch();
+    for (const [count, size] of [
+      [12_000, 90],
+      [20, 262_144],
+      [200, 17_000],
+      [9000, 30],
+    ] as const) {
+      await oracle('fill', format, `${root}/source`, count, size);
+    }
+    const uris = defaultFamilies().expand(`${format}://${root}/source`);
+    for (const to of ['boltdb', 'wal']) {
+      const bound = await defaultFamilies().familyOf(uris).compactedBytes?.(uris, { files }, to);
+      await importLog(uris.log, `${to}://${root}/${to}`);
+      expect(Math.abs((bound ?? 0) / (await du(`${root}/${to}`)) - 1.02)).toBeLessThanOrEqual(0.02);
+    }
+  });
+
+  test('is known although bbolt reuses pages between the reads [SPACE-1]', async () => {
+    const path = join(await scratch(), 'vault.db');
+    await oracle('scatter', path, 10_000, 800);
+    const before = await withBoltFile(files, path, liveBytes);
+    let [reads, writing] = [0, Promise.resolve('')];
+    const during = await withBoltFile(files, path, (file) => {
+      const read = file.handle.read.bind(file.handle);
+      file.handle.read = async (...args) => {
+        const nth = (reads += 1);
+        if (nth % 100 === 0 && nth < 600)
+          writing = writing.then(() => oracle('scatter', path, nth, 800));
+        await writing;
+        return read(...args);
+      };
+      return liveBytes(file);
+    });
+    expect(during).toBeGreaterThan(before);
+    expect(during).toBeLessThan(1.02 * (await withBoltFile(files, path, liveBytes)));
   });
 });

@@ -14,7 +14,7 @@ import (
 // fillBuckets writes a bbolt file as Vault does, without a list of free pages. Of count values of
 // up to size bytes, every keep-th stays. It also has buckets of every kind, with sequences.
 func fillBuckets(path string, count, size, keep int) error {
-	db, err := bolt.Open(path, 0o600, &bolt.Options{NoFreelistSync: true, NoSync: true, FreelistType: bolt.FreelistMapType})
+	db, err := bolt.Open(path, 0o600, asVault)
 	if err != nil {
 		return err
 	}

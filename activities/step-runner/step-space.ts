@@ -1,0 +1,47 @@
+/** Keeps a full disk from keeping a node down (SPACE-2). */
+import { fail, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { isBeforeCutover, type MigrationMode, type StepPhase } from '../../core/phases.ts';
+import { readMarking, unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import { makeReserve, releaseReserve } from '../../storage/binding/record/reserve-file.ts';
+import { isOutOfSpace, systemFailure } from '../../storage/files/system-errors.ts';
+import { inspect } from './step-locations.ts';
+import type { Step } from './step.ts';
+
+/** Whether the node is down for a copy, in either direction, and still has its own storage. */
+function awaitsCopy(mode: MigrationMode | undefined, phase: StepPhase): boolean {
+  if (mode !== 'stopped' || phase === 'stop') return false;
+  return isBeforeCutover({ mode, phase, direction: 'forward' });
+}
+
+/** No node is stopped, and nothing is copied, without the reserve. A rollback only tries. */
+export async function reserveRoom(step: Step): Promise<void> {
+  const { phase, guard, store } = step;
+  const { mode, direction } = guard.migration;
+  const reserve = () => guard.effect(() => makeReserve(store));
+  // After the marking, an earlier attempt may have stopped the node, so this step has to end.
+  const isFirst = phase === 'stop' && (await readMarking(inspect(step))) === null;
+  if (isFirst || (awaitsCopy(mode, phase) && direction === 'forward')) await reserve();
+  else if (phase === 'rollback-stop' || phase === 'copy') await unlessFailing(reserve);
+}
+
+/**
+ * Frees the reserve if a step has failed for lack of space.
+ * @returns the error to throw: `disk.full`, which is not retried, if the node waits for a copy
+ */
+export async function afterStepError(
+  error: unknown,
+  { store, phase }: { readonly store: RecordStore; readonly phase: StepPhase },
+): Promise<unknown> {
+  if (!isOutOfSpace(error)) return error;
+  await unlessFailing(() => releaseReserve(store));
+  const { mode, phase: recorded } = (await store.read())?.migration ?? {};
+  if (recorded !== phase || !awaitsCopy(mode, phase)) return error;
+  const reason = messageOf(systemFailure(error) ?? error);
+  return fail(
+    'disk.full',
+    { replica: replicaText(store.replica), phase, reason },
+    { cause: error },
+  );
+}
