@@ -14,6 +14,7 @@ import type { FileLayer } from '../storage/files/file-layer.ts';
 import type { StepRequest, Addressee, BindingView, StepProgress } from './contract.ts';
 import type { MemberAdapters } from './members/adapters/member-adapter.ts';
 import { isInPlace, isOnTarget } from '../storage/binding/migration/path-occupant.ts';
+import type { Sites } from './server/site.ts';
 
 export interface AgentContext {
   readonly config: AgentConfig;
@@ -28,6 +29,8 @@ export interface AgentContext {
   readonly now: () => Date;
   /** Queries members: the configured adapters, or those of a simulation. */
   readonly memberAdapter: MemberAdapters;
+  /** Without it, no unit or configuration of a node is examined. */
+  readonly sites?: Sites;
   readonly log: Log;
 }
 

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import type { FoundCluster } from '../activities/members/adapters/server-program.ts';
+import type { ConfigFlags } from '../activities/server/server-config.ts';
 import type { LogStore, ProgramName } from '../core/raft/programs.ts';
 import type { ServerAccess } from '../schemas/agent-config.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
@@ -52,6 +53,9 @@ export interface Discovered {
   readonly raftId: string;
   readonly unit: string;
   readonly serverConfig: string;
+  readonly configFlags: ConfigFlags;
+  /** Null unless it runs on WAL, and its configuration on disk no longer selects that. */
+  readonly settingProblem: string | null;
   readonly raftDir: string;
   readonly from: LogStore;
   readonly access: ServerAccess;

@@ -46,4 +46,5 @@ export const raftViewSchema: z.ZodType<RaftView> = z.object({
       'must name each member once',
     ),
   changePending: z.boolean(),
+  expectedVoters: z.int().min(1).exactOptional(),
 });

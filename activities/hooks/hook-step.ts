@@ -89,7 +89,7 @@ async function runConfigured(
     replica: replicaText(store.replica),
     command,
     args,
-    env: hookEnvironment(context, asked),
+    env: { ...hookEnvironment(context, asked), QUORUMSHIFT_REPLICA_DIR: store.directory.root },
     timeoutMs,
     ledgerPath,
     files,

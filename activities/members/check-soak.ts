@@ -15,6 +15,7 @@ import {
 } from '../agent-context.ts';
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
 import { runHookOf } from '../hooks/hook-step.ts';
+import { revertedSetting } from '../server/site-steps.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
 
@@ -41,13 +42,14 @@ export async function checkSoak(
       return launch();
     });
   const probe = { hook: 'probe', side: 'target', phase: 'soak' } as const;
+  const setting = await revertedSetting(context, migration, request);
   try {
     await runHookOf(context, { ...probe, store, migration, signal, effect });
-    return { failure: await slowness(context, migration) };
+    return { failure: await slowness(context, migration), ...(setting && { setting }) };
   } catch (error) {
     const failures = ['hook.failed', 'probe.wrong-backend', 'probe.backend-unused'] as const;
     if (!failures.some((code) => hasCode(error, code))) throw error;
-    return { failure: messageOf(error) };
+    return { failure: messageOf(error), ...(setting && { setting }) };
   }
 }
 

@@ -140,7 +140,7 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
 }
 
 /** Identifies a replica that is in its soak under this lease. */
-export interface SoakRequest extends Addressee {
+export interface SoakRequest extends Addressee, WithSiteTerms {
   readonly migrationId: string;
   readonly lease: number;
 }
@@ -150,6 +150,8 @@ export interface SoakAnswer {
   readonly failure: string | null;
   /** The failure is that somebody has changed the storage by hand (AVAIL-4). */
   readonly isRepair?: true;
+  /** The setting of the store was reverted. Unless it is `ok`, that blocks finalize (SITE-7). */
+  readonly setting?: Finding;
 }
 
 /** A step's result and the record after it. */

@@ -1,5 +1,6 @@
 /** Collects the findings of a preflight, one check at a time. A failed check includes a remedy. */
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import { uncheckedPrefix } from '../../core/migration/warnings.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import type { Finding } from '../contract.ts';
@@ -11,6 +12,8 @@ import type { Finding } from '../contract.ts';
 export interface Warning {
   readonly warning: string;
   readonly remedy: string;
+  /** Set if it is a refusal that was overridden. */
+  readonly override?: Override;
 }
 
 /** The result of a check that could not be made. @param what is unknown, and why */
@@ -21,10 +24,12 @@ export function unchecked(what: string, remedy: string): Warning {
 /** Fails a check, with a remedy that depends on the cause. */
 export class Obstacle extends Error {
   readonly remedy: string;
+  readonly override: Override | undefined;
 
-  constructor(message: string, remedy: string) {
+  constructor(message: string, remedy: string, override?: Override) {
     super(message);
     this.remedy = remedy;
+    this.override = override;
   }
 }
 
@@ -74,6 +79,9 @@ const remedies: Readonly<Record<string, string>> = {
   'free inodes': 'delete files there, or choose a target on another file system',
 };
 
+/** Characters; enough to name a hundred units. */
+const longestText = 3000;
+
 async function finding(
   check: string,
   limit: string,
@@ -82,13 +90,25 @@ async function finding(
   try {
     const measured = await measure();
     if (typeof measured === 'string') return { check, ok: true, measured, limit, remedy: '' };
-    return { check, ok: true, measured: measured.warning, limit, remedy: measured.remedy };
+    const { warning, ...advice } = measured;
+    return { check, ok: true, measured: warning.slice(0, longestText), limit, ...advice };
   } catch (thrown) {
     const error = systemFailure(thrown) ?? thrown;
     const measured = messageOf(error);
     const known = error instanceof QuorumshiftError;
     const own = error instanceof Obstacle ? error.remedy : remedyOf(check);
     const remedy = known ? error.definition.remedy : (own ?? 'fix this first');
+    if (error instanceof Obstacle && error.override !== undefined) {
+      const { override } = error;
+      return {
+        check,
+        ok: false,
+        measured: measured.slice(0, longestText),
+        limit,
+        remedy,
+        override,
+      };
+    }
     const code = known && { code: error.code };
     return { check, ok: false, measured: measured.slice(0, 500), limit, remedy, ...code };
   }

@@ -35,6 +35,7 @@ import { checkPrimary, checkRecord, type PreflightRequest } from './record-check
 import { checkReplacement } from './replacement-checks.ts';
 import { checkLockedState, checkLogEnd } from './running-checks.ts';
 import { checkServer } from './server-checks.ts';
+import { checkSite } from './site-checks.ts';
 import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
 import { checkAndMeasure, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries } from './state-size.ts';
@@ -58,7 +59,8 @@ export async function preflight(
   const checkNode = async () => {
     const hooks = hooksOfMode[mode];
     await runHookChecks(context, { ...input, direction: 'forward', hooks }, check);
-    await checkServer(context, request, check);
+    const site = mode === 'live' ? null : await checkSite(context, request, check);
+    await checkServer(context, { ...request, manner: site?.stopManner }, check);
   };
   if (mode === 'binary') {
     const size = await checkReplacement(context, request, check);

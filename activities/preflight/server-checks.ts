@@ -1,5 +1,5 @@
 /** Preflight: asks a server with a built-in adapter whether it can take what is planned for it. */
-import { messageOf } from '../../core/errors.ts';
+import { allowing, strictTerms } from '../../core/migration/overrides.ts';
 import {
   isAtLeast,
   programs,
@@ -10,14 +10,20 @@ import {
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { PreflightScope } from '../contract.ts';
-import { StatusError } from '../members/adapters/http-call.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { Obstacle, unchecked, type Check, type Warning } from './findings.ts';
+import type { StopManner } from '../members/adapters/server-program.ts';
+import { Obstacle, type Check, type Warning } from './findings.ts';
+import { groupChecks, judge, unanswered } from './site-checks.ts';
 
 export async function checkServer(
   { config, families }: Pick<AgentContext, 'config' | 'families'>,
-  { input, rollout }: PreflightScope & { readonly input: MigrationInput },
+  {
+    input,
+    rollout,
+    site = strictTerms,
+    manner,
+  }: PreflightScope & { readonly input: MigrationInput; readonly manner?: StopManner | undefined },
   check: Check,
 ): Promise<void> {
   const access = serverAccessOf(config, input.replica);
@@ -43,7 +49,11 @@ export async function checkServer(
     return { warning, remedy: 'save a snapshot first, and finalize only after a long soak' };
   });
   if (!isSupported) return;
-  await ask('server rejoins', 'the server rejoins after a stop', (api) => server.rejoins(api));
+  await judge(
+    groupChecks({ config }, input, manner),
+    allowing({ site }, input.policy.allow),
+    check,
+  );
   if (rollout === undefined) return;
   await ask('leadership transfer', 'the token may transfer the leadership', async (api) => {
     const release = await server.release(api);
@@ -57,14 +67,4 @@ export async function checkServer(
       remedy: 'set "stopLeader: true" in the policy',
     };
   });
-}
-
-/** A server that is down or sealed can still be migrated. */
-function unanswered(claim: string, error: unknown): Warning {
-  if (error instanceof Obstacle) throw error;
-  const remedy =
-    error instanceof StatusError && [401, 403].includes(error.status)
-      ? 'give the token the permissions in docs/integrate/cluster-adapters.md'
-      : 'plan again while the server responds, or make sure of it yourself';
-  return unchecked(`whether ${claim}: ${messageOf(error)}`, remedy);
 }

@@ -10,6 +10,17 @@ const tokens =
  * some. A block may be repeated.
  */
 export function blocksOf(text: string): Setting[][] {
+  return parse(text)
+    .map(({ settings }) => settings)
+    .filter((settings) => settings.length > 0);
+}
+
+/** The path of every block, also of an empty one. */
+export function blockPathsOf(text: string): string[] {
+  return parse(text).map(({ path }) => path.join('/'));
+}
+
+function parse(text: string) {
   const top = { path: [] as string[], isList: false, settings: [] as Setting[] };
   const [all, open] = [[top], [top]];
   let names: string[] = [];
@@ -30,7 +41,36 @@ export function blocksOf(text: string): Setting[][] {
       [names, isAssigned] = [[], false];
     } else if (!block.isList) names.push(word);
   }
-  return all.map(({ settings }) => settings).filter((settings) => settings.length > 0);
+  return all;
+}
+
+/** The line of the first mistake in the syntax; null if none is found. */
+export function faultyLine(text: string): number | null {
+  const closers: string[] = [];
+  let awaits: 'key' | 'more' | 'value' = 'key';
+  let end = 0;
+  const lineAt = (index: number) => text.slice(0, index).split('\n').length;
+  const isStray = (index?: number) => /[^\s,]/.test(text.slice(end, index));
+  for (const { 0: token, index } of text.matchAll(tokens)) {
+    if (isStray(index) || /^"[^$]*\n/.test(token)) return lineAt(index);
+    end = index + token.length;
+    if (/^[#/]/.test(token)) continue;
+    if (token === '{' || token === '[') closers.push(token === '{' ? '}' : ']');
+    else if (token === '}' || token === ']') {
+      if (awaits !== 'key' || closers.pop() !== token) return lineAt(index);
+    } else if (token === '=' || token === ':') {
+      if (awaits !== 'more') return lineAt(index);
+      awaits = 'value';
+      continue;
+    } else if (awaits !== 'value' && closers.at(-1) !== ']') {
+      // Only a block has several names.
+      if (awaits === 'more' && /^\s*=/.test(text.slice(end))) return lineAt(index);
+      awaits = 'more';
+      continue;
+    } else if (!/^(["<\d.+-]|(true|false|null)$)/.test(token)) return lineAt(index);
+    awaits = 'key';
+  }
+  return closers.length > 0 || awaits !== 'key' || isStray() ? lineAt(end) : null;
 }
 
 /** Go accepts `-name value`, `-name=value`, and both with two dashes. The names keep one dash. */

@@ -3,6 +3,7 @@ import { assert } from '../../core/errors.ts';
 import type { MigrationMode, StepPhase } from '../../core/phases.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
+import { notingDependents, thenDependents } from '../server/site-steps.ts';
 import { admit } from '../steps/admit.ts';
 import {
   ifPrimaryIsSound,
@@ -50,12 +51,18 @@ import {
 import type { StepBody } from './step.ts';
 
 const stop = hookStep('stop', 'source');
-const startBack = unlessRecovering(ifVaultDbIsThere(hookStep('start', 'source')));
-const start = unlessRecovering(ifVaultDbIsThere(hookStep('start', 'target')));
-const probeBack = hookStep('probe', 'source');
+const startBack = unlessRecovering(
+  ifVaultDbIsThere(thenDependents('start', hookStep('start', 'source'))),
+);
+const start = unlessRecovering(
+  ifVaultDbIsThere(thenDependents('start', hookStep('start', 'target'))),
+);
+const probeBack = thenDependents('probe', hookStep('probe', 'source'));
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
-  stop: unlessRecovering(ifStillAbsent(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
+  stop: unlessRecovering(
+    ifStillAbsent(notingDependents(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
+  ),
   fence: unlessRecovering(afterFencingVaultDb(fence)),
   'stop-again': stop,
   look: lookAtSource,
@@ -69,10 +76,12 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   admit: ifPrimaryIsSound(afterUnfencingVaultDb(thenNameVaultDb(admit))),
   replace: hookStep('replace', 'target'),
   start: byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) }),
-  probe: unlessCopyIsDamaged(hookStep('probe', 'target')),
+  probe: unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target'))),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
-  'rollback-stop': unlessRecovering(afterLooking(ifStillAbsent(hookStep('stop', 'target')))),
+  'rollback-stop': unlessRecovering(
+    afterLooking(ifStillAbsent(notingDependents(hookStep('stop', 'target')))),
+  ),
   'rollback-fence': unlessRecovering(fenceTarget),
   'rollback-stop-again': hookStep('stop', 'target'),
   'rollback-look': lookAtTarget,

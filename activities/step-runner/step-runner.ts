@@ -27,6 +27,7 @@ import {
 import { logged } from '../agent-log.ts';
 import type { StepAnswer, StepRequest } from '../contract.ts';
 import { noteAttempt } from '../orphaned-attempts.ts';
+import { requireSettingKept, requireStoppable } from '../server/site-steps.ts';
 import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
 import { dropOldVaultDb } from '../steps/vault-db.ts';
 import { stepBodies } from './step-bodies.ts';
@@ -65,9 +66,12 @@ async function attemptStep(agent: AgentContext, call: StepCall): Promise<StepAns
   const record = await store.read();
   requireFamilies(agent.families, record);
   const context = contextOf(agent, record?.migration ?? null);
-  const standing = phase === 'finalize' ? record?.migration : null;
+  const standing = record?.migration;
   if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
-    await requireFinalizable(context, standing);
+    if (phase === 'stop') await requireStoppable(context, standing, request);
+    if (phase === 'finalize') await requireFinalizable(context, standing);
+    if (phase === 'finalize' && standing.phase !== phase)
+      await requireSettingKept(context, standing, request);
   }
   const decision = decisionOf(phase, request);
   const begun = await beginStep(store, {

@@ -14,6 +14,7 @@ import { resultsOf } from '../../storage/binding/migration/migration-history.ts'
 import { isAhead, outlineText } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
+import { unlessNeedless } from '../server/site-steps.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
@@ -25,7 +26,7 @@ import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occu
 export function repoint(to: Side): StepBody {
   const from = to === 'source' ? 'target' : 'source';
   return async (step) => {
-    const ending = await hookStep('repoint', to)(step);
+    const ending = await unlessNeedless(hookStep('repoint', to))(step);
     if (!(await isOpen(step, from))) return ending;
     await hookStep('stop', from)(step);
     const written = await writtenSince(step, from);

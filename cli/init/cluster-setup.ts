@@ -1,6 +1,7 @@
 /** Combines what a cluster reports with the options of `init` into the settings of each machine. */
 import { posix } from 'node:path';
 
+import type { ConfigFlags } from '../../activities/server/server-config.ts';
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import {
@@ -23,6 +24,7 @@ export interface SetupOptions {
   readonly to?: LogStore;
   readonly raftDir?: string;
   readonly serverConfig?: string;
+  readonly configFlags?: ConfigFlags | undefined;
   readonly unit?: string;
   readonly agentDir: string;
   readonly agentStateDir?: string;
@@ -38,6 +40,7 @@ export interface Machine {
   /** Its log store now; absent if that is unknown. */
   readonly from?: LogStore | undefined;
   readonly serverConfig: string;
+  readonly configFlags?: ConfigFlags | undefined;
   readonly unit: string;
   readonly agentDir: string;
   /** Null for the agent's default. */
@@ -86,6 +89,7 @@ export function clusterSetup(
       raftDir: fill(raftDir),
       from: options.from ?? storeAt(fill(raftDir)) ?? found.logStore,
       serverConfig: fill(serverConfig),
+      configFlags: options.configFlags,
       unit: fill(unit),
       agentDir: fill(agentDir),
       stateDir: stateDir && fill(stateDir),

@@ -10,7 +10,7 @@ export const probeSeconds = 600;
 
 export function hookScript(setup: ClusterSetup, machine: Machine): string {
   const setting = setup.hasWal
-    ? settingFunctions(programs[setup.program].setting, machine.serverConfig)
+    ? settingFunctions(programs[setup.program].setting, machine.serverConfig, machine.configFlags)
     : withoutWal(setup.release);
   return `#!/bin/sh
 # Quorumshift's hooks for the server ${machine.member} (${setup.release}).
@@ -43,6 +43,7 @@ directory_of() {
 check_repoint() {
   [ "$direction" = back ] || [ "$(directory_of "$source")" = "$(directory_of "$target")" ] ||
     fail "$0 does not change the server's data directory: migrate in place"
+  [ "$direction" = forward ] || [ -e "\${config-}" ] || return 0
   keeps_family || check_setting
 }
 

@@ -65,7 +65,7 @@ export async function discoveredCluster(
       throw fail('migrate.refused', { machine: link.name, reason });
     }
     const alone = { ...found.cluster, servers: [{ ...server, url: access.url }] };
-    const paths = { raftDir, serverConfig, unit, agentDir: home };
+    const paths = { raftDir, serverConfig, configFlags: found.configFlags, unit, agentDir: home };
     return clusterSetup(access, alone, { ...paths, cluster, from, to: options.to ?? from });
   });
   const all = setups

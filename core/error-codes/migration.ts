@@ -71,6 +71,18 @@ export const migrationErrors = {
     message: 'Cannot roll back {replica}, and its node was not stopped: {summary}',
     remedy: 'Fix that, then resume. To stay on the target instead, run "rollback --cancel".',
   },
+  'site.refused': {
+    ...needsOperator,
+    message: 'Cannot {action} {replica}: {summary}',
+    remedy: 'The node was left as it is. Fix that and resume, or resume with the named "--allow".',
+  },
+  'site.dependent-down': {
+    ...needsOperator,
+    message:
+      'The node of {replica} runs again, but these units stopped with it and do not start: {units}',
+    remedy:
+      'Find the cause with "journalctl -u" on its machine, fix it, then resume. To continue without them, resume with "--allow unstartable-units".',
+  },
   'request.refused': {
     ...needsOperator,
     message: '{reason}. {remedy}',

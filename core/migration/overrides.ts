@@ -5,6 +5,7 @@
 
 export const overrideNames = [
   'dependent-units',
+  'unstartable-units',
   'invalid-config',
   'replaced-executable',
   'missing-file',

@@ -11,6 +11,8 @@ import type { Loss } from './losses.ts';
 /** Any step may have these. A state is an outline as JSON (CUT-12). */
 interface CommonFacts {
   reason: string;
+  /** What the step found at its site, and did not refuse (SITE-1). */
+  warning: string;
   sourceState: string;
   targetState: string;
 }
@@ -58,6 +60,8 @@ interface Saving {
 
 /** A phase is listed if code reads its facts. Those of the others are only for people. */
 interface FactsByPhase {
+  /** The checks of its site could have refused it, so they may refuse later steps too. */
+  stop: { siteChecked: true };
   look: Search;
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number };

@@ -31,6 +31,8 @@ type Trait =
 export interface StoreSetting {
   /** The nested blocks that contain it. */
   readonly block: readonly string[];
+  /** An older name of the outermost block, which the server still accepts. */
+  readonly formerWord?: string;
   readonly key: string;
   readonly values: Readonly<Record<LogStore, string>>;
   /** Whether the block is optional, so that a file of ours can add it. */
@@ -125,6 +127,7 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     },
     setting: {
       block: ['storage', 'raft'],
+      formerWord: 'backend',
       key: 'raft_wal',
       values: { boltdb: 'false', wal: 'true' },
       isOptional: false,

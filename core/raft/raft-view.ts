@@ -32,4 +32,6 @@ export interface RaftView {
   }[];
   /** Whether that configuration is not committed yet. */
   readonly changePending: boolean;
+  /** The size that the group was set up with, if it has fewer members now. */
+  readonly expectedVoters?: number;
 }

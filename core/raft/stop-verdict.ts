@@ -2,6 +2,7 @@
  * May this member be stopped now? Rollouts, single migrations, program upgrades, rollbacks and
  * `plan` all ask here (AVAIL-1, AVAIL-2). Pure.
  */
+import { overrideText } from '../migration/overrides.ts';
 import { hasTrait } from './programs.ts';
 import { refusalsOf, type Candidate, type GroupHealth, type Refusal } from './quorum.ts';
 import { isSameRaftId } from './raft-id.ts';
@@ -24,6 +25,8 @@ export interface StopQuestion extends Candidate {
    * members in transition would otherwise wait for each other.
    */
   readonly isLocked?: boolean;
+  /** The operator accepts that a group that has lost members counts as a small one (SITE-5). */
+  readonly mayBeShrunken?: boolean;
 }
 
 export interface StopVerdict {
@@ -63,12 +66,18 @@ function againstRollback(given: GroupHealth, question: StopQuestion): readonly R
   return ofOthers.some(isBlocking) && ofAll.some(isBlocking) ? ofAll : [];
 }
 
-function byOwnSight(sight: OwnSight, { member, staysUp }: StopQuestion): StopVerdict {
+function byOwnSight(sight: OwnSight, question: StopQuestion): StopVerdict {
+  const { member, staysUp, isRollback, mayBeShrunken = false } = question;
   const { raft, problem, absence, hasAdapter } = sight;
   if (absence !== undefined) return absent;
   if (!hasAdapter) return allowed;
   const size = Math.max(sight.voters ?? 0, raft === null ? 0 : groupSize(raft));
   if (size === 1 || size === 2) {
+    const shrunken = raft && shrunkenText(raft);
+    if (shrunken !== null && !staysUp && !isRollback && !mayBeShrunken) {
+      const reason = `${shrunken}: bring the missing server back, ${overrideText('shrunken-group')}`;
+      return refused({ kind: 'no-quorum', member: null, reason });
+    }
     const warning = `the group has ${size === 1 ? 'one voter' : 'two voters'}, and accepts no writes while a voter is stopped`;
     return staysUp ? allowed : { ...allowed, warning };
   }
@@ -117,6 +126,13 @@ function refused(refusal: Refusal): StopVerdict {
 /** The voters, and the servers that autopilot is about to make voters again. */
 export function groupSize(raft: RaftView): number {
   return raft.members.filter(({ voter }) => voter || hasTrait(raft, 'removesStopped')).length;
+}
+
+/** Null unless the group is too small to spare a voter only because it has lost members. */
+export function shrunkenText(raft: RaftView): string | null {
+  const [size, expected = 0] = [groupSize(raft), raft.expectedVoters];
+  if (size > 2 || expected <= size) return null;
+  return `the group is degraded, with ${size} of the ${expected} servers that it expects, and a stop would cost its quorum`;
 }
 
 /** Why a member that was restarted is still at risk; null once it serves in its group again. */

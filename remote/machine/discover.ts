@@ -3,11 +3,14 @@
  * log that it has open, its unit, and the configuration on its command line.
  */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, statSync } from 'node:fs';
-import { readdir, readFile, readlink } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readFile, readlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 
 import { serverPrograms } from '../../activities/members/adapters/registry.ts';
+import { runningProcess } from '../../activities/server/find-server.ts';
+import { configAt } from '../../activities/server/server-config.ts';
+import { pathToEdit, settingProblem } from '../../activities/server/setting-checks.ts';
 import { messageOf } from '../../core/errors.ts';
 import { programs, type ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses, type Listener } from '../../core/raft/server-processes.ts';
@@ -18,12 +21,7 @@ import { storeAt } from '../detect-store.ts';
 import type { Discovered, Overrides } from '../contract.ts';
 import { secretFiles } from './installation.ts';
 import { openPaths, processes, procText } from '../../activities/server/processes.ts';
-import {
-  blocksOf,
-  flagsOf,
-  unitOf,
-  type Setting,
-} from '../../activities/server/server-settings.ts';
+import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
 
 type Question = Overrides & { readonly program: ProgramName };
 
@@ -31,8 +29,6 @@ const systemAuthorities = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
 ];
-
-const isDirectory = (path: string) => statSync(path).isDirectory();
 
 export async function discover(given: Question): Promise<Discovered> {
   const { program } = given;
@@ -44,18 +40,14 @@ export async function discover(given: Question): Promise<Discovered> {
     configFlags.includes(name) ? resolve(cwd, path) : [],
   );
   const paths = named.length > 0 ? named : [given.serverConfig ?? programs[program].serverConfig];
-  const configs = await Promise.all(paths.map(readBlocks));
+  const format = new Map(flags).get('-config-format');
+  const config = await configAt(paths, format);
   const variables = (await procText(pid, 'environ')).split('\0');
   const environment = variables.map((text) => text.split(/=(.*)/s, 2) as [string, string]);
-  const blocks = [...configs.flat(), flags, environment];
+  const blocks = [...config.files.flatMap(({ text }) => blocksOf(text ?? '')), flags, environment];
   const settings = new Map(blocks.flat());
 
-  const block = `${programs[program].setting.block.join('/')}/`;
-  const serverConfig =
-    given.serverConfig ??
-    paths.findLast((_, i) => configs[i]?.flat().some(([name]) => name.startsWith(block))) ??
-    paths.findLast(isDirectory) ??
-    paths.at(-1);
+  const serverConfig = given.serverConfig ?? (await pathToEdit(program, config));
   const from = storeAt(raftDir);
   if (from === undefined || serverConfig === undefined)
     throw new Error(`${raftDir} has no Raft log; name its directory with --raft-dir`);
@@ -73,7 +65,12 @@ export async function discover(given: Question): Promise<Discovered> {
       ? (await serverPrograms[program].adapter(access).view()).raftId
       : (ownId.settings.map((name) => settings.get(name)).find(Boolean) ??
         (await readFile(join(raftDir, ownId.file), 'utf8')).trim());
-  return { raftId: raftId ?? '', unit, serverConfig, raftDir, from, access, cluster };
+  const server = { program, unit: null, running: await runningProcess(pid), edited: null };
+  const setting = {
+    configFlags: { paths, format },
+    settingProblem: from === 'wal' ? await settingProblem(server, from) : null,
+  };
+  return { raftId: raftId ?? '', unit, serverConfig, raftDir, from, access, cluster, ...setting };
 }
 
 async function serverProcess(given: Question) {
@@ -101,13 +98,6 @@ async function serverProcess(given: Question) {
   }
   if (other === undefined) return server;
   throw new Error(`${server.unit} and ${other.unit} both run ${title}; choose one with --unit`);
-}
-
-async function readBlocks(path: string): Promise<Setting[][]> {
-  const names = isDirectory(path) ? (await readdir(path)).toSorted() : null;
-  const files = names?.filter((name) => /\.(hcl|json)$/.test(name)).map((name) => join(path, name));
-  const texts = await Promise.all((files ?? [path]).map((file) => readFile(file, 'utf8')));
-  return texts.flatMap(blocksOf);
 }
 
 async function firstAnswer(given: Question, listeners: readonly Listener[], cwd: string) {

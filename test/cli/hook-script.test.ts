@@ -27,6 +27,7 @@ function machine(
   kind: ProgramName,
   files: Record<string, string>,
   commands: Record<string, string> = {},
+  { paths = ['.'], format }: { paths?: string[]; format?: string } = {},
 ) {
   const root = mkdtempSync(join(tmpdir(), 'quorumshift-hooks-'));
   const config = join(root, 'config');
@@ -49,7 +50,11 @@ function machine(
       raftDir: root,
       servers: [{ name: 's', raftId: 's', host: 'server.invalid', url: null }],
     },
-    { serverConfig: config, agentDir: root },
+    {
+      serverConfig: join(config, paths.at(-1) ?? ''),
+      configFlags: { paths: paths.map((path) => join(config, path)), format },
+      agentDir: root,
+    },
   );
   for (const one of setup.machines) writeFileSync(join(root, 'hooks'), hookScript(setup, one));
   if (isRoot) execFileSync('chown', ['-R', '65534:65534', root]);
@@ -98,6 +103,10 @@ test.for([
   ],
   ['nomad', 'n.json', '{"server": {"raft_logstore": {«|"backend": "wal"»}}}'],
   ['consul', 'zzz.hcl', 'raft_logstore = { backend = "«boltdb|wal»" }'],
+  ['vault', 'v.hcl', 'backend "raft" {\n«|  raft_wal = "true"\n»  path = "data"\n}'],
+  ['vault', 'v.hcl', 'storage "raft" {\n  raft_wal = "«0|true»"\n}\n\n'],
+  ['nomad', 'n.hcl', 'server {\nraft_logstore {\n  backend = "«boltdb|wal»"\n}\n}'],
+  ['nomad', 'n.json', '{"server": {"raft_logstore": {"backend": "«boltdb|wal»"}}}'],
 ] as const)(
   '%s: one setting of %s changes, and a rollback restores it (%#)',
   ([kind, name, text]) => {
@@ -136,13 +145,72 @@ test.for([
 
 test.for([
   ['nomad', 'server { raft_boltdb { no_freelist_sync = true } }', /has raft_boltdb.*move its/],
-  ['vault', 'ha_storage "raft" {}', /has no block 'storage raft'/],
+  ['vault', 'ha_storage "raft" {}', /has no block 'storage raft'.*ha_storage/],
   ['vault', 'storage "raft" {', /not valid HCL or JSON/],
 ] as const)('%s with "%s" is refused, but can be compacted [ROLL-2]', ([kind, text, message]) => {
   const { run, read } = machine(kind, { 'a.hcl': text });
   expect(run('check-repoint')).toMatch(message);
   expect(run('check-repoint', { to: 'boltdb' }) + run('repoint', { to: 'boltdb' })).toBe('');
   expect(read()).toEqual({ 'a.hcl': text });
+});
+
+test.for([
+  [
+    'nomad',
+    'server {\n«|  raft_logstore { backend = "wal" }\n»  enabled = true\n}\nports { http = 1 }',
+  ],
+  ['nomad', '{"server": {«|"raft_logstore": {"backend": "wal"}, »"enabled": true}}'],
+  ['consul', '«|raft_logstore { backend = "wal" }\n»# a server\nserver = true\n'],
+  ['consul', '{«|"raft_logstore": {"backend": "wal"}, »\n"server": true}\n'],
+  ['consul', 'raft_logstore { backend = "«boltdb|wal»" }\n'],
+] as const)(
+  '%s reads a single file, which gets the block until a rollback (%#)',
+  ([kind, text]) => {
+    const filesOf = (side: string) => ({ only: text.replace(/«(.*)\|(.*)»/s, side) });
+    const { run, read } = machine(kind, filesOf('$1'), {}, { paths: ['only'] });
+    const back = () => run('repoint', { direction: 'back' });
+    expect([run('check-repoint') + back(), read()]).toEqual(['', filesOf('$1')]);
+    expect([run('repoint') + run('repoint'), read()]).toEqual(['', filesOf('$2')]);
+    expect([back() + back(), read()]).toEqual(['', filesOf('$1')]);
+  },
+);
+
+test.for([
+  [{}, { format: 'json' }],
+  [{ 'server.conf': '\n{"server": true}' }, {}],
+] as const)('a Consul that may read only JSON gets JSON (%#)', ([files, flags]) => {
+  const { run, read } = machine('consul', files, {}, flags);
+  const onWal = { ...files, 'zz-quorumshift.json': '{"raft_logstore": {"backend": "wal"}}\n' };
+  expect([run('repoint'), read()]).toEqual(['', onWal]);
+  run('repoint', { from: 'wal', to: 'boltdb' });
+  expect(JSON.parse(read()['zz-quorumshift.json'] ?? '')).toEqual({
+    raft_logstore: { backend: 'boltdb' },
+  });
+  expect([run('repoint', { from: 'wal', to: 'boltdb', direction: 'back' }), read()]).toEqual([
+    '',
+    onWal,
+  ]);
+  expect([run('repoint', { direction: 'back' }), read()]).toEqual(['', files]);
+});
+
+test('raft_boltdb in another of the server’s paths is refused', () => {
+  const files = { a: 'server {\n raft_boltdb { no_freelist_sync = true }\n}', b: 'server {}' };
+  const { run } = machine('nomad', files, {}, { paths: ['a', 'b'] });
+  expect(run('check-repoint')).toContain('config/a has raft_boltdb');
+});
+
+test('a rollback does not restore a line that selects the target', () => {
+  const { run, read } = machine('vault', { 'v.hcl': 'storage "raft" { raft_wal = "1" }' });
+  expect(run('repoint') + run('repoint', { direction: 'back' })).toBe('');
+  expect(read()['v.hcl']).toContain('"false"');
+});
+
+test('a setting whose file is gone is undone, unless the source needs one', () => {
+  const { config, run } = machine('vault', {});
+  rmSync(config, { recursive: true });
+  const back = { direction: 'back' };
+  expect(run('check-repoint', back) + run('repoint', back)).toBe('');
+  expect(run('repoint', { ...back, from: 'wal', to: 'boltdb' })).toContain('does not exist');
 });
 
 test('another data directory, and a read-only or missing configuration, are refused', () => {

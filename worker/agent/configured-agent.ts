@@ -1,6 +1,7 @@
 /** Builds the context of this machine's activities from the agent's configuration. */
 import type { AgentContext } from '../../activities/agent-context.ts';
 import { configuredAdapters } from '../../activities/members/adapters/registry.ts';
+import { machineSites } from '../../activities/server/site.ts';
 import type { Log } from '../../core/log.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { findHolders } from '../../storage/binding/fences/open-files.ts';
@@ -19,6 +20,7 @@ export async function agentContext(config: AgentConfig, log: Log): Promise<Agent
     findHolders,
     now: () => new Date(),
     memberAdapter: configuredAdapters(config),
+    sites: machineSites,
     log,
   };
 }

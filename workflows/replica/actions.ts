@@ -212,7 +212,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
-      ...((phase === 'stop' || phase === 'finalize') && { site: allowing(state) }),
+      ...(['stop', 'probe', 'finalize'].includes(phase) && { site: allowing(state) }),
       ...absent,
       ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
     };
@@ -244,7 +244,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     soak.probedMs = Date.now();
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
-      const { failure, isRepair } = await calls.probe.checkSoak(request);
+      const site = allowing(state);
+      const { failure, isRepair, setting } = await calls.probe.checkSoak({ ...request, site });
+      soak.setting = setting && rules.reportsSetting() ? setting : undefined;
       if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
     } catch (error) {

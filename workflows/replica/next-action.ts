@@ -262,7 +262,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     sealCheckMs(state),
     nowMs < endsMs ? endsMs : Infinity,
   );
-  const problem = soakProblemOf(state);
+  const problem = soakProblemOf(state) ?? soak.setting?.measured ?? null;
   const but = problem === null ? '' : `; but: ${problem}`;
   if (nowMs < endsMs) {
     const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${but}`;

@@ -1,5 +1,6 @@
 /** Asks about a migration's node and its group, for the decisions of stop-rules.ts. */
 import type { Finding, MemberAnswer, MemberRequest } from '../../activities/contract.ts';
+import { allowing, isAllowed } from '../../core/migration/overrides.ts';
 import {
   groupSize,
   refusalsText,
@@ -36,7 +37,8 @@ export async function checkStop(
       : { ...own, voters: node.voters };
   const { member } = input.replica;
   const question = { member, staysUp, isUnderWay: false, isRollback, isLocked: true };
-  const verdict = stopVerdict(seen, question);
+  const mayBeShrunken = isAllowed(allowing(state, input.policy.allow), 'shrunken-group');
+  const verdict = stopVerdict(seen, { ...question, mayBeShrunken });
   node.verdict = { ...verdict, ...(!stops && { refusals: [] }), atMs: Date.now() };
   const others = state.findings.filter(({ check }) => check !== checkName);
   state.findings = verdict.warning === null ? others : [...others, groupFinding(verdict)];

@@ -29,6 +29,7 @@ export const rules = {
   expiresPermission: (): boolean => patched('permission-lapses'),
   writesAuditLog: (): boolean => patched('replica-audit'),
   listsPause: (): boolean => patched('pause-is-listed'),
+  reportsSetting: (): boolean => patched('reverted-setting'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */

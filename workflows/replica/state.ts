@@ -203,6 +203,8 @@ export class SoakState {
   failures = 0;
   /** The problem that the last probe or comparison found; null if none. */
   problem: string | null = null;
+  /** The last probe found the setting of the store reverted, which fails no probe (SITE-7). */
+  setting?: Finding | undefined;
 }
 
 /** Locks of Raft groups: one voter of a group is at risk at a time. */
@@ -294,7 +296,8 @@ export function modeOf({ view, machine }: ReplicaState): MigrationMode {
 
 /** The problem that keeps the soak from ending well; null if there is none. */
 export function soakProblemOf({ soak, node }: ReplicaState): string | null {
-  return soak.problem ?? node.seal?.reason ?? null;
+  const reverted = soak.setting?.ok === false ? soak.setting.measured : null;
+  return soak.problem ?? node.seal?.reason ?? reverted;
 }
 
 export function rollbackReasonOf({ recordedReason, rollback }: ReplicaState): string | null {

@@ -1,4 +1,6 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
+import type { Finding } from '../../activities/contract.ts';
+import { commonFactsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { effectOf } from './effect.ts';
@@ -33,7 +35,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     paused,
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
-    findings: [...findings],
+    findings: [...findings, ...laterWarnings(state)],
     results: [...results],
     compensations: view && phase ? [...rollbackPlan(positionOf(view))] : [],
     actions: actionsOf(state),
@@ -43,6 +45,17 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     ...effectOf(state),
     timeline: [...(state.timeline ?? [])],
   };
+}
+
+/** What the steps and the soak have found at the site since the preflight. */
+function laterWarnings(state: ReplicaState): Finding[] {
+  const ofSteps = state.results.flatMap((result) => {
+    const { warning: measured } = commonFactsOf(result);
+    const advice = { limit: 'no warning', remedy: 'check that on the machine' };
+    return measured === undefined ? [] : { check: result.did, ok: true, measured, ...advice };
+  });
+  const { setting } = state.soak;
+  return setting && isSoaking(state) ? [...ofSteps, { ...setting, ok: true }] : ofSteps;
 }
 
 /** A decision that the workflow has accepted and the machine's record may not show yet. */

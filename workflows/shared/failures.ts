@@ -79,7 +79,12 @@ export function areOfHostAway(failed: readonly Finding[]): boolean {
 export function requirePassed(replica: string, findings: readonly Finding[]): void {
   const failed = findings.filter(({ ok }) => !ok);
   if (failed.length === 0) return;
-  const summary = failed.map(({ check, measured }) => `${check}: ${measured}`).join('; ');
+  const summary = failed
+    .map(
+      ({ check, measured, remedy, override }) =>
+        `${check}: ${measured}${override ? ` (${remedy})` : ''}`,
+    )
+    .join('; ');
   const code = 'host.unreachable' satisfies ErrorCode;
   if (areOfHostAway(failed)) throw ApplicationFailure.nonRetryable(summary, code);
   throw ApplicationFailure.nonRetryable(

@@ -14,7 +14,13 @@ import { CannotTransfer, type MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
 import { withPeerHealth } from './peer-health.ts';
 import { ServerApi } from './server-api.ts';
-import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
+import {
+  hostOf,
+  versionOf,
+  type FoundCluster,
+  type ServerProgram,
+  type StopManner,
+} from './server-program.ts';
 
 type Program = 'consul' | 'nomad';
 
@@ -40,6 +46,7 @@ const consulSchema = z
     DebugConfig: z
       .object({
         DataDir: z.string(),
+        BootstrapExpect: z.int().optional(),
         RaftLogStoreConfig: z.object({ Backend: logStoreSchema }).optional(),
       })
       .nullable()
@@ -51,6 +58,7 @@ const consulSchema = z
     version: Config.Version,
     raftDir: DebugConfig && join(DebugConfig.DataDir, 'raft'),
     logStore: DebugConfig?.RaftLogStoreConfig?.Backend,
+    expected: DebugConfig?.BootstrapExpect ?? 0,
     nameSuffix: '',
   }));
 
@@ -59,7 +67,10 @@ const nomadSchema = z
     stats: statsSchema,
     member: z.object({ Tags: z.object({ id: z.string(), build: z.string(), region: z.string() }) }),
     config: z
-      .object({ DataDir: z.string(), Server: z.object({ DataDir: z.string() }) })
+      .object({
+        DataDir: z.string(),
+        Server: z.object({ DataDir: z.string(), BootstrapExpect: z.int().optional() }),
+      })
       .nullable()
       .catch(null),
   })
@@ -69,6 +80,7 @@ const nomadSchema = z
     version: Tags.build,
     raftDir: config && join(config.Server.DataDir || join(config.DataDir, 'server'), 'raft'),
     logStore: stats.raft.logstore_backend,
+    expected: config?.Server.BootstrapExpect ?? 0,
     nameSuffix: `.${Tags.region}`,
   }));
 
@@ -98,13 +110,15 @@ const consulRejoining = z
   .object({
     DebugConfig: z.object({
       LeaveOnTerm: z.boolean(),
+      SkipLeaveOnInt: z.boolean().optional(),
       RejoinAfterLeave: z.boolean().optional(),
       RetryJoinLAN: hasAddress,
       StartJoinAddrsLAN: hasAddress,
     }),
   })
   .transform(({ DebugConfig: config }) => ({
-    leavesBy: config.LeaveOnTerm ? 'leave_on_terminate' : null,
+    onTerminate: config.LeaveOnTerm,
+    onInterrupt: config.SkipLeaveOnInt === false && 'skip_leave_on_interrupt = false',
     joins: config.RejoinAfterLeave === true || config.RetryJoinLAN || config.StartJoinAddrsLAN,
     asksConsul: false,
   }));
@@ -127,11 +141,8 @@ const nomadRejoining = z
     }),
   })
   .transform(({ config: { LeaveOnTerm, LeaveOnInt, Server, Consul, Consuls } }) => ({
-    leavesBy: LeaveOnTerm
-      ? 'leave_on_terminate'
-      : LeaveOnInt === true
-        ? 'leave_on_interrupt'
-        : null,
+    onTerminate: LeaveOnTerm,
+    onInterrupt: LeaveOnInt === true && 'leave_on_interrupt',
     joins:
       Server.RejoinAfterLeave === true ||
       [Server, Server.ServerJoin].some((by) => by && (by.RetryJoin || by.StartJoin)),
@@ -169,7 +180,7 @@ export function consulNomadProgram(program: Program): ServerProgram {
     adapter: (access) => consulNomadAdapter(program, access),
     cluster: (api) => clusterOf(program, api),
     release: async (api) => ({ version: versionOf((await api.get('agent/self', self)).version) }),
-    rejoins: (api) => rejoins(program, api),
+    rejoins: (api, manner) => rejoins(program, api, manner),
     mayTransfer,
   };
 }
@@ -199,7 +210,7 @@ export async function askServer(program: Program, api: ServerApi) {
 
 function viewOf(
   program: Program,
-  { stats, raftId, servers }: Awaited<ReturnType<typeof askServer>>,
+  { stats, raftId, servers, expected }: Awaited<ReturnType<typeof askServer>>,
 ): RaftView {
   const role = roles.get(stats.state) ?? 'unknown';
   const isVoter = servers.some(({ ID, Voter }) => ID === raftId && Voter);
@@ -215,6 +226,7 @@ function viewOf(
     members: servers.map(({ ID, Voter }) => ({ raftId: ID, voter: Voter })),
     // `latest_configuration_index` is always 0. The group's check compares the servers instead.
     changePending: false,
+    ...(expected > servers.length && { expectedVoters: expected }),
   });
 }
 
@@ -251,9 +263,22 @@ async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster
 }
 
 /** A server that has left forgets the others, and they do not look for it. */
-async function rejoins(program: Program, api: ServerApi): Promise<string | Warning> {
-  const { leavesBy, joins, asksConsul } = await api.get('agent/self', dialects[program].rejoining);
-  if (leavesBy === null) return 'it does not leave when it is stopped';
+async function rejoins(
+  program: Program,
+  api: ServerApi,
+  { command, interrupts, terminates }: StopManner = {
+    command: null,
+    interrupts: true,
+    terminates: true,
+  },
+): Promise<string | Warning> {
+  const { onTerminate, onInterrupt, joins, asksConsul } = await api.get(
+    'agent/self',
+    dialects[program].rejoining,
+  );
+  const leavesBy =
+    command ?? (terminates && onTerminate ? 'leave_on_terminate' : interrupts && onInterrupt);
+  if (leavesBy === false) return 'it does not leave when it is stopped';
   if (joins) return 'it leaves, and joins again';
   if ((await askServer(program, api)).servers.length === 1) return 'it is the only server';
   const leaves = `the server leaves the cluster when it is stopped (${leavesBy}), and has no retry_join`;

@@ -22,13 +22,21 @@ export interface FoundCluster extends Release {
   readonly servers: readonly FoundServer[];
 }
 
+/** How a server is stopped. A signal counts as sent unless its unit is known not to send it. */
+export interface StopManner {
+  /** Describes a command that takes the server out of its cluster; null if there is none. */
+  readonly command: string | null;
+  readonly interrupts: boolean;
+  readonly terminates: boolean;
+}
+
 /** The questions change nothing. An `Obstacle` means "no", and any other error "unknown". */
 export interface ServerProgram {
   adapter(access: ServerAccess): MemberAdapter;
   cluster(api: ServerApi): Promise<FoundCluster>;
   release(api: ServerApi): Promise<Release>;
   /** Whether the server is a member again after a stop and a start. */
-  rejoins(api: ServerApi): Promise<string | Warning>;
+  rejoins(api: ServerApi, manner?: StopManner): Promise<string | Warning>;
   /** Whether the token may transfer the leadership. */
   mayTransfer(api: ServerApi): Promise<void>;
 }

@@ -17,7 +17,13 @@ import { Sealed, type MemberAdapter } from './member-adapter.ts';
 import { checkView } from './parse-view.ts';
 import { withPeerHealth } from './peer-health.ts';
 import { ServerApi } from './server-api.ts';
-import { hostOf, versionOf, type FoundCluster, type ServerProgram } from './server-program.ts';
+import {
+  hostOf,
+  versionOf,
+  type FoundCluster,
+  type ServerProgram,
+  type StopManner,
+} from './server-program.ts';
 
 /** By default, each of these states has its own status code. */
 const states = ['standby', 'performancestandby', 'sealed', 'uninit', 'removed', 'haunhealthy'];
@@ -172,7 +178,14 @@ async function releaseOf(api: ServerApi): Promise<Release> {
   return { version, ...(isFork && { fork: 'OpenBao' }) };
 }
 
-async function rejoins(api: ServerApi): Promise<string | Warning> {
+async function rejoins(api: ServerApi, manner?: StopManner): Promise<string | Warning> {
+  // A removed server does not join again while it has its data, even with retry_join.
+  if (manner?.command?.includes('remove-peer') === true) {
+    throw new Obstacle(
+      `${manner.command}, so the server would never return`,
+      'remove that command',
+    );
+  }
   const { data } = await api.get('sys/storage/raft/autopilot/configuration', cleanupSchema);
   if (!data.cleanup_dead_servers) return 'autopilot removes no server';
   return {

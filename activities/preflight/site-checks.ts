@@ -1,0 +1,148 @@
+/** Runs the checks of a node's site, and applies the operator's overrides to them (SITE-1). */
+import { messageOf } from '../../core/errors.ts';
+import {
+  allowing,
+  isAllowed,
+  overrideText,
+  type SiteTerms,
+  type WithSiteTerms,
+} from '../../core/migration/overrides.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import type { AgentContext } from '../agent-context.ts';
+import { StatusError } from '../members/adapters/http-call.ts';
+import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
+import { ServerApi } from '../members/adapters/server-api.ts';
+import type { StopManner } from '../members/adapters/server-program.ts';
+import type { Site, SiteCheck } from '../server/site.ts';
+import { shrunkenText } from '../../core/raft/stop-verdict.ts';
+import { Obstacle, unchecked, type Check, type Warning } from './findings.ts';
+
+interface Asked extends WithSiteTerms {
+  readonly input: MigrationInput;
+  /** The storage that the node runs on, if that is not the source. */
+  readonly uris?: InstanceUris;
+}
+
+const settingRemedy = 'put that back, and give it to the tool that manages the configuration';
+
+/** Everything but {@link groupChecks}. @returns the site, if the node has one */
+export async function checkSite(
+  context: AgentContext,
+  asked: Asked,
+  check: Check,
+): Promise<Site | null> {
+  const { input, uris = input.source } = asked;
+  const site = await context.sites
+    ?.find(context, { replica: input.replica, uris })
+    .catch(async (error: unknown) => {
+      const claim = 'the server would start again';
+      await check('unit readable', claim, async () => unanswered(claim, error));
+    });
+  if (!site) return null;
+  const terms = allowing(asked, input.policy.allow);
+  const [from, to] = [input.source, input.target].map((one) => context.families.familyOf(one).name);
+  const change = input.mode === 'binary' ? 'program' : from === to ? 'nothing' : 'setting';
+  const kept = from === 'wal' && to === 'wal' ? [settingCheck(site)] : [];
+  await judge(
+    [...(await dependentChecks(site, terms)), ...site.checks(change), ...kept],
+    terms,
+    check,
+  );
+  return site;
+}
+
+export async function judge(
+  checks: readonly SiteCheck[],
+  terms: SiteTerms,
+  check: Check,
+): Promise<void> {
+  for (const { name, claim, override, measure } of checks) {
+    await check(name, claim, () =>
+      measure().catch((error: unknown) => {
+        if (!(error instanceof Obstacle)) return unanswered(claim, error);
+        const { message, remedy } = error;
+        if (isAllowed(terms, override)) return { warning: message, remedy, override };
+        throw new Obstacle(message, `${remedy}, ${overrideText(override)}`, override);
+      }),
+    );
+  }
+}
+
+/** A server that is down or sealed can still be migrated. */
+export function unanswered(claim: string, error: unknown): Warning {
+  if (error instanceof Obstacle) throw error;
+  const remedy =
+    error instanceof StatusError && [401, 403].includes(error.status)
+      ? 'give the token the permissions in docs/integrate/cluster-adapters.md'
+      : 'plan again while the server responds, or make sure of it yourself';
+  return unchecked(`whether ${claim}: ${messageOf(error)}`, remedy);
+}
+
+export function settingCheck(site: Site): SiteCheck {
+  const measure = async () => {
+    const problem = await site.settingProblem();
+    if (problem !== null) throw new Obstacle(problem, settingRemedy);
+    return 'it does';
+  };
+  const claim = 'the configuration on disk selects the store in use';
+  return { name: 'setting kept', claim, override: 'reverted-setting', measure };
+}
+
+/** The questions to the server itself (SITE-5). */
+export function groupChecks(
+  { config }: Pick<AgentContext, 'config'>,
+  input: MigrationInput,
+  manner?: StopManner,
+): SiteCheck[] {
+  const access = serverAccessOf(config, input.replica);
+  if (access === null) return [];
+  const server = serverPrograms[access.kind];
+  const rejoins: SiteCheck = {
+    name: 'server rejoins',
+    claim: 'the server rejoins after a stop',
+    override: 'leaves-cluster',
+    measure: () => server.rejoins(new ServerApi(access), manner),
+  };
+  // Vault's autopilot keeps at least three voters.
+  if (input.standalone !== null || access.kind === 'vault') return [rejoins];
+  const measure = async () => {
+    const shrunken = shrunkenText(await server.adapter(access).view());
+    if (shrunken !== null) throw new Obstacle(shrunken, 'bring the missing server back');
+    return 'it has not';
+  };
+  const claim = 'the group has not shrunk below three servers';
+  return [rejoins, { name: 'group complete', claim, override: 'shrunken-group', measure }];
+}
+
+async function dependentChecks(site: Site, terms: SiteTerms): Promise<SiteCheck[]> {
+  const found = site.dependents();
+  const known = await found.catch(() => []);
+  if (known === null) return [];
+  const isAccepted = isAllowed(terms, 'dependent-units');
+  const stops: SiteCheck = {
+    name: 'dependent units',
+    claim: 'the stop takes no other unit down',
+    override: 'dependent-units',
+    measure: async () => {
+      const names = (await found)?.map(({ name }) => name) ?? [];
+      if (names.length === 0) return 'none';
+      const text = `stopping the server also stops ${names.join(', ')}`;
+      if (!isAccepted) throw new Obstacle(text, 'make them depend on it with Wants= instead');
+      throw new Obstacle(
+        `${text}; they are started again before the next server, but Quorumshift does not know their quorum or seal`,
+        'make sure that they recover from a restart on one machine after another',
+      );
+    },
+  };
+  if (!isAccepted || known.length === 0) return [stops];
+  const measure = async () => {
+    const lost = known.flatMap(({ name, obstacle }) =>
+      obstacle === null ? [] : `${name} would stay down, because ${obstacle}`,
+    );
+    if (lost.length > 0) throw new Obstacle(lost.join('; '), 'correct that');
+    return 'it may';
+  };
+  const claim = 'the agent may start them again';
+  return [stops, { name: 'dependents start', claim, override: 'unstartable-units', measure }];
+}

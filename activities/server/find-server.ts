@@ -1,0 +1,156 @@
+/**
+ * Finds a replica's unit and process. The agent's configuration names neither, so they come from
+ * its hooks and from the process that has the storage open. An unprivileged agent can read only
+ * the command line of a server that has capabilities, so all else is optional.
+ */
+import { existsSync, type Stats } from 'node:fs';
+import { readFile, readlink, stat } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { basename } from 'node:path';
+
+import type { ReplicaName } from '../../core/ids.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
+import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
+import { processStat } from '../../storage/os/process-info.ts';
+import type { AgentContext } from '../agent-context.ts';
+import { hooksOf } from '../hooks/hook-step.ts';
+import { serverAccessOf } from '../members/adapters/registry.ts';
+import { processes, procText } from './processes.ts';
+import { unitOf } from './server-settings.ts';
+import { readUnits, type Unit } from './systemd.ts';
+
+/** A replica, and the storage that its node runs on. */
+export interface NodeOnStorage {
+  readonly replica: ReplicaName;
+  readonly uris: InstanceUris;
+}
+
+export interface RunningProcess {
+  readonly pid: number;
+  readonly argv: readonly string[];
+  readonly cwd: string;
+  readonly startedMs: number;
+}
+
+export interface Server {
+  readonly program: ProgramName | null;
+  readonly unit: Unit | null;
+  /** Null if it is down, hidden from the agent, or has another root directory. */
+  readonly running: RunningProcess | null;
+  /** The `stop` hook's command and script. */
+  readonly stopHook: string;
+  /** What a `repoint` hook of `init` changes; null for any other hook. */
+  readonly edited: { readonly path: string; readonly writesJson: boolean } | null;
+}
+
+/** USER_HZ, in which /proc counts, is 100 on every architecture that Node supports. */
+const tickMs = 10;
+const longestScriptBytes = 256 * 1024;
+
+export const statOf = (path: string): Promise<Stats | null> => stat(path).catch(() => null);
+
+export const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.ino === b.ino;
+
+export async function findServer(context: AgentContext, node: NodeOnStorage): Promise<Server> {
+  const program = serverAccessOf(context.config, node.replica)?.kind ?? null;
+  const { stop, repoint } = hooksOf(context, node.replica);
+  const hasSystemd = existsSync('/run/systemd/system');
+  if (stop === 'none' || (program === null && !hasSystemd)) {
+    return { program: null, unit: null, running: null, stopHook: '', edited: null };
+  }
+  const stopHook = await withScripts(stop.exec);
+  const named =
+    variableOf(stopHook, 'unit') ??
+    /systemctl stop ['"]?(\w[\w@.:-]*)['"]?(?:[\s;]|$)/.exec(stopHook)?.[1];
+  let unit = hasSystemd ? await loadedUnit(named) : null;
+  const pid = unit === null ? await holderOf(context, node, program) : await pidIn(unit, program);
+  if (hasSystemd && unit === null && pid !== undefined) {
+    const around = await loadedUnit(unitOf(await procText(pid, 'cgroup')));
+    // Otherwise it is the unit of a supervisor or of the agent, which the hook does not stop.
+    if (around?.value('MainPID') === String(pid)) unit = around;
+  }
+  const running = pid === undefined ? null : await runningProcess(pid, unit);
+  const script = repoint === 'none' ? '' : await withScripts(repoint.exec);
+  const path = script.includes('write_setting()') ? variableOf(script, 'config') : undefined;
+  const writesJson = script.includes('zz-quorumshift.json');
+  return {
+    program,
+    unit,
+    running,
+    stopHook,
+    edited: path === undefined ? null : { path, writesJson },
+  };
+}
+
+export async function runningProcess(
+  pid: number,
+  unit: Unit | null = null,
+): Promise<RunningProcess | null> {
+  const [found, root] = [await processStat(pid), await statOf(`/proc/${pid}/root`)];
+  if (found === null || (root !== null && !isSameFile(root, await stat('/')))) return null;
+  const declared = /\/.*/.exec(unit?.value('WorkingDirectory') ?? '')?.[0] ?? '/';
+  return {
+    pid,
+    argv: (await procText(pid, 'cmdline')).split('\0').slice(0, -1),
+    cwd: await readlink(`/proc/${pid}/cwd`).catch(() => declared),
+    // Both clocks are rounded down, so one more tick keeps this after the real start.
+    startedMs: Date.now() - uptime() * 1000 + (Number(found.startTicks) + 1) * tickMs,
+  };
+}
+
+/** A command line, and the scripts that it names without their comments. */
+export async function withScripts(words: readonly string[]): Promise<string> {
+  const texts = [words.join(' ')];
+  for (const path of words.filter((word) => word.startsWith('/'))) {
+    const found = await statOf(path);
+    if (found?.isFile() !== true || found.size > longestScriptBytes) continue;
+    const text = await readFile(path, 'utf8').catch(() => '');
+    if (text.startsWith('#!') || path.endsWith('.sh')) texts.push(text.replaceAll(/^\s*#.*/gm, ''));
+  }
+  return texts.join('\n');
+}
+
+/** The same for the commands of a unit. */
+export async function commandsText(unit: Unit | null, ...properties: string[]): Promise<string> {
+  const commands = unit?.commands(...properties) ?? [];
+  return (await Promise.all(commands.map(({ line }) => withScripts(line.split(' '))))).join('\n');
+}
+
+/** The value of a shell variable, unless it is computed. */
+function variableOf(script: string, name: string): string | undefined {
+  const word = new RegExp(String.raw`^${name}=((?:'[^']*'|"[^"$]*"|\\.|[^\s'"$\\])+)(?:\s|$)`, 'm');
+  return word.exec(script)?.[1]?.replaceAll(/'([^']*)'|"([^"]*)"|\\(.)/g, '$1$2$3');
+}
+
+async function loadedUnit(name: string | undefined): Promise<Unit | null> {
+  const [unit] = await readUnits(name === undefined ? [] : [name]);
+  return unit === undefined || ['', 'not-found'].includes(unit.value('LoadState')) ? null : unit;
+}
+
+const runs = (program: ProgramName | null, path = '') =>
+  program === null || serverProcesses[program].executable.test(basename(path));
+
+/** The main process may be a wrapper that has not replaced itself with the server. */
+async function pidIn(unit: Unit, program: ProgramName | null): Promise<number | undefined> {
+  const main = Number(unit.value('MainPID')) || undefined;
+  if (program === null || main === undefined) return main;
+  for (const { pid, argv } of await processes()) {
+    if (!runs(program, argv[0]) || !['agent', 'server'].includes(argv[1] ?? '')) continue;
+    if (`${unitOf(await procText(pid, 'cgroup'))}.service` === unit.name) return pid;
+  }
+  return main;
+}
+
+async function holderOf(
+  context: AgentContext,
+  { uris }: NodeOnStorage,
+  program: ProgramName | null,
+): Promise<number | undefined> {
+  const paths = ownPaths(context.families, uris);
+  const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
+  return holders.find(
+    ({ pid, command }) => pid > 0 && pid !== process.pid && runs(program, command),
+  )?.pid;
+}

@@ -1,0 +1,69 @@
+/** The configuration that a server would read at its next start. */
+import { lstat, readdir, readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+
+import type { ProgramName } from '../../core/raft/programs.ts';
+import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { statOf, type RunningProcess } from './find-server.ts';
+import { flagsOf } from './server-settings.ts';
+
+export interface ConfigFile {
+  readonly path: string;
+  /** Null if it is missing, or the agent may not read it. */
+  readonly text: string | null;
+}
+
+/** What only the server's command line tells. */
+export interface ConfigFlags {
+  /** Its files and directories. */
+  readonly paths: readonly string[];
+  /** Consul's `-config-format`, with which it reads every file of a directory. */
+  readonly format?: string | undefined;
+}
+
+export interface ServerConfig extends ConfigFlags {
+  /** In the order in which the server reads them. */
+  readonly files: readonly ConfigFile[];
+}
+
+export function configOf(
+  program: ProgramName,
+  { argv, cwd }: RunningProcess,
+): Promise<ServerConfig> {
+  const flags = flagsOf(argv);
+  const paths = flags.flatMap(([name, path]) =>
+    serverProcesses[program].configFlags.includes(name) ? resolve(cwd, path) : [],
+  );
+  return configAt(paths, new Map(flags).get('-config-format'));
+}
+
+export async function configAt(paths: readonly string[], format?: string): Promise<ServerConfig> {
+  const files: ConfigFile[] = [];
+  for (const given of paths) {
+    const inside = (await readdir(given).catch(() => null))
+      // The programs skip the lock files of editors.
+      ?.filter((name) => format !== undefined || /^(?!\.#).*\.(hcl|json)$/.test(name))
+      .map((name) => join(given, name));
+    for (const path of inside?.toSorted() ?? [given]) {
+      const found = await statOf(path);
+      if (inside !== undefined && found?.isDirectory() === true) continue;
+      const text = found?.isFile() === true ? await readFile(path, 'utf8').catch(() => null) : null;
+      files.push({ path, text });
+    }
+  }
+  return { paths, files, format };
+}
+
+export const allPaths = ({ paths, files }: ServerConfig): string[] => [
+  ...new Set([...paths, ...files.map(({ path }) => path)]),
+];
+
+/** By the time of the inode, because tools that restore a file also restore its own time. */
+export async function changedSince(paths: readonly string[], sinceMs: number): Promise<string[]> {
+  const changed = [];
+  for (const path of paths) {
+    const both = [await statOf(path), await lstat(path).catch(() => null)];
+    if (both.some((found) => found !== null && found.ctimeMs > sinceMs)) changed.push(path);
+  }
+  return changed;
+}
