@@ -34,7 +34,7 @@ export async function checkSite(
 ): Promise<Site | null> {
   const { input, uris = input.source } = asked;
   const site = await context.sites
-    ?.find(context, { replica: input.replica, uris })
+    ?.find({ replica: input.replica, uris })
     .catch(async (error: unknown) => {
       const claim = 'the server would start again';
       await check('unit readable', claim, async () => unanswered(claim, error));

@@ -8,24 +8,17 @@ import { readFile, readlink, stat } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
 
-import type { ReplicaName } from '../../core/ids.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
 import { processStat } from '../../storage/os/process-info.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import { serverAccessOf } from '../members/adapters/registry.ts';
 import { processes, procText } from './processes.ts';
 import { unitOf } from './server-settings.ts';
+import type { NodeOnStorage } from './site.ts';
 import { readUnits, type Unit } from './systemd.ts';
-
-/** A replica, and the storage that its node runs on. */
-export interface NodeOnStorage {
-  readonly replica: ReplicaName;
-  readonly uris: InstanceUris;
-}
 
 export interface RunningProcess {
   readonly pid: number;

@@ -1,4 +1,4 @@
-/** Whether the setting of the log store will reach the server, and is still there (SITE-4, SITE-7). */
+/** Whether the store's setting will reach the server, and is still there (SITE-4, SITE-7). */
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 

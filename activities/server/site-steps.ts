@@ -109,7 +109,7 @@ async function siteOf(
   input: MigrationState['input'],
   side: 'source' | 'target',
 ): Promise<Site | null> {
-  const found = context.sites?.find(context, { replica: input.replica, uris: input[side] });
+  const found = context.sites?.find({ replica: input.replica, uris: input[side] });
   return (await found?.catch(() => null)) ?? null;
 }
 

@@ -2,34 +2,24 @@
  * What surrounds a node on its machine: its unit, its executable and its configuration. The agent
  * examines them itself, so that the rules (SITE-1) hold with hooks of any age and author.
  */
+import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import type { LogStore } from '../../core/raft/programs.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
-import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
-import { findServer, type NodeOnStorage, type Server } from './find-server.ts';
-import { procText } from './processes.ts';
-import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
-import { serverOutputFile } from './server-output.ts';
-import { unitOf } from './server-settings.ts';
-import { requireAccepted, requireLasting, settingProblem } from './setting-checks.ts';
-import { selectedStore } from './store-setting.ts';
-import {
-  clearStartLimit,
-  startObstacle,
-  startUnits,
-  stoppedWith,
-  type Dependent,
-} from './systemd.ts';
-import {
-  executableOf,
-  isReplaced,
-  passes,
-  stopManner,
-  unitFiles,
-  unmetRequirements,
-} from './unit-checks.ts';
-import { loadedFiles, requireValid } from './validator.ts';
+import type { Warning } from '../preflight/findings.ts';
+
+/** A replica, and the storage that its node runs on. */
+export interface NodeOnStorage {
+  readonly replica: ReplicaName;
+  readonly uris: InstanceUris;
+}
+
+export interface Dependent {
+  readonly name: string;
+  /** Why the agent could not start it again; null if it could. */
+  readonly obstacle: string | null;
+}
 
 export interface SiteCheck {
   readonly name: string;
@@ -60,148 +50,7 @@ export interface Site {
 /** The machine's own, or those of a simulation. */
 export interface Sites {
   /** Null for a node that has neither a unit nor a known program. */
-  find(context: AgentContext, node: NodeOnStorage): Promise<Site | null>;
-  readonly startUnits: typeof startUnits;
-}
-
-export const machineSites: Sites = { find, startUnits };
-
-async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | null> {
-  const server = await findServer(context, node);
-  const { program, unit, running, edited } = server;
-  if (program === null && unit === null) return null;
-  const config = program && running && (await configOf(program, running));
-  const executable = running && (await executableOf(running, unit));
-  const outputFile = serverOutputFile(context.config.stateDir, node.replica);
-  const seen = { ...server, config, executable, outputFile };
-  const store = context.families.familyOf(node.uris).name === 'wal' ? 'wal' : 'boltdb';
-  return {
-    isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
-    stopManner: await stopManner(server),
-    dependents: () => dependentsOf(server),
-    checks: (change) => [...unitChecks(seen, change), ...configChecks(seen, change)],
-    settingProblem: async () => program && settingProblem({ ...server, program }, store),
-    editedStore: async () => {
-      if (program === null || edited === null) return null;
-      if ((await passes(edited.path)) === false) return 'no file';
-      return selectedStore(program, (await configAt([edited.path])).files);
-    },
-    afterFailure: async (hook) => {
-      if (unit !== null) await clearStartLimit(unit.name, { mayStop: hook === 'start' });
-    },
-  };
-}
-
-interface Seen extends Server {
-  readonly config: ServerConfig | null;
-  readonly executable: string | null;
-  readonly outputFile: string;
-}
-
-async function dependentsOf({ unit }: Server): Promise<Dependent[] | null> {
-  if (unit === null) return null;
-  const own = `${unitOf(await procText(process.pid, 'cgroup'))}.service`;
-  const found = [];
-  for (const one of await stoppedWith(unit)) {
-    const [unmet] = await unmetRequirements(one);
-    const obstacle = one.name === own ? 'it is the agent itself' : await startObstacle(one);
-    found.push({
-      name: one.name,
-      obstacle: obstacle ?? (unmet === undefined ? null : `it lacks ${unmet}`),
-    });
-  }
-  return found.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-function unitChecks(seen: Seen, change: Change): SiteCheck[] {
-  const { running, executable } = seen;
-  const files: SiteCheck = {
-    name: 'required files',
-    claim: 'the files that a start requires are there',
-    override: 'missing-file',
-    measure: () => requireFiles(seen),
-  };
-  if (change === 'program' || running === null) return [files];
-  const measure = async () => {
-    if (executable === null) throw new Error('the agent may not inspect the process');
-    if (!(await isReplaced(running, executable))) return executable;
-    throw new Obstacle(
-      `${executable} was replaced or removed since the server started, so a restart would also change its program`,
-      'restart the servers on the new program first, one at a time',
-    );
-  };
-  const claim = 'the executable is the one that runs';
-  return [files, { name: 'same executable', claim, override: 'replaced-executable', measure }];
-}
-
-async function requireFiles({
-  unit,
-  running,
-  config,
-  executable,
-}: Seen): Promise<string | Warning> {
-  const isConfined = unit !== null && unit.words('RootDirectory', 'RootImage').length > 0;
-  const missing = unit === null || isConfined ? [] : await unmetRequirements(unit);
-  const named = config && running ? [...allPaths(config), ...loadedFiles(config, running)] : [];
-  for (const path of named) {
-    // A unit may have private mounts, and a start fills the runtime directories again.
-    const isPrivate =
-      /^(\/var)?\/(run|dev)\//.test(path) ||
-      (await passes(`/proc/${running?.pid}/root${path}`)) === true;
-    if (!isPrivate && (await passes(path)) === false) missing.push(path);
-  }
-  if (missing.length > 0) {
-    throw new Obstacle(
-      `${unit?.name ?? 'the server'} would not start again, because it lacks ${missing.join(', ')}`,
-      'restore that',
-    );
-  }
-  if (running === null) {
-    return unchecked(
-      'whether the server would start: its process is not found',
-      'validate its configuration yourself',
-    );
-  }
-  const files = [
-    ...(unit === null ? [] : unitFiles(unit)),
-    ...(config?.files.map(({ path }) => path) ?? []),
-  ];
-  const lasting = files.filter(
-    (path) => path !== executable && !/^\/run\/(?!systemd\/system\/)/.test(path),
-  );
-  const changed = await changedSince([...new Set(lasting)], running.startedMs);
-  if (changed.length === 0) return 'none is missing or changed';
-  return {
-    warning: `${changed.join(', ')} changed since the server started, and the restart may apply that`,
-    remedy: 'review the change, or try a restart of one server first',
-  };
-}
-
-function configChecks(seen: Seen, change: Change): SiteCheck[] {
-  const { program, running, config } = seen;
-  if (program === null || running === null || config === null || config.paths.length === 0)
-    return [];
-  const server = { ...seen, program, running, config };
-  const valid: SiteCheck = {
-    name: 'configuration valid',
-    claim: 'the server accepts its configuration on disk',
-    override: 'invalid-config',
-    measure: () => requireValid(server),
-  };
-  if (change !== 'setting') return [valid];
-  return [
-    valid,
-    {
-      name: 'setting accepted',
-      claim: 'the server accepts the setting of the log store',
-      override: 'invalid-config',
-      measure: () => requireAccepted(server, config),
-    },
-    {
-      name: 'setting lasts',
-      claim: 'the server reads the setting at its next start',
-      override: 'rendered-config',
-      measure: () => requireLasting(server, config),
-    },
-  ];
+  find(node: NodeOnStorage): Promise<Site | null>;
+  /** @returns the units that did not start */
+  startUnits(names: readonly string[], how: { readonly waits: boolean }): Promise<string[]>;
 }

@@ -55,12 +55,6 @@ export class Unit {
   }
 }
 
-export interface Dependent {
-  readonly name: string;
-  /** Why the agent could not start it again; null if it could. */
-  readonly obstacle: string | null;
-}
-
 const answerMs = 30_000;
 
 /** As long as a hook may take by default. */

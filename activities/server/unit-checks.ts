@@ -106,7 +106,7 @@ export async function executableOf(
   { pid, argv: [called = ''] }: RunningProcess,
   unit: Unit | null,
 ): Promise<string | null> {
-  const [{ path: declared = '' } = {}] = unit?.commands('ExecStart') ?? [];
+  const declared = unit?.commands('ExecStart')[0]?.path ?? '';
   // A wrapper may have the program's name.
   const isDirect =
     basename(declared) === basename(called) &&

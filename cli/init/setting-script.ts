@@ -69,10 +69,11 @@ edit() {
       json = (text ~ /^[ \t\r\n]*[{]/)
       line = (json ? "\"" key "\": " : key " = ") "\"" wal "\""
       whole = substr(block, length(parent) + 2)
-      whole = (json ? "\"" whole "\": {" line "}" : whole " { " line " }")
+      whole = (json ? "\"" whole "\": { " line " }" : whole " { " line " }")
       if (!blocks && (!adds || (parent != "" && !around))) exit 3
       if (family == "wal" && !keys) text = (blocks ? with(brace, line) : with(around, whole))
-      else if (keys && (family == "wal" || own != "" || !(adds && drop(around, whole) || drop(brace, line)))) {
+      else if (keys && (family == "wal" || own != "" ||
+          !(adds && drop(around, whole) || drop(brace, line)))) {
         value = (own != "" ? own : family == "wal" ? wal : boltdb)
         text = substr(text, 1, from - 1) value substr(text, to)
       }

@@ -159,9 +159,9 @@ test.for([
     'nomad',
     'server {\n«|  raft_logstore { backend = "wal" }\n»  enabled = true\n}\nports { http = 1 }',
   ],
-  ['nomad', '{"server": {«|"raft_logstore": {"backend": "wal"}, »"enabled": true}}'],
+  ['nomad', '{"server": {«|"raft_logstore": { "backend": "wal" }, »"enabled": true}}'],
   ['consul', '«|raft_logstore { backend = "wal" }\n»# a server\nserver = true\n'],
-  ['consul', '{«|"raft_logstore": {"backend": "wal"}, »\n"server": true}\n'],
+  ['consul', '{«|"raft_logstore": { "backend": "wal" }, »\n"server": true}\n'],
   ['consul', 'raft_logstore { backend = "«boltdb|wal»" }\n'],
 ] as const)(
   '%s reads a single file, which gets the block until a rollback (%#)',
@@ -205,7 +205,7 @@ test('a rollback does not restore a line that selects the target', () => {
   expect(read()['v.hcl']).toContain('"false"');
 });
 
-test('a setting whose file is gone is undone, unless the source needs one', () => {
+test('a setting whose file is gone is undone, unless the source needs one [SITE-6]', () => {
   const { config, run } = machine('vault', {});
   rmSync(config, { recursive: true });
   const back = { direction: 'back' };

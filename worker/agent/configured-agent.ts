@@ -1,7 +1,7 @@
 /** Builds the context of this machine's activities from the agent's configuration. */
 import type { AgentContext } from '../../activities/agent-context.ts';
 import { configuredAdapters } from '../../activities/members/adapters/registry.ts';
-import { machineSites } from '../../activities/server/site.ts';
+import { machineSites } from '../../activities/server/machine-sites.ts';
 import type { Log } from '../../core/log.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { findHolders } from '../../storage/binding/fences/open-files.ts';
@@ -11,7 +11,7 @@ import { agentIdentity, computerIdentity, processText } from './agent-identity.t
 
 export async function agentContext(config: AgentConfig, log: Log): Promise<AgentContext> {
   const agentId = await agentIdentity(nodeFileLayer, config.stateDir);
-  return {
+  const context = {
     config,
     agentId,
     runsOn: { computer: await computerIdentity(config.stateDir), process: processText() },
@@ -20,7 +20,7 @@ export async function agentContext(config: AgentConfig, log: Log): Promise<Agent
     findHolders,
     now: () => new Date(),
     memberAdapter: configuredAdapters(config),
-    sites: machineSites,
     log,
   };
+  return { ...context, sites: machineSites(context) };
 }

@@ -1,10 +1,12 @@
 /** What a plan learns from the checks of hooks, and from the server itself [ROLL-2]. */
 import { expect, test } from 'vitest';
 
+import { serverPrograms } from '../../../activities/members/adapters/registry.ts';
 import { gatherFindings } from '../../../activities/preflight/findings.ts';
 import { hookCheckFindings } from '../../../activities/preflight/hook-checks.ts';
 import { checkServer } from '../../../activities/preflight/server-checks.ts';
 import { passedText } from '../../../core/migration/warnings.ts';
+import { stopVerdict } from '../../../core/raft/stop-verdict.ts';
 import { agentConfigSchema, hooksSchema } from '../../../schemas/agent-config.ts';
 import { consul, nomad, standIn, vault } from '../members/stand-in-server.ts';
 import { migrationInput, replica } from '../steps/machine-driver.ts';
@@ -51,6 +53,17 @@ test('the checks of a rollback get the sides that its hooks get', async () => {
 const cleanup = 'sys/storage/raft/autopilot/configuration';
 const health = { initialized: true, sealed: false, version: '2.4.1' };
 const leaves = { LeaveOnTerm: true };
+const two = {
+  'operator/raft/configuration': {
+    Servers: [1, 2].map((n) => ({
+      ID: `id-${n}`,
+      Node: `s${n}`,
+      Address: `127.0.1.${n}:8300`,
+      Leader: n === 1,
+      Voter: true,
+    })),
+  },
+};
 
 test.for([
   ['consul', consul('1.21.0'), /^$/],
@@ -58,6 +71,15 @@ test.for([
   ['consul', consul('1.15.2'), /^warning .*experimental$/],
   ['consul', consul('1.21.0', leaves), /^refused .*leave_on_terminate.*never return$/],
   ['consul', consul('1.21.0', { ...leaves, RetryJoinLAN: ['s1'] }), /^$/],
+  ['consul', consul('1.21.0', { SkipLeaveOnInt: false }), /^refused .*skip_leave_on_interrupt/],
+  ['consul', consul('1.21.0', { BootstrapExpect: 5 }), /^$/],
+  ['consul', { ...consul('1.21.0', { BootstrapExpect: 2 }), ...two }, /^$/],
+  ['consul', { ...consul('1.21.0', { BootstrapExpect: 3 }), ...two }, /^refused .*2 of the 3/],
+  [
+    'nomad',
+    { ...nomad('2.0.5', { Server: { DataDir: '', BootstrapExpect: 3 } }), ...two },
+    /^refused .*degraded/,
+  ],
   [
     'consul',
     { ...consul('1.21.0'), 'internal/acl/authorize': [200, '[{"Allow":false}]'] },
@@ -102,9 +124,44 @@ test.for([
   const clusters = { [replica.cluster]: { adapter: { kind, url } } };
   const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
   const { findings, check } = gatherFindings();
-  await checkServer({ config, families }, { input, rollout: { stopLeader: false } }, check);
+  await checkServer(
+    { config, families },
+    { input: { ...input, standalone: null }, rollout: { stopLeader: false } },
+    check,
+  );
   const lines = findings
     .filter(({ remedy }) => remedy !== '')
     .map(({ ok, measured }) => `${ok ? 'warning' : 'refused'} ${measured}`);
   expect(lines.join('\n')).toMatch(expected);
+});
+
+test.for([
+  [{ allow: ['invalid-config'] }, [], false],
+  [{ allow: ['leaves-cluster'] }, [], true],
+  [{ allow: [] }, ['leaves-cluster'], true],
+  [{ allow: [], warnsOnly: true }, [], true],
+] as const)(
+  'with the terms %j and the policy %j, a refusal is a warning: %s [SITE-1]',
+  async ([site, allow, ok]) => {
+    const { url } = await standIn(consul('1.21.0', leaves));
+    const clusters = { [replica.cluster]: { adapter: { kind: 'consul', url } } };
+    const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
+    const { findings, check } = gatherFindings();
+    const policy = { ...input.policy, allow: [...allow] };
+    await checkServer({ config, families }, { input: { ...input, policy }, site }, check);
+    const found = findings.find(({ override }) => override === 'leaves-cluster');
+    expect([found?.ok, found?.remedy.includes('--allow leaves-cluster')]).toEqual([ok, !ok]);
+  },
+);
+
+test('a shrunken group spares a member only for a rollback or with consent [SITE-5]', async () => {
+  const { url } = await standIn({ ...consul('1.21.0', { BootstrapExpect: 3 }), ...two });
+  const raft = await serverPrograms.consul
+    .adapter({ kind: 'consul', url, timeoutSeconds: 4 })
+    .view();
+  const question = { member: 's2', staysUp: false, isUnderWay: false, isRollback: false };
+  const verdicts = [{}, { isRollback: true }, { mayBeShrunken: true }].map((more) =>
+    stopVerdict({ raft, problem: null, hasAdapter: true }, { ...question, ...more }),
+  );
+  expect(verdicts.map(({ refusals }) => refusals.length)).toEqual([1, 0, 0]);
 });

@@ -144,8 +144,10 @@ export class ClusterOperator extends Operator {
     const named = members.filter(
       (one) => one.workflowId === workflowId || text.includes(one.member),
     );
+    if (text.includes('--allow dependent-units')) await this.#allowDependents(workflowId);
     const [backup] = /\/old\/[^\s"]*\.bak/.exec(text) ?? [];
     for (const member of named.filter((one) => one instanceof ServerMember)) {
+      member.site.repairAsPrinted(text);
       if (text.includes(`quorumshift adopt ${member.name}`)) await this.#adopt(member);
       if (backup === undefined || model.of(member).backupSinceMs === Infinity) continue;
       if (!(await member.directory.has(backup))) continue;
@@ -153,6 +155,18 @@ export class ClusterOperator extends Operator {
       await member.directory.remove(backup);
       model.of(member).backupSinceMs = Infinity;
     }
+  }
+
+  async #allowDependents(workflowId: string): Promise<void> {
+    for (const one of this.#parts.members)
+      if (one instanceof ServerMember) one.site.isDependentAllowed = true;
+    const given = {
+      by: 'operator',
+      operationId: `allow-${this.#world.nowMs}`,
+      allow: ['dependent-units'],
+    };
+    if (this.#server.isRunning(workflowId))
+      await this.#server.update(workflowId, { name: 'allow', given }).catch(() => {});
   }
 
   /** After a recovery by peers.json, a resume would do too. */

@@ -1,6 +1,7 @@
 /** What happens to one cluster: its program, how it is migrated, and the faults. Plain JSON. */
 import type { Plan as RolloutPlan } from '../rollout/plan.ts';
 import { World } from '../world.ts';
+import { siteTraits, type SiteTrait } from './site.ts';
 
 /** `faults.ts` says what each does. The number is its weight in a random plan. */
 const weights = {
@@ -53,6 +54,8 @@ export interface Plan {
   /** Single migrations take from it what applies to them. */
   readonly policy: RolloutPlan['policy'];
   readonly faults: readonly Fault[];
+  /** Of every server that is not live. */
+  readonly site?: readonly SiteTrait[];
 }
 
 const kinds = Object.keys(weights) as FaultKind[];
@@ -72,6 +75,7 @@ export const reachable = [
   ...kinds.map((kind) => `fault ${kind}`),
   ...['approval', 'health', 'window'].map((kind) => `cluster waits: ${kind}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
+  ...siteTraits.map((trait) => `site: ${trait}`),
   'a server is unsealed',
   'a server stays down on request',
   'storage is adopted',
@@ -112,6 +116,7 @@ export function planOf(seed: number): Plan {
     reactionMs: world.pick([5_000, 60_000, 240_000]),
     policy: policyOf(world),
     faults,
+    site: siteTraits.filter(() => world.oneIn(4)),
   };
 }
 
@@ -153,5 +158,7 @@ export function smallerPlans(plan: Plan): Plan[] {
       const { [name]: _, ...policy } = plan.policy;
       return { ...plan, policy };
     });
-  return [...fewer, ...plainer, ...(plan.copyMs > 0 ? [{ ...plan, copyMs: 0 }] : [])];
+  const { site = [] } = plan;
+  const simpler = site.map((_, i) => ({ ...plan, site: site.toSpliced(i, 1) }));
+  return [...fewer, ...simpler, ...plainer, ...(plan.copyMs > 0 ? [{ ...plan, copyMs: 0 }] : [])];
 }

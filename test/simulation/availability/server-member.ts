@@ -16,6 +16,7 @@ import {
   vaultDbPath,
   type Backend,
 } from './raft-directory.ts';
+import { SimulatedSite } from './site.ts';
 
 const hook = { exec: ['hook'] };
 const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: hook };
@@ -24,6 +25,7 @@ export class ServerMember extends Member {
   readonly agent: AgentProcess;
   readonly uris: Member['uris'];
   readonly directory: RaftDirectory;
+  readonly site: SimulatedSite;
   /** What its configuration names. */
   backend: Backend = 'boltdb';
   /** A hook has given it the new storage or program, and that can still be undone. */
@@ -45,6 +47,9 @@ export class ServerMember extends Member {
     const target = urisOf(surroundings.plan.change === 'to wal' ? 'wal' : 'boltdb');
     this.uris = { source: urisOf('boltdb'), target };
     this.directory = new RaftDirectory(disks);
+    this.site = new SimulatedSite(this.world, this, surroundings.plan.site ?? []);
+    // Their policy allows it. A rollout gets the override once it has been refused.
+    this.site.isDependentAllowed = surroundings.plan.by === 'single migrations';
     this.agent = new AgentProcess(surroundings.server, {
       disks,
       observer: surroundings.observerOf(this),
@@ -60,6 +65,7 @@ export class ServerMember extends Member {
         families: raftFamilies,
         findHolders: async (paths) => this.#holders(paths),
         memberAdapter: () => surroundings.group().adapter(this),
+        sites: this.site,
       },
     });
   }
@@ -159,6 +165,7 @@ export class ServerMember extends Member {
   async #carryOut(run: HookRun): Promise<string | null> {
     const { hook: name, env } = run;
     this.surroundings.beforeHook(this, run);
+    this.site.beforeHook(run);
     const isForward = env['QUORUMSHIFT_DIRECTION'] === 'forward';
     const configures = name === 'repoint' || name === 'replace';
     const isRefused = isForward && !this.isOnTarget && this.world.nowMs < this.refusesTargetUntilMs;

@@ -106,6 +106,8 @@ class ClusterSimulation implements Surroundings {
   #finished(member: Member, name: string, answer: unknown): void {
     if (shownSteps.test(name)) this.#world.note('agent', `${member.member}: ${name}`);
     if (name === 'own') this.#model.of(member).takenMs = this.#world.nowMs;
+    if (member instanceof ServerMember)
+      member.site.afterActivity(name, { isOnWal: member.backend === 'wal' });
     if (!isPhase(name)) return;
     this.#model.afterStep(member, name);
     if (name === 'probe' && (answer as StepAnswer).view.phase === 'soak')

@@ -1,5 +1,6 @@
 /** What `cluster start` and `start` send to Temporal. */
 import { contractVersion } from '../../../core/ids.ts';
+import { strictTerms } from '../../../core/migration/overrides.ts';
 import { clusterRolloutSchema } from '../../../schemas/cluster-rollout.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
@@ -33,12 +34,14 @@ export function rolloutStart({ policy, change }: Plan, members: readonly Member[
     })),
     policy: { ...policy, ...changes[change] },
   });
-  const args = [{ rollout: { kind: 'given', input }, coordinator: null, notifies: true }];
+  const args = [
+    { rollout: { kind: 'given', input }, coordinator: null, notifies: true, site: strictTerms },
+  ];
   return { type: 'migrateCluster', workflowId: rolloutWorkflowId, args, memo: { rolloutId } };
 }
 
 export function migrationStart(
-  { policy, change }: Plan,
+  { policy, change, site }: Plan,
   { member, host, uris, workflowId }: Member,
   migrationId = 'm1',
 ): StartOptions {
@@ -51,12 +54,13 @@ export function migrationStart(
     mode: change === 'upgrade' ? 'binary' : null,
     policy: {
       ...policy.replica,
+      ...(site?.includes('dependent unit') && { allow: ['dependent-units'] }),
       ...(change === 'compaction' && uris.source.log === uris.target.log && { compact: true }),
       soakSeconds: policy.soakSeconds,
       approval: policy.approval === 'per-cluster' ? 'manual' : 'none',
       finalize: policy.finalize === 'manual' ? 'manual' : 'auto',
     },
   });
-  const args = [{ input, inputDigest: inputDigest(input), notifies: true }];
+  const args = [{ input, inputDigest: inputDigest(input), notifies: true, site: strictTerms }];
   return { type: 'migrateReplica', workflowId, args };
 }

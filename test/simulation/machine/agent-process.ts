@@ -17,7 +17,10 @@ interface Surroundings {
   readonly disks: Disks;
   readonly observer: AgentObserver;
   readonly shell: Shell;
-  readonly context: Pick<AgentContext, 'config' | 'families' | 'findHolders' | 'memberAdapter'>;
+  readonly context: Pick<
+    AgentContext,
+    'config' | 'families' | 'findHolders' | 'memberAdapter' | 'sites'
+  >;
 }
 
 interface Running {
