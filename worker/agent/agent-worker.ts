@@ -1,10 +1,11 @@
 /** The agent: runs the activities of its machine, on a queue for work and one for steering it. */
 import { hostname } from 'node:os';
 
-import { Worker, type NativeConnection } from '@temporalio/worker';
+import type { NativeConnection } from '@temporalio/worker';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
 import { agentPoller, hostControlTaskQueue, hostTaskQueue } from '../../core/ids.ts';
+import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
@@ -56,13 +57,13 @@ export async function createAgentWorkers(options: {
     maxHeartbeatThrottleInterval: heartbeatThrottleMs,
     defaultHeartbeatThrottleInterval: heartbeatThrottleMs,
   };
-  const work = await Worker.create({
+  const work = await createWorker({
     ...shared,
     taskQueue: hostTaskQueue(context.config.host),
     activities: guardedHostActivities(context),
     maxConcurrentActivityTaskExecutions: concurrentSteps,
   });
-  const control = await Worker.create({
+  const control = await createWorker({
     ...shared,
     taskQueue: hostControlTaskQueue(context.config.host),
     activities: guardedControlActivities(context),

@@ -4,13 +4,14 @@
  * have the code that they began with.
  */
 import { Client } from '@temporalio/client';
-import { Worker, type NativeConnection } from '@temporalio/worker';
+import type { NativeConnection } from '@temporalio/worker';
 
 import { createSignalActivities } from '../../activities/control/send-signals.ts';
 import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
@@ -73,7 +74,7 @@ export async function createControlWorker(options: {
     shutdownGraceTime: shutdownGraceMs,
   };
   const workers = await Promise.all([
-    Worker.create({
+    createWorker({
       ...shared,
       taskQueue: controlTaskQueue,
       workflowBundle: await workflowBundle(),
@@ -85,7 +86,7 @@ export async function createControlWorker(options: {
       activityTaskPollerBehavior: signalPollers,
       maxConcurrentActivityTaskExecutions: signalBatches,
     }),
-    Worker.create({
+    createWorker({
       ...shared,
       taskQueue: releasedTaskQueue,
       workflowBundle: await releasedWorkflows(),

@@ -3,7 +3,7 @@
  * notifications, and keeps the schedules. There may be several processes: on SQLite's machine, or
  * anywhere with PostgreSQL.
  */
-import { Worker, type NativeConnection } from '@temporalio/worker';
+import type { NativeConnection } from '@temporalio/worker';
 
 import { createStoreActivities } from '../../activities/control/store-activities.ts';
 import { NoticeSender } from '../../control/notifications/notification-sender.ts';
@@ -11,6 +11,7 @@ import { openControlStore } from '../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
+import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
@@ -53,7 +54,7 @@ export async function createStoreWorker(options: {
     await store.close();
   };
   try {
-    const worker = await Worker.create({
+    const worker = await createWorker({
       connection,
       namespace,
       taskQueue: options.taskQueue ?? storeTaskQueue,

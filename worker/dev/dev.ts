@@ -41,6 +41,8 @@ export interface DevOptions {
   /** Defaults to free ports. */
   readonly port?: number;
   readonly uiPort?: number;
+  /** Hides the Temporal server from other users. It then has no web UI. */
+  readonly isPrivate?: boolean;
   /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
   /** Called, in addition to logging, when the agent has exited unexpectedly. */
@@ -147,7 +149,13 @@ async function isOwnAddress(address: string, port = 0): Promise<boolean> {
   return isHere && (await isFreePort(port));
 }
 
-async function startServer({ config, log, port, uiPort }: DevOptions): Promise<RunningServer> {
+async function startServer({
+  config,
+  log,
+  port,
+  uiPort,
+  isPrivate,
+}: DevOptions): Promise<RunningServer> {
   const { namespace } = temporalTarget();
   const given = { env: process.env, install: true, log };
   const configured = await resolveTemporalServer({ ...given, external: true });
@@ -168,6 +176,7 @@ async function startServer({ config, log, port, uiPort }: DevOptions): Promise<R
   const server = await startTemporalServer({
     bin: found.binary,
     dbFile,
+    isPrivate,
     namespace,
     ...(port !== undefined && { port }),
     ...(uiPort !== undefined && { uiPort }),

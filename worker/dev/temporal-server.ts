@@ -16,6 +16,7 @@ import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { processStat, programOf } from '../../storage/os/process-info.ts';
 import { proxyChannelArgs } from '../temporal/grpc-proxy.ts';
 import { portHolder, type PortHolder } from './port-holder.ts';
+import { spawnPrivately } from './private-network.ts';
 
 const loopback = '127.0.0.1';
 
@@ -55,6 +56,8 @@ export interface TemporalServerOptions {
   readonly namespace?: string;
   /** The server's own settings, by the names of its dynamic configuration. */
   readonly settings?: Readonly<Record<string, number | boolean>>;
+  /** Other users cannot reach it (private-network.ts). */
+  readonly isPrivate?: boolean | undefined;
   /** Called as soon as the process exists, which is seconds before it answers. */
   readonly onSpawn?: (pid: number) => void;
 }
@@ -88,13 +91,14 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
   const namespace = options.namespace ?? 'default';
   const logFile = `${options.dbFile}.log`;
   const output = await open(logFile, 'w');
-  const child = spawn(options.bin, serverArguments({ ...options, port, namespace }), {
-    // A file rather than a pipe, so that a server whose parent was killed survives its next write.
-    stdio: ['ignore', output.fd, output.fd],
-    // Use a separate process group, so that Ctrl-C reaches only this process, and the workers stop
-    // before their server.
-    detached: true,
-  });
+  const args = serverArguments({ ...options, port, namespace });
+  // It writes to a file, so that it survives a killed parent. It has its own process group, so that
+  // Ctrl-C reaches only this process, and the workers stop before their server.
+  const child = options.isPrivate
+    ? await spawnPrivately([options.bin, ...args], { port, outputFd: output.fd })
+    : spawn(options.bin, args, {
+        detached: true,
+      });
   let spawnProblem = '';
   const exited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());

@@ -1,0 +1,82 @@
+/**
+ * Runs a server that has no authentication in a network namespace of its own, where other users of
+ * the machine cannot reach any of its ports. Temporal's SDK needs a TCP address, so this process
+ * listens at the same port outside, and hands in only the connections of its own user.
+ */
+import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+import { messageOf } from '../../core/errors.ts';
+import { tcpSockets } from '../../storage/os/tcp-sockets.ts';
+
+const loopback = '127.0.0.1';
+
+/** In a user namespace, root would lose its access to other users' files. */
+const unshareArguments = [
+  ...(process.geteuid?.() === 0 ? [] : ['--map-root-user']),
+  '--net',
+  'sh',
+  '-c',
+  'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$0" "$@"',
+];
+
+/** Why this user cannot have such a namespace; null if it is possible. */
+export async function whyNoPrivateNetwork(): Promise<string | null> {
+  try {
+    await promisify(execFile)('unshare', [...unshareArguments, 'true']);
+    return null;
+  } catch (error) {
+    return (error as { stderr?: string }).stderr?.trim() || messageOf(error);
+  }
+}
+
+/** @returns a process that ends with the server. The server ends with this process at the latest */
+export async function spawnPrivately(
+  command: readonly string[],
+  { port, outputFd }: { readonly port: number; readonly outputFd: number },
+): Promise<ChildProcess> {
+  const entrance = createServer({ pauseOnConnect: true }).listen(port, loopback);
+  await once(entrance, 'listening');
+  const relay = fileURLToPath(new URL('private-network-child.js', import.meta.url));
+  const args = [...unshareArguments, process.execPath, relay, String(port), ...command];
+  const child = spawn('unshare', args, {
+    stdio: ['ignore', outputFd, outputFd, 'ipc'],
+    detached: true,
+  });
+  child.once('exit', () => {
+    entrance.close();
+    endGroup(child);
+  });
+  entrance.on('connection', (socket) => {
+    socket.on('error', () => socket.destroy());
+    void isOwnUser(socket).then((isOwn) => {
+      if (isOwn) child.send('connection', socket, (error) => error && socket.destroy());
+      else socket.destroy();
+    });
+  });
+  return child;
+}
+
+/** A socket that its process has closed is no longer established, and would show as root's. */
+async function isOwnUser({ localPort, remoteAddress, remotePort }: Socket): Promise<boolean> {
+  return (await tcpSockets('established')).some(
+    ({ local, remote, uid }) =>
+      local.host === remoteAddress &&
+      local.port === remotePort &&
+      remote.host === loopback &&
+      remote.port === localPort &&
+      uid === process.geteuid?.(),
+  );
+}
+
+/** A relay that was killed has left its server running. */
+function endGroup({ pid, signalCode }: ChildProcess): void {
+  try {
+    if (pid !== undefined && signalCode !== null) process.kill(-pid, 'SIGKILL');
+  } catch {
+    // The server has ended too.
+  }
+}
