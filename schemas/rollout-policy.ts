@@ -109,6 +109,15 @@ export const rolloutPolicySchema = z
      */
     stopLeader: z.boolean().exactOptional(),
     allow: overridesSchema.exactOptional(),
+    /** A member that does not start on its target is rolled back, even with `onFailure: hold`. */
+    undoFailedStart: z.boolean().exactOptional(),
+    /**
+     * One or two voters may be stopped although writes fail meanwhile, and one or two members may
+     * be only a part of their group. Each member is then judged as a single migration is.
+     */
+    smallGroup: z.boolean().exactOptional(),
+    /** Only for `migrate`: 0.6.0 has begun single migrations, whose cutovers need no permission. */
+    continuesSingles: z.boolean().exactOptional(),
     /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
     /**
@@ -131,6 +140,15 @@ export const rolloutPolicySchema = z
     policy.atWindowEnd === 'restart' && policy.windows.length === 0
       ? { ...policy, atWindowEnd: 'hold' as const }
       : policy,
+  )
+  .refine(
+    (it) =>
+      it.continuesSingles !== true ||
+      (it.smallGroup === true && it.approval === 'none' && it.windows.length === 0),
+    {
+      path: ['continuesSingles'],
+      message: 'is set only by "migrate": remove it',
+    },
   )
   .refine(({ shape, compact }) => shape !== 'binary' || compact !== true, {
     path: ['compact'],

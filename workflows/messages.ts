@@ -73,8 +73,11 @@ export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
 /** The members of a group and their agents, which a rollout's migration asks before a rollback. */
 export interface GroupRoster {
   readonly cluster: string;
-  readonly members: readonly Pick<RolloutMember, 'member' | 'host' | 'agentId' | 'raftId'>[];
-  readonly policy: Pick<RolloutPolicy, 'maxLagEntries'>;
+  readonly members: readonly (Pick<RolloutMember, 'member' | 'host' | 'agentId' | 'raftId'> &
+    Partial<Pick<RolloutMember, 'source'>>)[];
+  readonly policy: Pick<RolloutPolicy, 'maxLagEntries' | 'smallGroup'>;
+  /** The most voters of earlier checks, because a group without a leader may not tell. */
+  readonly voters?: number | undefined;
 }
 
 export interface MigrateReplicaRequest extends Signed, WithSiteTerms {
@@ -226,6 +229,20 @@ export interface MigrateClusterResult {
 }
 
 export const clusterStatusQuery = defineQuery<ClusterStatus>('clusterStatus');
+
+/** What a program needs to steer a rollout. Unlike a status, it never shows an outdated wait. */
+export interface ClusterStanding {
+  /** Null while it acts, and until every request and order has taken effect. */
+  readonly waitsFor: NonNullable<ClusterStatus['waiting']>['kind'] | 'step-downs' | null;
+  /** A rollback of all members has been decided. */
+  readonly isRollingBack: boolean;
+  /** A member soaks, and nobody has asked to finalize it. */
+  readonly mayFinalize: boolean;
+  /** The members that have failed or were rolled back. */
+  readonly undecided: readonly Pick<MemberStatus, 'member' | 'migrationId'>[];
+}
+
+export const clusterStandingQuery = defineQuery<ClusterStanding>('clusterStanding');
 
 /**
  * Orders and reports can cross. This lets a migration recognise an order that is older than its

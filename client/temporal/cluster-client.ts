@@ -14,7 +14,12 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ClusterPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
 import type { migrateCluster } from '../../workflows/cluster/workflow.ts';
-import type { Accepted, ClusterStatus, MigrateClusterResult } from '../../workflows/messages.ts';
+import type {
+  Accepted,
+  ClusterStanding,
+  ClusterStatus,
+  MigrateClusterResult,
+} from '../../workflows/messages.ts';
 import type { MigrationReport } from '../migrations.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
@@ -239,6 +244,11 @@ export class ClusterClient {
     return this.#calls.query<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
   }
 
+  /** Null if there is no rollout, or if it does not answer soon. */
+  standing(cluster: string): Promise<ClusterStanding | null> {
+    return this.#calls.query<ClusterStanding>(clusterWorkflowId(cluster), 'clusterStanding');
+  }
+
   /** The migrations of the members that are migrating, soaking or failed. */
   async #migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
     const open = members.filter(
@@ -310,11 +320,16 @@ export class ClusterClient {
 
   /**
    * Rolls back one member or, with null, all that have moved, the newest first.
-   * @throws `rollout.illegal-action` when none has begun, or it is final
+   * @throws `rollout.illegal-action` when none has begun, or it is final. With `endsIfNone`, the
+   *   rollout ends instead
    */
   rollback(
     cluster: string,
-    given: { readonly member: string | null; readonly reason: string },
+    given: {
+      readonly member: string | null;
+      readonly reason: string;
+      readonly endsIfNone?: boolean;
+    },
     options?: OperationOptions,
   ): Promise<Accepted> {
     const { member } = given;

@@ -199,8 +199,11 @@ export class MigrationClient implements Migrations {
       ({ activityType }) => !isStoreCall(activityType?.name),
     );
     const migrationId = description.memo?.['migrationId'];
-    const progress = progressOf(pending?.heartbeatDetails?.payloads?.[0]);
     const attempt = pending ? attemptReport(pending) : null;
+    // The step may have ended between the description and the query.
+    const step = report.status?.timeline?.findLast(({ phase }) => phase === attempt?.step);
+    const progress =
+      step?.endedMs == null ? progressOf(pending?.heartbeatDetails?.payloads?.[0]) : null;
     return {
       replica,
       migrationId: typeof migrationId === 'string' ? migrationId : null,

@@ -75,7 +75,7 @@ export const agentErrors = {
     ...away,
     message: 'Cannot run commands as root on {machine}: {reason}',
     remedy:
-      'Check that "ssh <destination> sudo -n true" works, and run the command again. --ssh <server>=<destination> gives a server another SSH name.',
+      'Check that "ssh <destination> sudo -S true" works, and run the command again. --ssh <server>=<destination> gives a server another SSH name.',
   },
   'migrate.refused': {
     ...refused,

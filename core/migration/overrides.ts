@@ -14,6 +14,7 @@ export const overrideNames = [
   'shrunken-group',
   'reverted-setting',
   'low-space',
+  'stop-leader',
 ] as const;
 
 export type Override = (typeof overrideNames)[number];

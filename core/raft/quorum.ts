@@ -16,6 +16,8 @@ export interface SeenMember {
   readonly raft: RaftView | null;
   readonly problem: string | null;
   readonly absence?: Absence;
+  /** Absent if it is unknown, or does not matter. */
+  readonly hasAdapter?: boolean;
   /**
    * The phase in which its record is in transition, or null. Running workflows store this field
    * name.
@@ -42,6 +44,8 @@ export interface GroupHealth {
   readonly members: readonly SeenMember[];
   /** A member that is more than this many committed entries behind is lagging. */
   readonly maxLagEntries: number;
+  /** Present if the policy has `smallGroup`: the most voters that the group was seen to have. */
+  readonly voters?: number;
   /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
   readonly isLiteral?: boolean;
 }

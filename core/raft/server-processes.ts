@@ -63,7 +63,13 @@ export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
         return tls.certFile === '' ? [] : { host, port: Number(port), tls };
       }),
     ownId: {
-      settings: ['VAULT_RAFT_NODE_ID', 'BAO_RAFT_NODE_ID', 'storage/raft/node_id'],
+      settings: [
+        'VAULT_RAFT_NODE_ID',
+        'BAO_RAFT_NODE_ID',
+        ...['ha_storage', 'ha_backend', 'storage', 'backend'].map(
+          (block) => `${block}/raft/node_id`,
+        ),
+      ],
       file: '../node-id',
     },
   },

@@ -43,10 +43,64 @@ const absent: StopVerdict = { ...allowed, isAbsent: true };
 
 export function stopVerdict(seen: GroupHealth | OwnSight, question: StopQuestion): StopVerdict {
   if (!('members' in seen)) return byOwnSight(seen, question);
+  if (isSmall(seen)) return inSmallRollout(seen, question);
   if (!question.isRollback) return { ...allowed, refusals: refusalsOf(seen, question) };
   const own = seen.members.find(({ member }) => member === question.member);
   if (own?.absence !== undefined) return absent;
   return { ...allowed, refusals: againstRollback(seen, question) };
+}
+
+/** Whether the policy's `smallGroup` applies. */
+export function isSmall({ members, voters }: GroupHealth): boolean {
+  return voters !== undefined && (members.length <= 2 || voters === 1 || voters === 2);
+}
+
+/** The members may be only a part of the group, so the voters count as the member reports them. */
+function inSmallRollout(group: GroupHealth, question: StopQuestion): StopVerdict {
+  const own = group.members.find(({ member }) => member === question.member);
+  if (own === undefined)
+    return refused({
+      kind: 'not-as-declared',
+      member: question.member,
+      reason: 'it is not a member of the rollout',
+    });
+  const others = group.members.filter((seen) => seen !== own);
+  const unwell = notServing(others);
+  const unwellIds = others
+    .filter((seen) => unwell.some(({ member }) => member === seen.member))
+    .map(({ raftId }) => raftId);
+  const raft = own.raft && {
+    ...own.raft,
+    members: own.raft.members.map((peer) =>
+      unwellIds.some((id) => isSameRaftId(id, peer.raftId)) ? { ...peer, healthy: false } : peer,
+    ),
+  };
+  const sight = { hasAdapter: true, ...own, raft, voters: group.voters };
+  // The member's agent refuses a shrunken group itself, and knows the overrides.
+  const verdict = byOwnSight(sight, { ...question, mayBeShrunken: true });
+  if (verdict.isAbsent) return verdict;
+  const kinds = question.isRollback
+    ? question.isLocked
+      ? []
+      : ['at-risk']
+    : ['at-risk', 'lagging'];
+  const busy = refusalsOf(group, question).filter(
+    ({ kind, member }) => kinds.includes(kind) && member !== own.member,
+  );
+  return {
+    ...verdict,
+    refusals: [...verdict.refusals, ...busy, ...(question.isRollback ? [] : unwell)],
+  };
+}
+
+/** Those without an adapter cannot tell, and have passed their probes. */
+export function notServing(members: GroupHealth['members']): Refusal[] {
+  return members.flatMap((seen) => {
+    const reason = seen.hasAdapter === false ? null : whyNotServing(seen);
+    return reason === null
+      ? []
+      : { kind: seen.raft === null ? 'unreachable' : 'unhealthy', member: seen.member, reason };
+  });
 }
 
 /**

@@ -23,6 +23,8 @@ export interface ClusterActions {
   'check-group': object;
   /** Transfers the leadership. */
   transfer: { readonly from: string; readonly to: string; readonly isRollback: boolean };
+  /** The leader keeps coming back, so an operator has to decide. */
+  'hold-leader': object;
   begin: { readonly member: string };
   /** Lets a member be stopped (without a proof) or cut over. */
   permit: { readonly member: string; readonly proof: ProofName | null };

@@ -26,7 +26,7 @@ import {
 import { checkMembers, checkNext } from './check-members.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
-import { candidateOf, isGoingBack, isOpen, type Member } from './members.ts';
+import { candidateOf, hasFailedToStart, isGoingBack, isOpen, type Member } from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
 import { alarmMs } from './next-action.ts';
 import { preflight } from './preflight.ts';
@@ -42,6 +42,7 @@ import {
   sendOrder,
   type ClusterState,
 } from './state.ts';
+import { nextRound } from './step-downs.ts';
 
 /**
  * A member that has not begun the permitted step by then asks again, and the group is checked
@@ -175,7 +176,17 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']) &&
         rules.notesImpossibleTransfer();
     }
-    state.transfer = { atMs: Date.now(), problem, from, isImpossible };
+    const round = rules.countsStepDowns()
+      ? nextRound(state, { from, isRollback }, term)
+      : undefined;
+    state.transfer = { atMs: Date.now(), problem, from, isImpossible, round };
+  },
+
+  'hold-leader'({ state, log }) {
+    const { round, from, atMs } = state.transfer;
+    state.transfer = { ...state.transfer, round: round && { ...round, isHeld: true } };
+    const reason = `${from} is the leader again after each step-down`;
+    log.add(clusterLine(state, { action: 'stop', reason, key: `${atMs}` }));
   },
 
   async begin({ state, log, migrations }, { member: name }) {
@@ -218,7 +229,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async 'handle-failure'({ state, log }, { member: name }) {
     const member = theMember(state, name);
-    const { onFailure } = rolloutOf(state).policy;
+    const { onFailure, undoFailedStart } = rolloutOf(state).policy;
+    const isUndone =
+      onFailure === 'rollback-replica' || (undoFailedStart === true && hasFailedToStart(member));
     const reason = `${member.spec.member} failed: ${member.reason ?? ''}`;
     const decision = { by: 'quorumshift', reason };
     member.isHandled = true;
@@ -227,7 +240,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const text = `${memberText(state, member)}: ${member.reason ?? ''}`;
     log.add(clusterLine(state, { action: 'stop', reason: text, key }));
     if (onFailure === 'rollback-cluster') rollBack(state, null, decision);
-    else if (onFailure === 'rollback-replica' && isOpen(member) && !isGoingBack(member)) {
+    else if (isUndone && isOpen(member) && !isGoingBack(member)) {
       log.add(rollbackLine(state, member, decision));
       sendOrder(state, member, { order: 'rollback', ...decision });
     }

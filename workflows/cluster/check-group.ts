@@ -6,6 +6,7 @@ import type { AnswerActivities } from '../../activities/members/signed-answers.t
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
 import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
+import { groupSize } from '../../core/raft/stop-verdict.ts';
 import type { GroupRoster } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
@@ -24,22 +25,34 @@ const answers = proxyLocalActivities<AnswerActivities>({ startToCloseTimeout: 10
 
 /** @param isSigned an answer counts only if its machine has signed it (OPS-9) */
 export async function checkGroup(
-  { cluster, members, policy }: GroupRoster,
+  { cluster, members, policy, voters = 0 }: GroupRoster,
   { isSigned = false } = {},
 ): Promise<GroupCheck> {
   const asked = isSigned ? { cluster, challenge: await answers.newChallenge() } : { cluster };
-  const seen = await Promise.all(members.map((spec) => checkMember(spec, asked)));
-  return { members: seen, maxLagEntries: policy.maxLagEntries };
+  const withPeers = policy.smallGroup === true;
+  const seen = await Promise.all(members.map((spec) => checkMember(spec, { ...asked, withPeers })));
+  const check = { members: seen, maxLagEntries: policy.maxLagEntries };
+  if (!withPeers) return check;
+  // A declared member that the group has dropped makes it degraded, not small.
+  const sizes = seen.map(({ raft }) =>
+    raft === null ? 0 : groupSize(raft) + Math.max(0, members.length - raft.members.length),
+  );
+  return { ...check, voters: Math.max(voters, ...sizes) };
 }
 
 async function checkMember(
-  { member, host, agentId, raftId }: GroupRoster['members'][number],
-  { cluster, challenge }: { readonly cluster: string; readonly challenge?: string },
+  { member, host, agentId, raftId, source }: GroupRoster['members'][number],
+  {
+    cluster,
+    challenge,
+    withPeers,
+  }: { readonly cluster: string; readonly withPeers: boolean; readonly challenge?: string },
 ): Promise<MemberCheck> {
   const unknown = { member, raftId, isAway: true, raft: null, halfWay: null, binding: null };
   try {
     const replica = { cluster, member };
-    const request = { contractVersion, agentId, replica, ...(challenge && { challenge }) };
+    const more = withPeers && { withPeers, ...(source && { storage: source }) };
+    const request = { contractVersion, agentId, replica, ...more, ...(challenge && { challenge }) };
     const answer = await agentCalls(host).ask.readMember(request);
     if (challenge !== undefined) {
       const doubt = await answers.verifyAnswer({ host, replica, challenge, answer });
@@ -57,6 +70,7 @@ async function checkMember(
       binding,
       isAway: false,
       ...(absence && { absence }),
+      ...(withPeers && answer.hasAdapter === false && { hasAdapter: false }),
     };
   } catch (error) {
     const { kind, reason } = failureOf(error);

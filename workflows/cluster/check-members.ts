@@ -1,6 +1,7 @@
 /** Checks a rollout's group, and stores the result for each member in the rollout's state. */
 import { hasTrait } from '../../core/raft/programs.ts';
-import { healthOf, orderOf, refusalsOf } from '../../core/raft/quorum.ts';
+import { healthOf, orderOf } from '../../core/raft/quorum.ts';
+import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
 import { withRules } from './rules.ts';
@@ -16,7 +17,10 @@ import { refusalsOfSoaking, soakingText } from './unsealing.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   const isSigned = state.signed !== undefined;
-  const check = withRules(await checkGroup(rolloutOf(state), { isSigned }));
+  const check = withRules(
+    await checkGroup({ ...rolloutOf(state), voters: state.voters }, { isSigned }),
+  );
+  if (check.voters !== undefined) state.voters = check.voters;
   const atMs = Date.now();
   if (check.members.some(({ raft }) => hasTrait(raft, 'startsSealed'))) state.unsealed ??= '';
   for (const seen of check.members) {
@@ -43,6 +47,7 @@ export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   if (pending.length > 0) state.order = orderOf(check, { pending, first });
   const next = memberNamed(state, state.order[0] ?? '');
   const subject = goingBack(state)[0] ?? membersAt(state, 'moving')[0] ?? next;
-  if (subject !== undefined) state.refusals = refusalsOf(check, candidateOf(subject));
+  if (subject !== undefined)
+    state.refusals = stopVerdict(check, { ...candidateOf(subject), isRollback: false }).refusals;
   return check;
 }

@@ -3,12 +3,19 @@
  * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
 import { refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
-import { refusalsText, stopVerdict } from '../../core/raft/stop-verdict.ts';
+import { isSmall, refusalsText, stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
 import { rules } from './rules.ts';
 import { progressOf, rolloutOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
+import {
+  mayStopLeader,
+  mostStepDowns,
+  repeatAfterMs,
+  stepDownsOf,
+  whileHeld,
+} from './step-downs.ts';
 
 /** A check of the group expires after this time. */
 export const freshMs = 2_000;
@@ -19,8 +26,6 @@ export const freshMs = 2_000;
 const firstCheckMs = 2_000;
 const longestCheckMs = 60_000;
 
-/** If the leader has not transferred its leadership within this time, the request is repeated. */
-const transferMs = 15_000;
 const transferCheckMs = 500;
 
 /**
@@ -34,6 +39,9 @@ export function atRisk(
 ): ClusterAction | null {
   const group = freshCheck(state, nowMs);
   const { member: name } = member.spec;
+  const leader = { from: name, isRollback };
+  const held = whileHeld(state, leader);
+  if (held !== null) return held;
   const { atMs, problem, from, isImpossible = false } = state.transfer;
   const isAsked = from === name || !rules.tracksWhoTransfers(state);
   // If another member has transferred the leadership since the check, this one may lead by now.
@@ -44,12 +52,17 @@ export function atRisk(
   if (isRollback && !isLenient && refusalsOf(group, itself).length === 0) return null;
   const { refusals } = stopVerdict(group, { ...candidate, isRollback: isLenient });
   if (refusals.length > 0) return untilHealthy(state, refusals, nowMs);
+  // A transfer would not keep two voters writing, and other members have no agents.
+  if (isSmall(group)) return null;
   const moved = state.members.filter(isMoved).map(({ spec }) => spec.member);
   const successor = successorOf(group, { member: name, moved });
   if (successor === null) return null;
-  if (isAsked && isImpossible && rolloutOf(state).policy.stopLeader === true) return null;
-  if (!isAsked || nowMs >= atMs + transferMs) {
-    return { do: 'transfer', from: name, to: successor.member, isRollback };
+  const mayStop = rolloutOf(state).policy.stopLeader === true || mayStopLeader(state);
+  if (isAsked && isImpossible && mayStop) return null;
+  if (!isAsked || nowMs >= atMs + repeatAfterMs(state, leader)) {
+    if (stepDownsOf(state, leader) < mostStepDowns)
+      return { do: 'transfer', ...leader, to: successor.member };
+    return mayStopLeader(state) ? null : { do: 'hold-leader' };
   }
   const why = problem === null ? '' : `: ${problem}`;
   const reason = `${name} is the leader, and must transfer its leadership to ${successor.member}${why}`;

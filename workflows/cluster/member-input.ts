@@ -31,7 +31,7 @@ export function memberInput(migration: MemberMigration): MigrationInput {
       ...(policy.compact === true && isAtTarget && { compact: true }),
       soakSeconds: policy.soakSeconds,
       // The rollout approves and finalizes.
-      approval: 'manual',
+      approval: policy.continuesSingles === true ? 'none' : 'manual',
       finalize: 'manual',
     },
     mode: step === 'binary' ? 'binary' : null,

@@ -110,6 +110,12 @@ export function isGoingBack(member: Member): boolean {
   return report.rollingBack || isAsking;
 }
 
+/** Only once, because a rollback that fails leads to the same start again. */
+export function hasFailedToStart({ report, isOrderedBack }: Member): boolean {
+  const isStarting = report?.phase === 'start' || report?.phase === 'probe';
+  return isStarting && report.waiting?.kind === 'failed' && isOrderedBack !== true;
+}
+
 /** It is tried again as soon as it has rolled back, and needs no operator for that. */
 export function isRetrying({ wantsRetry, report }: Member): boolean {
   return wantsRetry && !needsOperator.includes(report?.waiting?.kind ?? '');

@@ -170,6 +170,7 @@ function rosterOf(state: ClusterState): GroupRoster {
       agentId,
       raftId,
     })),
-    policy: { maxLagEntries: policy.maxLagEntries },
+    policy: { maxLagEntries: policy.maxLagEntries, ...(policy.smallGroup && { smallGroup: true }) },
+    voters: state.voters,
   };
 }

@@ -54,12 +54,9 @@ export async function planCluster(
   const [first = ''] = order;
   const mode = members.find(({ member }) => member === first)?.size?.mode ?? 'stopped';
   const candidate = { member: first, staysUp: mode === 'live', isUnderWay: false };
-  return {
-    order,
-    refusals: stopVerdict(group, { ...candidate, isRollback: false }).refusals,
-    members,
-    warnings,
-  };
+  const { refusals, warning } = stopVerdict(group, { ...candidate, isRollback: false });
+  if (warning !== null) warnings.push({ member: first, reason: warning });
+  return { order, refusals, members, warnings };
 }
 
 /** The operator has asked for a wait during which a node is down (AVAIL-5). */
@@ -113,10 +110,11 @@ export async function planMember(
   const calls = agentCalls(host);
   try {
     const { agentId } = await calls.ask.ping();
+    const transfers = rollout.policy.smallGroup !== true || rollout.members.length > 2;
     const ofRollout = {
       ...scope,
       site: allowing(scope, rollout.policy.allow),
-      rollout: { stopLeader: rollout.policy.stopLeader === true },
+      ...(transfers && { rollout: { stopLeader: rollout.policy.stopLeader === true } }),
     };
     const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };
     const { findings, entries, bytes, mode, space } = await calls.measure.preflight(request);

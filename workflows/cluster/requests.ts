@@ -49,6 +49,7 @@ import {
   type Order,
 } from './state.ts';
 import { clusterStatus, mayDecline } from './status.ts';
+import { endHold } from './step-downs.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
@@ -75,6 +76,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (state.pauses !== pauses) return;
       if (takesSlot) state.needsSlot = false;
       state.paused = false;
+      endHold(state);
       state.problem = null;
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
       const stands = (one: Member) =>
@@ -132,13 +134,13 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   rollback: {
-    check: (state, { member: name, signed }) => {
+    check: (state, { member: name, signed, endsIfNone }) => {
       const required = 'the member must have started and not be finalized';
       // A repeated request brings the order that machines may have missed in the first.
       const isPossible = (member: Member) =>
         canGoBack(member) || (signed !== undefined && goingBack(state).includes(member));
       if (name === null) {
-        if (state.members.some(isPossible) || mayDecline(state)) return;
+        if (state.members.some(isPossible) || mayDecline(state) || endsIfNone === true) return;
         refuseIn(state, 'roll back', 'a member must have started and not be finalized', 'none is');
       }
       const member = knownMember(state, name);

@@ -53,6 +53,7 @@ export const rules = {
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
   notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
+  countsStepDowns: (): boolean => patched('counted-step-downs'),
   skipsMigratedMember: (): boolean => patched('moved-already'),
   awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),
   abandonsUnread: (): boolean => patched('abandon-unread'),

@@ -55,7 +55,12 @@ export interface ClusterRequests {
   /** Leaves the member where it is. It must not be in progress. */
   skip: { readonly member: string };
   /** One member, or (null) all that have moved, the newest first. */
-  rollback: { readonly member: string | null; readonly reason: string };
+  rollback: {
+    readonly member: string | null;
+    readonly reason: string;
+    /** If no member can be rolled back, the rollout ends instead of refusing. */
+    readonly endsIfNone?: boolean;
+  };
   /** Replaces the list of members, after the group's membership has changed. */
   amend: { readonly members: readonly RolloutMember[] };
   /** Finalizes all members in their soak. */
@@ -98,6 +103,8 @@ export class ClusterState extends ReplayedRules {
 
   /** The group, as its members answered last. */
   group: LastCheck | null = null;
+  /** Only with `smallGroup`: the most voters that a check has seen. */
+  voters?: number;
   refusals: readonly Refusal[] = [];
   order: readonly string[] = [];
   transfer: LastTransfer = { atMs: 0, problem: null };
@@ -169,6 +176,19 @@ export interface LastTransfer {
   readonly problem: string | null;
   /** That leader has no way to transfer its leadership. */
   readonly isImpossible?: boolean;
+  /** Absent once it no longer counts, and in state from earlier releases. */
+  readonly round?: TransferRound | undefined;
+}
+
+/** The requests to one leader before one stop (step-downs.ts). */
+export interface TransferRound {
+  readonly isRollback: boolean;
+  readonly requests: number;
+  /** How many of them took effect, apart from the last. */
+  readonly stepDowns: number;
+  /** Before the last. */
+  readonly term: string;
+  readonly isHeld?: boolean;
 }
 
 /** The fleet that the rollout reports to. */

@@ -1,6 +1,6 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
-import type { ClusterStatus, RolloutWaiting } from '../messages.ts';
+import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isWaitingPaused, memberStatus } from './members.ts';
 import { isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
@@ -22,6 +22,26 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     outcome,
     ...clusterEffect(state),
   };
+}
+
+/** @param isIdle the workflow's loop waits, and its orders have arrived */
+export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterStanding {
+  const kind = isIdle && state.log.lines.length === 0 ? (state.waiting?.kind ?? null) : null;
+  return {
+    waitsFor: kind === 'failed' && holdsLeader(state) ? 'step-downs' : kind,
+    isRollingBack: state.rollsBackAll === true,
+    mayFinalize: membersAt(state, 'soaking').some(({ final }) => final === null),
+    undecided: membersAt(state, 'failed', 'rolled-back').map(({ spec, migrationId }) => ({
+      member: spec.member,
+      migrationId,
+    })),
+  };
+}
+
+function holdsLeader({ transfer: { round }, waiting, rollback }: ClusterState): boolean {
+  return (
+    round?.isHeld === true && waiting?.kind === 'failed' && (round.isRollback || rollback === null)
+  );
 }
 
 export function clusterEffect({ members }: ClusterState): WithEffect {
@@ -55,7 +75,7 @@ function actionsOf(state: ClusterState): string[] {
   const isChecking = !isChecked(state) && membersAt(state, 'moving').length === 0;
   return [
     ...(paused ? [] : ['pause']),
-    ...(stands || isChecking ? ['resume'] : []),
+    ...(stands || isChecking || holdsLeader(state) ? ['resume'] : []),
     ...(state.approvedBy === null ? ['approve'] : []),
     ...(members.some(canBeSkipped) ? ['skip'] : []),
     ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),

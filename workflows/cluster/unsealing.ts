@@ -4,6 +4,7 @@
  * same after the last member, so that the soak does not end before every server has rejoined. Pure.
  */
 import { refusalsOf, type GroupHealth, type Refusal } from '../../core/raft/quorum.ts';
+import { isSmall, notServing } from '../../core/raft/stop-verdict.ts';
 import type { ClusterAction } from './action.ts';
 import { freshCheck, untilHealthy } from './group-risk.ts';
 import { candidateOf } from './members.ts';
@@ -27,6 +28,10 @@ export function refusalsOfSoaking(state: ClusterState, group: GroupHealth): read
   const soaking = membersAt(state, 'soaking');
   const [first] = soaking;
   if (first === undefined) return [];
+  if (isSmall(group))
+    return notServing(
+      group.members.filter(({ member }) => soaking.some(({ spec }) => spec.member === member)),
+    );
   return refusalsOf(group, candidateOf(first)).filter(({ kind, member }) =>
     member === null ? kind === 'no-leader' : soaking.some(({ spec }) => spec.member === member),
   );

@@ -3,11 +3,18 @@
  * outlive this one, and their machines' records say what has been done. So a run that follows one
  * that was terminated finds its members again, and continues.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  continueAsNew,
+  setHandler,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import {
+  clusterStandingQuery,
   type MigrateClusterRequest,
   type MigrateClusterResult,
   type RolloutOutcome,
@@ -30,7 +37,7 @@ import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
 import { ClusterState, stageOf, unreadRollout } from './state.ts';
-import { clusterEffect, waitingOf } from './status.ts';
+import { clusterEffect, clusterStanding, waitingOf } from './status.ts';
 
 export async function migrateCluster(
   request: MigrateClusterRequest | { readonly state: ClusterState },
@@ -62,11 +69,16 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   // An earlier run would have been told that a migration was terminated.
   for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;
 
+  let isWaiting = false;
+  setHandler(clusterStandingQuery, () =>
+    clusterStanding(state, isWaiting && migrations.areDelivered),
+  );
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
     chooseRules(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
+    isWaiting = 'waiting' in action;
     if (action.do === 'end') ({ outcome } = action);
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => migrations.areDelivered);

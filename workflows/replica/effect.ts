@@ -1,27 +1,16 @@
 /** The space that a migration has freed and the downtime that it has cost. Pure. */
 import { totalEffect, type Effect, type WithEffect } from '../../core/migration/compaction.ts';
+import { downtimeOf } from '../../core/migration/downtime.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
-import { phases } from '../../core/phases.ts';
 import { modeOf, type ReplicaState } from './state.ts';
 
 export function effectOf(state: ReplicaState): WithEffect {
-  return totalEffect([{ effect: downtimeOf(state) }, { effect: spaceOf(state) }]);
+  return totalEffect([{ effect: timeOf(state) }, { effect: spaceOf(state) }]);
 }
 
-/** The sum over each stop that a passed probe has ended. A rollback has a stop of its own. */
-function downtimeOf(state: ReplicaState): Effect {
-  if (modeOf(state) === 'live') return {};
-  let stoppedMs: number | null = null;
-  let downtimeMs: number | null = null;
-  for (const { phase, startedMs, endedMs, outcome } of state.timeline ?? []) {
-    const { node } = phases[phase];
-    if (node === 'stopping') stoppedMs ??= startedMs;
-    if (node !== 'started' || outcome !== 'done' || stoppedMs === null || endedMs === null)
-      continue;
-    downtimeMs = (downtimeMs ?? 0) + endedMs - stoppedMs;
-    stoppedMs = null;
-  }
-  return downtimeMs === null ? {} : { downtimeMs };
+function timeOf(state: ReplicaState): Effect {
+  const { endedMs } = downtimeOf(state.timeline ?? []);
+  return endedMs === null || modeOf(state) === 'live' ? {} : { downtimeMs: endedMs };
 }
 
 function spaceOf({ results, view, input }: ReplicaState): Effect {

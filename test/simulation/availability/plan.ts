@@ -105,7 +105,7 @@ export function planOf(seed: number): Plan {
     const kind = world.pick(['operator rolls back the member', 'probe fails'] as const);
     faults.push({ ...fault, kind, delayMs: fault.delayMs + 20_000 });
   }
-  return {
+  const plan: Plan = {
     seed,
     program,
     voters,
@@ -118,6 +118,7 @@ export function planOf(seed: number): Plan {
     faults,
     site: siteTraits.filter(() => world.oneIn(4)),
   };
+  return voters <= 2 && world.oneIn(2) ? { ...plan, by: 'rollout' } : plan;
 }
 
 /** Most outages need two faults at about the same time. */

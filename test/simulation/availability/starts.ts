@@ -32,7 +32,7 @@ export function rolloutStart({ policy, change }: Plan, members: readonly Member[
       source,
       target: change === 'upgrade' ? null : target,
     })),
-    policy: { ...policy, ...changes[change] },
+    policy: { ...policy, ...changes[change], ...(members.length <= 2 && { smallGroup: true }) },
   });
   const args = [
     { rollout: { kind: 'given', input }, coordinator: null, notifies: true, site: strictTerms },

@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import type { Client } from '@temporalio/client';
 import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@temporalio/common';
 
-import type { ClusterResult, Notice } from '../../../activities/contract.ts';
+import type { AuditEntry, ClusterResult, Notice } from '../../../activities/contract.ts';
 import { createSignalActivities } from '../../../activities/control/send-signals.ts';
 import { createStoreActivities } from '../../../activities/control/store-activities.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
@@ -25,6 +25,7 @@ export class ControlPlane {
   /** Until then, half of the attempts do their work and are repeated all the same. */
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
+  onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
   /** The server recognizes a repeated signal only within one run. */
   readonly #signalled = new Set<string>();
@@ -32,7 +33,7 @@ export class ControlPlane {
   constructor(server: Server, rollouts: readonly ClusterRollout[]) {
     this.#server = server;
     const client = this.#client();
-    const context = { store: storeOf(rollouts, this.notifications), client, notifies: true };
+    const context = { store: storeOf(rollouts, this), client, notifies: true };
     const store: Activities = { ...createStoreActivities(context) };
     const signals: Activities = { ...createSignalActivities(client) };
     const { pollers } = server.activities;
@@ -91,7 +92,7 @@ function grpcError(code: status): Error {
 }
 
 /** The tables of one snapshot and one rollout. Its pages are short, so that there are several. */
-function storeOf(rollouts: readonly ClusterRollout[], notifications: Notice[]): ControlStore {
+function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): ControlStore {
   const results = new Map<string, ClusterResult>();
   const listed = rollouts.map(({ cluster, members }) => ({
     cluster,
@@ -99,8 +100,8 @@ function storeOf(rollouts: readonly ClusterRollout[], notifications: Notice[]): 
   }));
   let startedMs: number | null = null;
   const store: unknown = {
-    audit: { append: async () => {} },
-    notices: { put: async (notice: Notice) => void notifications.push(notice) },
+    audit: { append: async (entry: AuditEntry) => control.onAudit(entry) },
+    notices: { put: async (notice: Notice) => void control.notifications.push(notice) },
     snapshots: {
       page: async ({ from }: { from: number }) => ({
         clusters: listed.slice(from, from + 2),

@@ -50,6 +50,8 @@ export interface Plan {
   readonly machines: number;
   /** One in so many messages takes seconds. */
   readonly slowOneIn: number;
+  /** So many step-downs of each group end with the same leader. */
+  readonly futileStepDowns?: number;
   readonly policy: z.input<typeof rolloutPolicySchema>;
   readonly faults: readonly Fault[];
 }
@@ -101,7 +103,8 @@ export function planOf(seed: number, scope: Scope): Plan {
   }
   const machines = world.pick([3, 4, 9]);
   const slowOneIn = world.pick([2, 5, 50]);
-  return { seed, scope, clusters, machines, slowOneIn, policy, faults };
+  const futileStepDowns = world.pick([0, 0, 0, 1, 3, 5]);
+  return { seed, scope, clusters, machines, slowOneIn, futileStepDowns, policy, faults };
 }
 
 /** Most races need a failure or a rollback, so later faults tend to wait for those. */

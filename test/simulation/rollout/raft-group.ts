@@ -43,6 +43,10 @@ export class RaftGroup {
   readonly nodes: readonly RaftNode[];
   /** When a node last became leader without a transfer. */
   electedMs = 0;
+  /** So many more step-downs end with the same leader. */
+  futileStepDowns = 0;
+  /** Those since an operator, a new run or another election gave a reason to try again. */
+  unansweredStepDowns = 0;
   readonly #world: World;
   readonly #program: ProgramName | undefined;
   #leader: RaftNode | null;
@@ -75,6 +79,7 @@ export class RaftGroup {
     const up = this.nodes.filter((node) => this.isUp(node));
     this.#leader = up.length < this.majority ? null : this.#world.pick(up);
     this.#term += 1;
+    this.unansweredStepDowns = 0;
     this.electedMs = this.#world.nowMs;
   }
 
@@ -109,7 +114,11 @@ export class RaftGroup {
       },
       transferLeadership: async (to) => {
         if (node !== this.leader) throw new Error('it does not lead');
-        this.#leader = this.nodes.find(({ member }) => member === to) ?? null;
+        if (this.unansweredStepDowns >= 2)
+          this.#world.violate('a leader steps down a third time in vain', node.name);
+        const isFutile = this.futileStepDowns-- > 0;
+        this.unansweredStepDowns = isFutile ? this.unansweredStepDowns + 1 : 0;
+        if (!isFutile) this.#leader = this.nodes.find(({ member }) => member === to) ?? null;
         this.#term += 1;
       },
     };

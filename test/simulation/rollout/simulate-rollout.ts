@@ -39,6 +39,7 @@ class RolloutSimulation implements AgentObserver {
     server.latencyMs = () => world.between(1, world.oneIn(plan.slowOneIn) ? 8_000 : 30);
     const rollouts = rolloutsOf(plan);
     const groups = new Map(rollouts.map((one) => [one.cluster, groupOf(world, one)]));
+    for (const group of groups.values()) group.futileStepDowns = plan.futileStepDowns ?? 0;
     const agents = new Agents(server, groups, this);
     const control = new ControlPlane(server, rollouts);
     const model = new Model(server, rolloutPolicySchema.parse(plan.policy), groups);
@@ -52,7 +53,13 @@ class RolloutSimulation implements AgentObserver {
     const rootId = this.#root.workflowId;
     const targets = { rootId, server, agents, control, groups, model, operator };
     this.#faults = new Faults(targets, plan.faults);
+    const allowStepDowns = (workflowId: string) => {
+      const group = groups.get(workflowId.replace('cluster/', ''));
+      if (group !== undefined) group.unansweredStepDowns = 0;
+    };
+    control.onAudit = ({ action, subject }) => action === 'resume' && allowStepDowns(subject);
     server.onStart = ({ workflowId }) => {
+      allowStepDowns(workflowId);
       const [kind, cluster = '', member = ''] = workflowId.split('/');
       if (kind !== 'group') world.note('server', `${workflowId} starts`);
       if (kind === 'cluster') model.clusterBegins(cluster);

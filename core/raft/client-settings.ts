@@ -1,0 +1,47 @@
+/** The part of a program's description (programs.ts) that tells how its clients authenticate. */
+import type { ProgramName } from './programs.ts';
+
+/**
+ * Environment variables, in their order of precedence. One that ends in `_TOKEN` or `_BYTES` holds
+ * the secret, one in `PATH` names a directory, and any other a file. `~/` begins a fixed file.
+ */
+interface ClientSettings {
+  readonly tokenFile: readonly string[];
+  readonly caFile: readonly string[];
+  readonly certFile: readonly string[];
+  readonly keyFile: readonly string[];
+  readonly serverName: string;
+  /** The least that a token needs, in the program's own syntax. */
+  readonly policy: string;
+}
+
+function tlsOf(prefix: string): Omit<ClientSettings, 'tokenFile' | 'policy'> {
+  return {
+    caFile: [`${prefix}_CACERT`, `${prefix}_CAPATH`],
+    certFile: [`${prefix}_CLIENT_CERT`],
+    keyFile: [`${prefix}_CLIENT_KEY`],
+    serverName: `${prefix}_TLS_SERVER_NAME`,
+  };
+}
+
+export const clientSettings: Readonly<Record<ProgramName, ClientSettings>> = {
+  consul: {
+    ...tlsOf('CONSUL'),
+    tokenFile: ['CONSUL_HTTP_TOKEN_FILE', 'CONSUL_HTTP_TOKEN'],
+    policy: 'agent_prefix "" { policy = "read" }\noperator = "write"',
+  },
+  nomad: {
+    ...tlsOf('NOMAD'),
+    tokenFile: ['NOMAD_TOKEN'],
+    policy: '# No policy suffices. Use "nomad acl token create -type=management -ttl=24h".',
+  },
+  vault: {
+    ...tlsOf('VAULT'),
+    caFile: ['VAULT_CACERT', 'VAULT_CACERT_BYTES', 'VAULT_CAPATH'],
+    tokenFile: ['VAULT_TOKEN', '~/.vault-token'],
+    policy: `path "sys/ha-status" { capabilities = ["read"] }
+path "sys/storage/raft/configuration" { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/*" { capabilities = ["read"] }
+path "sys/step-down" { capabilities = ["update", "sudo"] }`,
+  },
+};

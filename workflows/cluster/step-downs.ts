@@ -1,0 +1,73 @@
+/**
+ * Each step-down costs the group an election. If the same member wins it twice, the others probably
+ * cannot lead, so the rollout holds with every member running (AVAIL-7). Pure.
+ */
+import { overrideText } from '../../core/migration/overrides.ts';
+import { hasTrait } from '../../core/raft/programs.ts';
+import { waitFor } from '../shared/actions.ts';
+import type { ClusterAction } from './action.ts';
+import { siteTermsOf, type ClusterState, type TransferRound } from './state.ts';
+
+export const mostStepDowns = 2;
+
+/** A request that has no effect is repeated after this time, and later less and less often. */
+const firstRepeatMs = 15_000;
+const longestRepeatMs = 5 * 60_000;
+
+export interface Leader {
+  readonly from: string;
+  readonly isRollback: boolean;
+}
+
+function roundOf({ transfer }: ClusterState, { from, isRollback }: Leader): TransferRound | null {
+  return transfer.from === from && transfer.round?.isRollback === isRollback
+    ? transfer.round
+    : null;
+}
+
+/** The requests that took effect, although the last check shows the member as the leader again. */
+export function stepDownsOf(state: ClusterState, leader: Leader): number {
+  const round = roundOf(state, leader);
+  if (round === null) return 0;
+  const raft = state.group?.members.find(({ member }) => member === leader.from)?.raft ?? null;
+  const tookEffect = hasTrait(raft, 'hidesTerm')
+    ? state.transfer.problem === null
+    : raft?.term !== round.term;
+  return round.stepDowns + (tookEffect ? 1 : 0);
+}
+
+/** The round with one more request, which is made in this term. */
+export function nextRound(state: ClusterState, leader: Leader, term: string): TransferRound {
+  const requests = (roundOf(state, leader)?.requests ?? 0) + 1;
+  return { isRollback: leader.isRollback, term, requests, stepDowns: stepDownsOf(state, leader) };
+}
+
+export function repeatAfterMs(state: ClusterState, leader: Leader): number {
+  const doublings = Math.max(0, (roundOf(state, leader)?.requests ?? 0) - 3);
+  return Math.min(longestRepeatMs, firstRepeatMs * 2 ** doublings);
+}
+
+export function mayStopLeader(state: ClusterState): boolean {
+  return siteTermsOf(state).allow.includes('stop-leader');
+}
+
+/** Only a resume ends the hold, because a fleet gives the cluster's slot away meanwhile. */
+export function whileHeld(state: ClusterState, leader: Leader): ClusterAction | null {
+  if (roundOf(state, leader)?.isHeld !== true) return null;
+  const reason = `${leader.from} has stepped down twice, and is the leader again, so the others may be unable to lead; no member is stopped`;
+  const repair =
+    'fix the cause, which the logs of the others show, and resume for two more attempts';
+  const remedy = leader.isRollback
+    ? `${repair}; to roll back the leader as it is, with no writes until it is back, resume with "--allow stop-leader"`
+    : `${repair}; stopping the leader would fail all writes meanwhile, so roll back, ${overrideText('stop-leader')}`;
+  return waitFor({ kind: 'failed', reason, remedy });
+}
+
+/** A resume allows two more, unless the leader may now be stopped instead. */
+export function endHold(state: ClusterState): void {
+  const { round, ...transfer } = state.transfer;
+  if (round?.isHeld !== true) return;
+  state.transfer = mayStopLeader(state)
+    ? { ...transfer, round: { ...round, isHeld: false } }
+    : transfer;
+}
