@@ -4,8 +4,8 @@ import { ServerApi } from '../activities/members/adapters/server-api.ts';
 import type { FoundCluster, FoundServer } from '../activities/members/adapters/server-program.ts';
 import { Obstacle } from '../activities/preflight/findings.ts';
 import { fail, messageOf } from '../core/errors.ts';
-import type { ServerAccess } from '../schemas/agent-config.ts';
 import { oneLine } from '../core/text/one-line.ts';
+import type { ServerAccess } from '../schemas/agent-config.ts';
 
 export type { FoundCluster, FoundServer };
 

@@ -3,7 +3,11 @@ import { z } from 'zod';
 
 import type { FoundCluster } from '../activities/members/adapters/server-program.ts';
 import type { ConfigFlags } from '../activities/server/server-config.ts';
+import type { ReplicaName } from '../core/ids.ts';
+import { overrideNames as allowed } from '../core/migration/overrides.ts';
+import type { Phase } from '../core/phases.ts';
 import type { LogStore, ProgramName } from '../core/raft/programs.ts';
+import type { RaftRole } from '../core/raft/raft-view.ts';
 import type { ServerAccess } from '../schemas/agent-config.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
 import { nameSchema } from '../schemas/names.ts';
@@ -11,6 +15,8 @@ import { nameSchema } from '../schemas/names.ts';
 /** Only root can enter it. It is not below /var, which hardened machines mount with `noexec`. */
 export const home = '/opt/quorumshift-migrate';
 export const agentConfigFile = `${home}/agent.json`;
+export const jobFile = `${home}/job.json`;
+export const statusCommand = `${home}/status`;
 export const sessionSocket = `${home}/session.sock`;
 export const agentUnit = 'quorumshift-migrate.service';
 
@@ -29,6 +35,13 @@ export const jobSchema = z.object({
   /** The directory, in the operator's state directory, with the keys and Temporal's database. */
   runId: z.string().regex(/^[0-9a-f]{12}$/),
   isRollingBack: z.boolean(),
+  /** Absent in a job of 0.6.0, which gets `warnsOnly` when it is continued. */
+  site: z
+    .object({
+      allow: z.array(z.enum(allowed)).readonly(),
+      warnsOnly: z.literal(true).exactOptional(),
+    })
+    .exactOptional(),
 });
 
 export type Job = z.infer<typeof jobSchema>;
@@ -49,6 +62,14 @@ export interface NewFile {
   readonly mode: number;
 }
 
+export interface Question extends Overrides {
+  readonly program: ProgramName;
+  /** The CA comes from an option, so no other is tried. */
+  readonly isCaBinding?: boolean;
+  /** The server name of the operator's shell. */
+  readonly usualName?: string;
+}
+
 export interface Discovered {
   readonly raftId: string;
   readonly unit: string;
@@ -62,6 +83,30 @@ export interface Discovered {
   readonly cluster: FoundCluster;
 }
 
+export interface Condition {
+  /** `denied`: a credential is refused. `unknown`: there is no adapter to ask with. */
+  readonly kind: 'up' | 'sealed' | 'down' | 'denied' | 'silent' | 'unknown';
+  /** For how long this session has seen it so. */
+  readonly forMs: number;
+  readonly role: RaftRole | null;
+  readonly hasLeader: boolean;
+  /** 0 if it has never told. */
+  readonly voters: number;
+  readonly problem: string | null;
+}
+
+/** By the machine's clock. */
+export interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+export interface OutputQuestion {
+  readonly replica: ReplicaName;
+  /** Of the unit's log; null for the output of the program's validator. */
+  readonly period: Period | null;
+}
+
 /** What a machine's records say about its member in one rollout. */
 export interface MemberRecord {
   readonly member: string;
@@ -71,10 +116,26 @@ export interface MemberRecord {
   readonly state: string;
   /** The agent has rolled it back by itself. */
   readonly isRescued: boolean;
-  readonly isSealed: boolean;
+  /** How many of its migrations the agent has rolled back. */
+  readonly rescues: number;
+  /** Null unless the migration is open. */
+  readonly phase: Phase | null;
+  readonly isRollingBack: boolean;
+  readonly condition: Condition;
+  /** The last start that no probe has confirmed. It lasts until `atMs` unless it was given up. */
+  readonly unprovenStart: Period | null;
+  readonly atMs: number;
   readonly storage: string;
+  /** As `du` counts them, now. */
   readonly bytes: number;
+  /** At the cutover; null before it, and after a rollback. */
+  readonly sizes: { readonly bytesBefore: number; readonly bytesAfter: number } | null;
   readonly downtimeMs: number;
+  /** Besides the downtime (machine/outages.ts). */
+  readonly sealedMs: number;
+  readonly downMs: number;
+  /** Of the steps of that migration. */
+  readonly warnings: readonly string[];
   readonly proof: string | null;
   readonly kept: readonly string[];
 }
@@ -83,7 +144,8 @@ export interface MachineCalls {
   /** Takes the machine for this connection. It precedes every other call. @returns its job */
   claim(operator: string): Promise<unknown>;
   keepSecrets(secrets: Secrets): Promise<void>;
-  discover(given: Overrides & { readonly program: ProgramName }): Promise<Discovered>;
+  acceptsSecrets(secrets: Secrets): Promise<boolean>;
+  discover(given: Question): Promise<Discovered>;
   configure(files: readonly NewFile[]): Promise<void>;
   /** Starts the agent, which obeys only this key. @returns the machine's public key */
   startAgent(orderKey: string): Promise<string>;
@@ -91,6 +153,7 @@ export interface MachineCalls {
   admitAgent(namespace: string): Promise<void>;
   keepJob(job: Job): Promise<void>;
   records(rollout: ClusterRollout): Promise<MemberRecord[]>;
+  serverOutput(question: OutputQuestion): Promise<string[]>;
   /** Removes everything but the records. It is refused while the job has an open migration. */
   uninstall(): Promise<void>;
 }

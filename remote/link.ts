@@ -1,14 +1,21 @@
 /** The command's connection to one machine. */
-import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { ownIdentity } from '../client/own-identity.ts';
 import { fail, hasCode, messageOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
-import { ownIdentity } from '../client/own-identity.ts';
 import { oneLine } from '../core/text/one-line.ts';
 import { jobSchema, type Job, type MachineCalls, type OperatorCalls } from './contract.ts';
+import { obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
+import { inspectScript, sessionScript, unpackScript, type Placement } from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
-import { obstacleIn, scripts, startAsRoot, type Destination } from './root-shell.ts';
+import {
+  startAsRoot,
+  toEnd,
+  type Destination,
+  type RootShell,
+  type SudoPassword,
+} from './root-shell.ts';
 import type { Upload } from './upload.ts';
 
 const reconnectMs = 2_000;
@@ -16,37 +23,53 @@ const reconnectMs = 2_000;
 /** The time that `ssh` gets to end by itself, and to say why. */
 const lastWordsMs = 2_000;
 
+/** The same for all machines of a command. */
+export interface LinkOptions {
+  readonly upload: Upload;
+  readonly password: SudoPassword;
+  readonly directory?: Placement['directory'];
+  /** The programs that the hooks need. */
+  readonly tools: readonly string[];
+  readonly say: Log;
+}
+
 export class Link {
   readonly name: string;
   /** The machine's job when it was last connected. */
   job: Job | null = null;
   readonly #destination: Destination;
-  readonly #upload: Upload;
+  readonly #options: LinkOptions;
+  readonly #placement: Placement;
   readonly #served: Partial<OperatorCalls> = {};
-  #session: { peer: Peer<MachineCalls>; ended: Promise<string | null> } | null = null;
+  #session: { shell: RootShell; peer: Peer<MachineCalls>; ended: Promise<string | null> } | null =
+    null;
   #hasRuntime = false;
   #isClaimed = false;
   #isClosed = false;
 
-  constructor(destination: Destination, upload: Upload) {
+  constructor(destination: Destination, options: LinkOptions) {
     this.name = destination ?? 'this machine';
     this.#destination = destination;
-    this.#upload = upload;
+    this.#options = options;
+    this.#placement = { digest: options.upload.digest, directory: options.directory };
   }
 
-  /** Changes nothing. @throws `migrate.unreachable`, `migrate.refused` */
-  async inspect(): Promise<void> {
-    const facts = await this.#run(scripts.inspect, 'migrate.unreachable');
-    const reason = obstacleIn(facts);
-    if (reason !== null) throw fail('migrate.refused', { machine: this.name, reason });
-    this.#hasRuntime = facts.includes('has=runtime');
+  /** Changes nothing. @returns why the machine cannot be used @throws `migrate.unreachable` */
+  async inspect(): Promise<string[]> {
+    const { upload, tools, say } = this.#options;
+    const script = inspectScript(this.#placement, ['tar', 'gzip', 'sha256sum', ...tools]);
+    const facts = await this.#run(script, 'migrate.unreachable');
+    for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
+    this.#hasRuntime = valuesOf(facts, 'has').includes('runtime');
+    return obstaclesIn(facts, upload.needs);
   }
 
-  async open(say: Log): Promise<void> {
-    const { bytes } = this.#upload;
+  async open(): Promise<void> {
+    const { upload, say } = this.#options;
+    const { bytes } = upload;
     if (!this.#hasRuntime) {
       say(`${this.name}: uploading the agent (${Math.round(bytes.length / 1e6)} MB)`);
-      await this.#run(scripts.unpack, 'migrate.refused', bytes);
+      await this.#run(unpackScript(this.#placement), 'migrate.refused', bytes);
     }
     await this.#connect();
   }
@@ -62,7 +85,7 @@ export class Link {
     try {
       return await session.peer.call(name, ...given);
     } catch (cause) {
-      const reason = oneLine(messageOf(cause));
+      const reason = messageOf(cause).split('\n').map(oneLine).join('\n  ');
       if (!(cause instanceof Disconnected)) throw fail('migrate.refused', { machine, reason });
       throw fail('migrate.unreachable', { machine, reason: (await session.ended) ?? reason });
     }
@@ -74,7 +97,8 @@ export class Link {
   }
 
   /** Connects again after each loss. @throws `migrate.refused` if another command has taken over */
-  async stayConnected(runId: string, namespace: string, say: Log): Promise<void> {
+  async stayConnected(runId: string, namespace: string): Promise<void> {
+    const { say } = this.#options;
     let lastProblem = '';
     for (let wasConnected = true; ; await delay(reconnectMs)) {
       await this.#session?.ended;
@@ -90,7 +114,8 @@ export class Link {
         say(`${this.name}: connected again`);
         [wasConnected, lastProblem] = [true, ''];
       } catch (error) {
-        if (!hasCode(error, 'migrate.unreachable')) throw error;
+        if (!hasCode(error, 'migrate.unreachable') || this.#session?.shell.lacksPassword())
+          throw error;
         // Only the operator can renew an SSH certificate, for example.
         if (!this.#isClosed && messageOf(error) !== lastProblem)
           say(`waiting: ${messageOf(error)}`);
@@ -113,26 +138,28 @@ export class Link {
   }
 
   async #connect(): Promise<void> {
-    const { child, problem } = startAsRoot(this.#destination, scripts.session(this.#upload.digest));
-    const peer = new Peer<MachineCalls>(child.stdout, child.stdin, this.#served);
+    const shell = this.#start(sessionScript(this.#placement));
+    const peer = new Peer<MachineCalls>(shell.output, shell.input, this.#served);
     const ended = peer.closed.then(async () => {
       await this.#served.hangUp?.();
-      return Promise.race([problem, delay(lastWordsMs, null)]).finally(() => child.kill());
+      return Promise.race([shell.problem, delay(lastWordsMs, null)]).finally(() => shell.kill());
     });
     this.#isClaimed = false;
-    this.#session = { peer, ended };
+    this.#session = { shell, peer, ended };
     this.job = jobSchema.nullable().parse(await this.call('claim', ownIdentity()));
     this.#isClaimed = true;
   }
 
+  #start(script: string): RootShell {
+    return startAsRoot(this.#destination, script, this.#options.password);
+  }
+
   async #run(
-    script: (digest: string) => string,
+    script: string,
     code: 'migrate.unreachable' | 'migrate.refused',
     input?: Buffer,
   ): Promise<string> {
-    const { child, problem } = startAsRoot(this.#destination, script(this.#upload.digest));
-    child.stdin.end(input);
-    const [output, reason] = await Promise.all([text(child.stdout).catch(() => ''), problem]);
+    const { output, reason } = await toEnd(this.#start(script), input);
     if (reason !== null) throw fail(code, { machine: this.name, reason });
     return output;
   }

@@ -1,46 +1,41 @@
 /** The connections to the machines of one cluster. */
-import type { Log } from '../core/log.ts';
+import { fail } from '../core/errors.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MemberRecord } from './contract.ts';
-import { Link } from './link.ts';
-import { fail } from '../core/errors.ts';
+import { Link, type LinkOptions } from './link.ts';
 import type { Destination } from './root-shell.ts';
-import type { Upload } from './upload.ts';
 
 export class Machines {
   /** By the machine's name in the rollout. */
   readonly links = new Map<string, Link>();
   readonly #opened = new Map<Destination, Link>();
-  readonly #upload: Upload;
-  readonly #say: Log;
+  readonly #options: LinkOptions;
 
-  constructor(upload: Upload, say: Log) {
-    this.#upload = upload;
-    this.#say = say;
+  constructor(options: LinkOptions) {
+    this.#options = options;
   }
 
   /** Connects to a machine whose name is not known yet. */
   async openFirst(destination: Destination): Promise<Link> {
-    const link = await this.#inspected(destination);
-    await link.open(this.#say);
+    const link = this.#linkTo(destination);
+    await openTogether([link]);
     return link;
   }
 
   /** Uploads nothing before all are found fit. */
   async openAll(destinations: ReadonlyMap<string, Destination>): Promise<void> {
     const fresh: Link[] = [];
-    // One at a time, because `ssh` may ask about a host key.
     for (const [host, destination] of destinations) {
       if (this.links.has(host)) continue;
       if (this.#opened.has(destination)) {
         const reason = `${host} needs a machine of its own: name it with --ssh ${host}=<destination>`;
         throw fail('usage.invalid', { reason });
       }
-      const link = await this.#inspected(destination);
+      const link = this.#linkTo(destination);
       this.links.set(host, link);
       fresh.push(link);
     }
-    await allEnded(fresh.map((link) => link.open(this.#say)));
+    await openTogether(fresh);
   }
 
   each<T>(work: (link: Link, host: string) => Promise<T>): Promise<T[]> {
@@ -63,12 +58,27 @@ export class Machines {
     await Promise.all([...this.#opened.values()].map((link) => link.close()));
   }
 
-  async #inspected(destination: Destination): Promise<Link> {
-    const link = new Link(destination, this.#upload);
-    await link.inspect();
+  #linkTo(destination: Destination): Link {
+    const link = new Link(destination, this.#options);
     this.#opened.set(destination, link);
     return link;
   }
+}
+
+/** @throws `migrate.refused` with every obstacle of every machine, before any upload */
+async function openTogether(links: readonly Link[]): Promise<void> {
+  const found: { name: string; obstacle: string }[] = [];
+  // One at a time, because `ssh` may ask about a host key, and sudo for a password.
+  for (const link of links)
+    for (const obstacle of await link.inspect()) found.push({ name: link.name, obstacle });
+  if (found.length > 0) {
+    const machine = [...new Set(found.map(({ name }) => name))].join(', ');
+    const lines = found.map(({ name, obstacle }) =>
+      found.length > 1 ? `\n  ${name}: ${obstacle}` : obstacle,
+    );
+    throw fail('migrate.refused', { machine, reason: lines.join('') });
+  }
+  await allEnded(links.map((link) => link.open()));
 }
 
 /** Fails only when all have ended, so that nothing is installed after the clean-up. */

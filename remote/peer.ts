@@ -1,6 +1,6 @@
 /**
- * Calls in both directions over a pair of streams, as lines of JSON. Everything between the command
- * and a machine uses the standard streams of one `ssh`, so sshd need not allow any forwarding.
+ * Calls in both directions over a pair of streams, as encrypted lines of JSON. The command and a
+ * machine use the standard streams of one `ssh`, so sshd need not allow any forwarding.
  */
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
@@ -8,6 +8,7 @@ import type { Readable, Writable } from 'node:stream';
 import { z } from 'zod';
 
 import { messageOf } from '../core/errors.ts';
+import { LineCipher } from './line-cipher.ts';
 
 type Calls<T> = Record<keyof T, (given: never) => Promise<unknown>>;
 
@@ -35,6 +36,9 @@ export class Peer<Remote extends Calls<Remote>> {
   readonly #output: Writable;
   readonly #waiting = new Map<number, (answer: Message | null) => void>();
   readonly #closing = new AbortController();
+  readonly #cipher = new LineCipher();
+  /** Until the other side has sent its key. */
+  readonly #unsent: Message[] = [];
   #lastId = 0;
 
   constructor(input: Readable, output: Writable, served: object) {
@@ -57,12 +61,13 @@ export class Peer<Remote extends Calls<Remote>> {
     for (const source of [lines, input, output] as NodeJS.EventEmitter[])
       source.on('error', () => this.close()).on('close', () => this.close());
     lines.on('line', (line) => {
-      const message = parsed(line);
+      const message = this.#read(line);
       if (message === null || !this.isOpen) return;
       missed = 0;
       if (message.call === undefined) this.#waiting.get(message.id)?.(message);
       else void this.#serve(served, message);
     });
+    output.write(`\n${this.#cipher.greeting}\n`);
   }
 
   get isOpen(): boolean {
@@ -101,15 +106,22 @@ export class Peer<Remote extends Calls<Remote>> {
   }
 
   #send(message: Message): void {
-    if (this.isOpen) this.#output.write(`\n${JSON.stringify(message)}\n`);
+    if (!this.isOpen) return;
+    if (this.#cipher.isReady)
+      this.#output.write(`\n${this.#cipher.encrypt(JSON.stringify(message))}\n`);
+    else this.#unsent.push(message);
   }
-}
 
-/** Null for other text, such as the greeting of a login script. */
-function parsed(line: string): Message | null {
-  try {
-    return line === '' ? null : messageSchema.parse(JSON.parse(line));
-  } catch {
+  /** Null for other text, such as the output of a login script. */
+  #read(line: string): Message | null {
+    if (line === '') return null;
+    try {
+      if (this.#cipher.isReady) return messageSchema.parse(JSON.parse(this.#cipher.decrypt(line)));
+      this.#cipher.takeGreeting(line);
+    } catch {
+      return null;
+    }
+    for (const message of this.#unsent.splice(0)) this.#send(message);
     return null;
   }
 }

@@ -1,89 +1,133 @@
 /**
- * Runs scripts as root, through the system's `ssh` or on this machine. The scripts are constant but
- * for a digest. Names, paths and secrets travel as JSON on standard input (peer.ts).
+ * Runs a script as root, through the system's `ssh` or on this machine.
+ *
+ * sudo reads its password from the same input as the script. Marks on standard error therefore
+ * tell which of the two is reading: the password is sent only in answer to sudo's prompt, and the
+ * script's input only once the script runs. The marks are random, so that no banner contains one.
  */
 import { spawn } from 'node:child_process';
-import { machine } from 'node:os';
+import { randomUUID } from 'node:crypto';
+import { PassThrough, type Readable, type Writable } from 'node:stream';
+import { text as readText } from 'node:stream/consumers';
 
-import { fail } from '../core/errors.ts';
-import { quoted } from '../core/text/shell-word.ts';
+import { fail, messageOf } from '../core/errors.ts';
 import { oneLine } from '../core/text/one-line.ts';
-import { home } from './contract.ts';
+import { quoted } from '../core/text/shell-word.ts';
 
 /** Null is this machine. */
 export type Destination = string | null;
 
-const asRoot = 'cd /; if [ "$(id -u)" = 0 ]; then exec sh -ec "$0"; fi; exec sudo -n sh -ec "$0"';
+/** @param refusals how many passwords this sudo has refused @throws Error if there is no other */
+export type SudoPassword = (destination: Destination, refusals: number) => Promise<string>;
+
+export interface RootShell {
+  readonly input: Writable;
+  readonly output: Readable;
+  /** Resolves at the end: null after a success, or else the last words. */
+  readonly problem: Promise<string | null>;
+  /** Another attempt could lock the account. */
+  lacksPassword(): boolean;
+  kill(): void;
+}
+
+/** A user's own `RemoteCommand` and forwardings are meant for logins. The level hides banners. */
+const sshOptions = [
+  'ConnectTimeout=20',
+  'ServerAliveInterval=15',
+  'RemoteCommand=none',
+  'ClearAllForwardings=yes',
+  'LogLevel=ERROR',
+].flatMap((option) => ['-o', option]);
+
+const keptCharacters = 4_000;
 
 /** @throws `usage.invalid` for a name that `ssh` or a ProxyCommand could read as anything else */
-export function rootCommand(destination: Destination, script: string): [string, ...string[]] {
-  const command: [string, ...string[]] = ['sh', '-c', asRoot, script];
+export function rootCommand(
+  destination: Destination,
+  script: string,
+  mark = 'quorumshift',
+): [string, ...string[]] {
+  const shell = `sh -ec "echo ${mark}-root >&2; $0"`;
+  const asRoot = [
+    'cd /',
+    `echo ${mark}-login >&2`,
+    `if [ "$(id -u)" = 0 ]; then exec ${shell}; fi`,
+    `exec env LC_ALL=C sudo -S -p ${mark}-prompt ${shell}`,
+  ];
+  const command: [string, ...string[]] = ['sh', '-c', asRoot.join('; '), script];
   if (destination === null) return command;
   if (!/^(ssh:\/\/)?(\w[\w.@-]*@)?[\w:][\w.:-]*$/.test(destination)) {
     const reason = `${JSON.stringify(destination)} is not an SSH destination such as admin@vault-1`;
     throw fail('usage.invalid', { reason });
   }
-  const limits = ['-o', 'ConnectTimeout=20', '-o', 'ServerAliveInterval=15'];
-  return ['ssh', '-T', ...limits, '--', destination, command.map(quoted).join(' ')];
+  return ['ssh', '-T', ...sshOptions, '--', destination, command.map(quoted).join(' ')];
 }
 
-/** `problem` resolves at the end: null after a success, or else the last words. */
-export function startAsRoot(destination: Destination, script: string) {
-  const [program, ...args] = rootCommand(destination, script);
+export function startAsRoot(
+  destination: Destination,
+  script: string,
+  password: SudoPassword,
+): RootShell {
+  const mark = randomUUID();
+  const [program, ...args] = rootCommand(destination, script, mark);
   const child = spawn(program, args);
+  const input = new PassThrough();
+  /** Since the last mark. */
   let said = '';
-  child.stderr.on('data', (text: Buffer) => (said = `${said}${text.toString()}`.slice(-1_000)));
+  let prompts = 0;
+  let isRoot = false;
+  let noPassword: string | null = null;
+
+  function passes(name: string): boolean {
+    const [, rest] = said.split(`${mark}-${name}`);
+    said = rest ?? said;
+    return rest !== undefined;
+  }
+
+  async function answerPrompt(): Promise<void> {
+    try {
+      const text = await password(destination, prompts++);
+      if (!isRoot) child.stdin.write(`${text}\n`);
+    } catch (error) {
+      noPassword = messageOf(error);
+      child.stdin.end();
+    }
+  }
+
   child.stdin.on('error', () => {});
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    said = `${said.slice(-keptCharacters)}${text}`;
+    if (isRoot) return;
+    passes('login\n');
+    isRoot = passes('root\n');
+    if (isRoot) input.pipe(child.stdin);
+    else if (said.endsWith(`${mark}-prompt`) && passes('prompt')) void answerPrompt();
+  });
   const problem = new Promise<string | null>((resolve) => {
     child.on('error', ({ message }) => resolve(message));
-    child.on('close', (code) =>
-      resolve(code === 0 ? null : oneLine(said.trim()) || 'the connection was lost'),
-    );
+    child.on('close', (code) => resolve(code === 0 ? null : (noPassword ?? lastWords(said))));
   });
-  return { child, problem };
+  const lacksPassword = (): boolean => noPassword !== null;
+  return { input, output: child.stdout, problem, lacksPassword, kill: () => void child.kill() };
 }
 
-const runtime = (digest: string) => `${home}/${digest.slice(0, 16)}`;
+/** `reason` is null after a success. */
+export async function toEnd(
+  shell: RootShell,
+  input?: Buffer,
+): Promise<{ output: string; reason: string | null }> {
+  shell.input.end(input);
+  const [output, reason] = await Promise.all([
+    readText(shell.output).catch(() => ''),
+    shell.problem,
+  ]);
+  return { output, reason };
+}
 
-export const scripts = {
-  /** Changes nothing. */
-  inspect: (digest: string) =>
-    [
-      'echo',
-      'echo "platform=$(uname -sm)"',
-      'if [ -d /run/systemd/system ]; then echo has=systemd; fi',
-      'for is in is-enabled is-active; do if systemctl -q $is quorumshift-agent 2>/dev/null; then echo has=agent; fi; done',
-      `if [ -d ${runtime(digest)} ]; then echo has=runtime; fi`,
-    ].join('; '),
-
-  /** The runtime gets its name only when it is verified, durable, and known to run. */
-  unpack: (digest: string) =>
-    [
-      `install -d -m 700 -o 0 ${home}`,
-      `new=$(mktemp -d ${home}/new.XXXXXX)`,
-      `trap 'rm -rf "$new"; rmdir ${home} 2>/dev/null || true' EXIT`,
-      'cd "$new"',
-      'cat >upload',
-      `echo '${digest}  upload' | sha256sum -c >&2`,
-      'tar -xzif upload',
-      'rm upload',
-      'bin/node --version',
-      'sync -f .',
-      `mv -T "$new" ${runtime(digest)}`,
-    ].join('; '),
-
-  session: (digest: string) =>
-    `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js`,
-};
-
-/** Why `migrate` cannot use a machine, from the output of `inspect`; null if it can. */
-export function obstacleIn(facts: string): string | null {
-  const platform = oneLine(/^platform=(.*)$/m.exec(facts)?.[1] ?? 'unknown');
-  const own = `Linux ${machine()}`;
-  if (platform !== own)
-    return `it is ${platform}, and this installation is for ${own}; run the command on a machine of that kind`;
-  if (!facts.includes('has=systemd')) return 'it does not run systemd; install an agent instead';
-  return facts.includes('has=agent')
-    ? 'it has an installed agent; use "cluster start", or run "systemctl disable --now quorumshift-agent" there'
-    : null;
+function lastWords(said: string): string {
+  if (said.includes('must have a tty'))
+    return 'sudo has "requiretty", and a terminal would corrupt the upload; add "Defaults:<user> !requiretty" with visudo, or log in as root';
+  // That message would quote the whole script.
+  if (said.includes('is not allowed to execute')) return 'sudo does not let this user run sh';
+  return oneLine(said.trim()).slice(-1_000) || 'the connection was lost';
 }

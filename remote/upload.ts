@@ -5,7 +5,7 @@
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { machine } from 'node:os';
@@ -13,11 +13,14 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
+import type { Log } from '../core/log.ts';
 import { productCache } from '../worker/dev/product-cache.ts';
+import { uploadNeeds, type UploadNeeds } from './upload-needs.ts';
 
 export interface Upload {
   readonly bytes: Buffer;
   readonly digest: string;
+  readonly needs: UploadNeeds;
 }
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -36,11 +39,13 @@ const unusedFiles = new RegExp(
 
 const sha256 = (data: Buffer | string) => createHash('sha256').update(data).digest('hex');
 
-export async function packUpload(): Promise<Upload> {
+export async function packUpload(say: Log): Promise<Upload> {
   const modules = layers.split(' ').map((layer) => `dist/${layer}`);
   const own = ['package.json', ...modules.filter((path) => existsSync(join(root, path)))];
-  const bytes = Buffer.concat(await Promise.all([runtimeArchive(), archive(root, own)]));
-  return { bytes, digest: sha256(bytes) };
+  const archives = await Promise.all([runtimeArchive(say), archive(root, own)]);
+  const bytes = Buffer.concat(archives);
+  const needs = await uploadNeeds(archives, join(root, 'dist/native'));
+  return { bytes, digest: sha256(bytes), needs };
 }
 
 /** The same files give the same bytes. */
@@ -51,12 +56,19 @@ async function archive(directory: string, paths: readonly string[]): Promise<Buf
   return (await promisify(execFile)('tar', [...args, ...paths], options)).stdout;
 }
 
-async function runtimeArchive(): Promise<Buffer> {
+async function runtimeArchive(say: Log): Promise<Buffer> {
   const packages = [...placePackages()];
   const versions = packages.map(([place, directory]) => [place, manifestOf(directory).version]);
-  const key = JSON.stringify([process.execPath, process.versions, unusedFiles.source, versions]);
+  const key = JSON.stringify([
+    statSync(process.execPath).size,
+    process.arch,
+    process.versions,
+    unusedFiles.source,
+    versions,
+  ]);
   const file = join(productCache(process.env), 'uploads', `${sha256(key).slice(0, 16)}.tar.gz`);
   if (existsSync(file)) return readFile(file);
+  say('packing the agent, which only the first run has to do');
   await mkdir(dirname(file), { recursive: true });
   const staging = await mkdtemp(`${file}.`);
   try {

@@ -7,12 +7,14 @@ import {
   walCaution,
   walProblem,
 } from '../../core/raft/programs.ts';
+import { durationText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { PreflightScope } from '../contract.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
+import { tokenExpiryMs } from '../members/adapters/token-expiry.ts';
 import { Obstacle, type Check, type Warning } from './findings.ts';
 import { groupChecks, judge, unanswered } from './site-checks.ts';
 
@@ -49,6 +51,9 @@ export async function checkServer(
     return { warning, remedy: 'save a snapshot first, and finalize only after a long soak' };
   });
   if (!isSupported) return;
+  const expiryMs = await tokenExpiryMs(access);
+  if (expiryMs !== null)
+    await check('token lifetime', 'longer than the soak', async () => lifetimeOf(expiryMs, input));
   await judge(
     groupChecks({ config }, input, manner),
     allowing({ site }, input.policy.allow),
@@ -67,4 +72,17 @@ export async function checkServer(
       remedy: 'set "stopLeader: true" in the policy',
     };
   });
+}
+
+/** For the migration of all members before the soak, and a finalize or rollback after it. */
+const besideSoakMs = 30 * 60_000;
+
+function lifetimeOf(expiryMs: number, { policy }: MigrationInput): string | Warning {
+  const soakMs = policy.soakSeconds * 1000;
+  const expires = `the token expires at ${new Date(expiryMs).toISOString().replace(/\.\d+/, '')}`;
+  if (expiryMs > Date.now() + soakMs + besideSoakMs) return expires;
+  return {
+    warning: `${expires}, which may be before the migration and its soak of ${durationText(soakMs)} have ended`,
+    remedy: 'use a token that lasts longer, because a rollback needs it too',
+  };
 }

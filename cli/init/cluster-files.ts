@@ -1,11 +1,11 @@
 /** The files that `init` writes. Each is checked by the code that reads it later. */
 import { posix } from 'node:path';
 
-import type { NewFile } from '../../remote/contract.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
 import { programs, type LogStore } from '../../core/raft/programs.ts';
+import type { NewFile } from '../../remote/contract.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';

@@ -14,9 +14,9 @@ import {
   type LogStore,
   type ProgramName,
 } from '../../core/raft/programs.ts';
-import type { ServerAccess } from '../../schemas/agent-config.ts';
 import type { FoundCluster, FoundServer } from '../../remote/ask-cluster.ts';
 import { storeAt } from '../../remote/detect-store.ts';
+import type { ServerAccess } from '../../schemas/agent-config.ts';
 
 export interface SetupOptions {
   readonly cluster?: string;

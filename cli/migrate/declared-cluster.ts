@@ -10,6 +10,7 @@ import {
 } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
+import { home } from '../../remote/contract.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
@@ -18,7 +19,6 @@ import { controlPlaneFamilies as families } from '../../storage/families/registr
 import { identity } from '../connection/identity.ts';
 import type { NewFile } from '../init/cluster-files.ts';
 import { textTable } from '../text/text-table.ts';
-import { home } from '../../remote/contract.ts';
 import { readGiven, requireKnownNames, usage, type MigrateOptions } from './options.ts';
 
 /** A migration that has not been confirmed. */
@@ -30,7 +30,12 @@ export interface Draft {
   /** The agent's configuration and hooks, by machine. */
   readonly files: ReadonlyMap<string, readonly NewFile[]>;
   readonly description: string;
+  /** Paragraphs for the operator, which follow the plan. */
+  readonly notes: readonly string[];
 }
+
+export const aloneNote =
+  'Without --ssh, only this server is migrated. Commands on two machines share no lock, and could\nstop two voters at once, so let this one finish before you start the next.';
 
 export function draftOf(
   inventory: DeclaredInventory,
@@ -53,12 +58,6 @@ export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
     throw usage('name a program, as in "migrate vault --to wal", or give --inventory and --policy');
   const inventory = await readInventory(families, file);
   const { rollout } = draftOf(inventory, await readPolicy(families, policy), options);
-  const { shape, windows, deadlineSeconds, minReclaimable } = rollout.policy;
-  if (
-    rollout.members.length < 3 &&
-    (shape !== 'storage' || windows.length > 0 || deadlineSeconds || minReclaimable)
-  )
-    throw usage('windows, deadlines, thresholds and program upgrades need three members or more');
   const hosts = [...new Set(rollout.members.map(({ host }) => host))];
   requireKnownNames(options, hosts);
   if (hosts.length > 1 && options.ssh === undefined)
@@ -77,7 +76,15 @@ export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
   ]);
   const description = textTable([['member', 'machine', 'source', 'target'], ...rows]);
   const addresses = Object.fromEntries(hosts.map((host) => [host, host]));
-  return { inventory, rollout, hasWork: true, addresses, files, description };
+  return {
+    inventory,
+    rollout,
+    hasWork: true,
+    addresses,
+    files,
+    description,
+    notes: options.ssh === undefined ? [aloneNote] : [],
+  };
 }
 
 /** A script beside the file goes with it, if a command names it as `./name` or as `init` does. */

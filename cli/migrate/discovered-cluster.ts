@@ -1,21 +1,22 @@
 /** Prepares a rollout as `init` does, but asks each server on its own machine. */
+import { settingText } from '../../activities/server/store-setting.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { assert, fail } from '../../core/errors.ts';
-import type { ProgramName } from '../../core/raft/programs.ts';
+import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
+import { home, type Secrets } from '../../remote/contract.ts';
+import type { Link } from '../../remote/link.ts';
+import type { Machines } from '../../remote/machines.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { clusterFiles, machineFiles } from '../init/cluster-files.ts';
 import { clusterSetup, named } from '../init/cluster-setup.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
-import { home, type Secrets } from '../../remote/contract.ts';
-import { draftOf, type Draft } from './declared-cluster.ts';
-import type { Link } from '../../remote/link.ts';
-import type { Machines } from '../../remote/machines.ts';
+import { questionOf } from './credentials.ts';
+import { aloneNote, draftOf, type Draft } from './declared-cluster.ts';
 import {
   destinationsOf,
   firstDestination,
   firstNames,
-  overridesOf,
   requireKnownNames,
   requireOwnUrls,
   sshHostOf,
@@ -27,7 +28,7 @@ type Options = MigrateOptions & { readonly program: ProgramName };
 /** Asks the first machine for the others, and connects to them. Without SSH there are no others. */
 export async function findServers(machines: Machines, first: Link, options: Options) {
   const asked = sshHostOf(firstDestination(options));
-  const question = { program: options.program, ...overridesOf(options, ...firstNames(options)) };
+  const question = questionOf(options, ...firstNames(options));
   const { raftId, cluster } = await first.call('discover', question);
   const all = named(cluster.servers);
   const own = all.find((server) => server.raftId === raftId);
@@ -54,16 +55,18 @@ export async function discoveredCluster(
   { secrets, ...options }: Options & { readonly secrets: Secrets },
 ): Promise<Draft> {
   const { program, cluster = program } = options;
+  const reverted: string[] = [];
   const setups = await machines.each(async (link, host) => {
     await link.call('keepSecrets', secrets);
-    const overrides = overridesOf(options, host, addresses[host] ?? '');
-    const found = await link.call('discover', { program, ...overrides });
+    const found = await link.call('discover', questionOf(options, host, addresses[host] ?? ''));
     const { access, from, raftDir, serverConfig, unit, raftId } = found;
     const server = servers.find(({ name }) => name === host);
     if (server?.raftId !== raftId) {
       const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
       throw fail('migrate.refused', { machine: link.name, reason });
     }
+    if (found.settingProblem !== null)
+      reverted.push(`Warning: ${host}: ${oneLine(found.settingProblem)}`);
     const alone = { ...found.cluster, servers: [{ ...server, url: access.url }] };
     const paths = { raftDir, serverConfig, configFlags: found.configFlags, unit, agentDir: home };
     return clusterSetup(access, alone, { ...paths, cluster, from, to: options.to ?? from });
@@ -83,7 +86,15 @@ export async function discoveredCluster(
   const rows = all.map(({ member, setup, unit, serverConfig, raftDir }) => {
     const same = options.compact ? `compact ${setup.from}` : 'none';
     const change = setup.from === setup.to ? same : `${setup.from} → ${setup.to}`;
-    return [member, setup.release, unit, serverConfig, raftDir, change].map(oneLine);
+    return [
+      member,
+      addresses[member] || 'localhost',
+      setup.release,
+      unit,
+      serverConfig,
+      raftDir,
+      change,
+    ].map(oneLine);
   });
   const hasWork = moving !== undefined || wanted.compact;
   return {
@@ -93,11 +104,23 @@ export async function discoveredCluster(
       options,
     ),
     hasWork,
+    notes: [
+      ...reverted.toSorted(),
+      ...(moving === undefined ? [] : [settingNote(program, moving.to)]),
+      ...(hasWork && options.ssh === undefined ? [aloneNote] : []),
+    ],
     addresses,
     files: new Map(all.map((machine) => [machine.member, machineFiles(machine.setup, machine)])),
     description: textTable([
-      ['server', 'version', 'unit', 'configuration', 'data', 'change'],
+      ['server', 'machine', 'version', 'unit', 'configuration', 'data', 'change'],
       ...rows,
     ]),
   };
+}
+
+function settingNote(program: ProgramName, store: LogStore): string {
+  return `A migrated server's configuration gets this setting:
+  ${settingText(program, store)}
+If Puppet, Ansible or another tool manages those files, pause it until you have finalized, and then
+give it this setting.`;
 }

@@ -2,13 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { fail } from '../../core/errors.ts';
-import { identity } from '../connection/identity.ts';
-import { oneLine } from '../text/output.ts';
+import type { Log } from '../../core/log.ts';
 import type { Job } from '../../remote/contract.ts';
-import { declaredCluster, type Draft } from './declared-cluster.ts';
-import { discoveredCluster, findServers } from './discovered-cluster.ts';
 import type { Link } from '../../remote/link.ts';
 import type { Machines } from '../../remote/machines.ts';
+import { identity } from '../connection/identity.ts';
+import { oneLine } from '../text/output.ts';
+import { firstSecrets, renewSecrets } from './credentials.ts';
+import { declaredCluster, type Draft } from './declared-cluster.ts';
+import { discoveredCluster, findServers } from './discovered-cluster.ts';
 import {
   destinationsOf,
   firstDestination,
@@ -19,7 +21,11 @@ import {
 } from './options.ts';
 import { hasRun } from './run-directory.ts';
 
-export async function findJob(machines: Machines, options: MigrateOptions): Promise<Job | Draft> {
+export async function findJob(
+  machines: Machines,
+  options: MigrateOptions,
+  say: Log,
+): Promise<Job | Draft> {
   const { program } = options;
   const secrets = await readSecrets(options);
   if (program === undefined) {
@@ -48,10 +54,11 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   const first = await machines.openFirst(firstDestination(options));
   if (first.job === null) {
     requireStart(options);
-    await first.call('keepSecrets', secrets);
+    const chosen = await firstSecrets({ program, secrets, say });
+    await first.call('keepSecrets', chosen);
     const servers = await findServers(machines, first, { ...options, program });
     await commonJob(machines, options);
-    return discoveredCluster(machines, servers, { ...options, program, secrets });
+    return discoveredCluster(machines, servers, { ...options, program, secrets: chosen });
   }
   const { job } = first;
   requireOwn(first, options);
@@ -62,7 +69,7 @@ export async function findJob(machines: Machines, options: MigrateOptions): Prom
   machines.links.set(own?.member ?? '', first);
   await machines.openAll(destinationsOf(options, job.addresses));
   await commonJob(machines, options);
-  if (options.dryRun !== true) await machines.each((link) => link.call('keepSecrets', secrets));
+  if (options.dryRun !== true) await renewSecrets(machines, job, { program, secrets, say });
   return job;
 }
 

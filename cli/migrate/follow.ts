@@ -1,116 +1,156 @@
-/** Follows a confirmed migration until it has ended, or needs a decision that nobody gives. */
-import { createInterface } from 'node:readline/promises';
+/** The loop of a confirmed migration: look, show, and make the request of next-move.ts. */
 import { setTimeout as delay } from 'node:timers/promises';
 
+import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { hasCode } from '../../core/errors.ts';
-import type { Log } from '../../core/log.ts';
-import type { MemberRecord } from '../../remote/contract.ts';
-import type { Decision, Driver, Standing } from './rollout-driver.ts';
+import { allowing } from '../../core/migration/overrides.ts';
+import type { Job } from '../../remote/contract.ts';
+import type { Machines } from '../../remote/machines.ts';
+import type { Servers, ServerWatch } from '../../remote/server-watch.ts';
+import { rolloutOfJob } from './job-rollout.ts';
+import {
+  attemptsOf,
+  nextMove,
+  wishAfter,
+  type Move,
+  type Question,
+  type Sight,
+  type Wish,
+} from './next-move.ts';
+import type { Display } from './text/display.ts';
+import { progressEvents, progressTable } from './text/progress-text.ts';
+import { ask } from './text/prompts.ts';
+import { showUnitLogs } from './text/server-output.ts';
 
 const lookEveryMs = 1_000;
 
-/** For this long after a request, a status may still show the failure that the request answers. */
-const takenUpMs = 10_000;
-
-/** A rollout and its members report apart, so a failure may show before its rollback. */
-const stuckLooks = 3;
-
-/** The machine is connected again, or the next status shows what has overtaken the request. */
-const passing = [
-  'migrate.unreachable',
-  'control.unreachable',
-  'rollout.illegal-action',
-  'migration.illegal-action',
-] as const;
+/** The next look shows what has overtaken the request. */
+const passing = ['control.unreachable', 'rollout.illegal-action'] as const;
 
 export interface Followed {
-  readonly driver: Driver;
-  readonly records: () => Promise<MemberRecord[]>;
-  readonly decision: Decision | null;
-  /** Durably notes a rollback, which a later command must not undo. */
-  readonly noteRollback: () => Promise<void>;
-  readonly isContinued: boolean;
+  readonly job: Job;
+  readonly client: ClusterClient;
+  readonly machines: Machines;
+  readonly watch: ServerWatch;
+  readonly display: Display;
+  readonly page: string;
   readonly mayAsk: boolean;
-  readonly say: Log;
+  readonly signal: AbortSignal;
 }
 
-/** @returns the chosen word, or the last one if the input ends */
-export async function ask<Word extends string>(question: string, ...words: Word[]): Promise<Word> {
-  const prompt = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
-  prompt.setPrompt(`${question} [${words.join('/')}] `);
-  prompt.prompt();
-  try {
-    for await (const line of prompt) {
-      const typed = line.trim().toLowerCase();
-      const [word, other] = words.filter((one) => one.startsWith(typed));
-      if (word !== undefined && other === undefined) return word;
-      prompt.prompt();
-    }
-    return words.at(-1) as Word;
-  } finally {
-    prompt.close();
-  }
+export interface Ending {
+  /** The question that nobody has answered; null if the migration has ended. */
+  readonly question: Question | null;
+  readonly decision: Wish['decision'];
+  readonly report: ClusterReportSeen | null;
 }
 
-export async function follow(given: Followed): Promise<Exclude<Standing['state'], 'working'>> {
-  const { driver, records, say } = given;
-  const beganMs = Date.now();
-  const retried = new Set<string>();
-  let { decision } = given;
-  let patientUntilMs = decision === null ? 0 : beganMs + takenUpMs;
-  let shown: readonly string[] = [];
-  let lastLine = '';
-  let timesStuck = 0;
+type Look = Sight & Servers & Pick<Ending, 'report'>;
 
-  function show(news: readonly string[]): void {
-    for (const line of news.filter((one) => !shown.includes(one) && one !== lastLine)) {
-      say(line);
-      lastLine = line;
-    }
-    if (news.length > 0) shown = news;
-  }
-
-  /** Each rescue is retried once, and so is a failure from before this command. */
-  async function isRetried({ sinceMs }: Standing): Promise<boolean> {
-    const before = retried.size;
-    if (given.isContinued && (sinceMs ?? 0) < beganMs) retried.add('earlier');
-    for (const { member, migrationId, isRescued } of await records())
-      if (isRescued) retried.add(`${member} ${migrationId}`);
-    return retried.size > before;
-  }
-
-  async function choose(standing: Standing) {
-    if (standing.state === 'stuck' && (await isRetried(standing))) return 'resume';
-    if (!given.mayAsk) return 'later';
-    return standing.state === 'stuck'
-      ? ask('The migration has stopped. What now?', 'resume', 'rollback', 'later')
-      : ask('The soak has ended. Finalize cannot be undone.', 'finalize', 'rollback', 'later');
-  }
-
-  for (; ; await delay(lookEveryMs)) {
+export async function follow(run: Followed, given: Wish): Promise<Ending> {
+  const { watch, signal } = run;
+  const shownLogs = new Set<string>();
+  for (let wish = given; ; await delay(lookEveryMs, null, { signal })) {
     try {
-      const standing = await driver.advance(decision);
-      const { state, news } = standing;
-      timesStuck = state === 'stuck' ? timesStuck + 1 : 0;
-      // A rollback ends before its last server is unsealed.
-      const all = state === 'ended' || state === 'soaked' ? await records() : [];
-      const sealed = all.filter(({ isSealed }) => isSealed);
-      show([...news, ...sealed.map(({ member }) => `waiting: ${member} is sealed: unseal it`)]);
-      if (state === 'working' || sealed.length > 0) continue;
-      if (state === 'ended') return state;
-      if (Date.now() < patientUntilMs || (state === 'stuck' && timesStuck < stuckLooks)) continue;
-      const choice = await choose(standing);
-      if (choice === 'later') return state;
-      patientUntilMs = Date.now() + takenUpMs;
-      timesStuck = 0;
-      if (choice === 'resume' || choice === decision) {
-        say('resuming');
-        await driver.resume(decision);
-      } else decision = choice;
-      if (choice === 'rollback') await given.noteRollback();
+      let seen = await look(run);
+      if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
+      const move = nextMove(seen, wish);
+      show(run, seen);
+      await showUnitLogs(run, seen, shownLogs);
+      const ending = { decision: wish.decision, report: seen.report };
+      if (move.do === 'end') return { ...ending, question: null };
+      if (move.do === 'ask') {
+        const answer = run.mayAsk ? await answerTo(run, move.question, wish) : null;
+        if (answer === null) return { ...ending, question: move.question };
+        wish = answer;
+      } else {
+        await request(run, move);
+        wish = wishAfter(move, seen, wish);
+      }
     } catch (error) {
       if (!passing.some((code) => hasCode(error, code))) throw error;
-      show([...new Set([...shown, `waiting: ${(error as Error).message}`])]);
+      if (hasCode(error, 'control.unreachable')) run.display.say('waiting for the control plane');
     }
+  }
+}
+
+async function look({ client, job, watch }: Followed): Promise<Look> {
+  const { cluster, rolloutId, policy } = job.rollout;
+  const isProbed =
+    policy.replica.probeEverySeconds !== null && policy.replica.probeFailures !== null;
+  const standing = await client.standing(cluster);
+  const found = await client.status(cluster).catch((error: unknown) => {
+    if (hasCode(error, 'rollout.not-found')) return null;
+    throw error;
+  });
+  const report = found?.rolloutId === rolloutId ? found : null;
+  const migrations = (report?.migrations ?? [])
+    .filter(({ run }) => run === 'running')
+    .map(({ replica, status }) => ({
+      member: replica.member,
+      waitsFor: status?.waiting?.kind ?? null,
+    }));
+  return {
+    ...watch.latest,
+    report,
+    run: report?.run ?? null,
+    standing: report?.status ? standing : null,
+    migrations,
+    isProbed,
+  };
+}
+
+function show({ display, job, page }: Followed, seen: Look): void {
+  const progress = { ...seen, job };
+  display.show(`${progressTable(progress)}\nweb page ${page}`, progressEvents(progress));
+}
+
+async function request({ client, job, display }: Followed, move: Move): Promise<void> {
+  const { cluster } = job.rollout;
+  if (move.do === 'start') await client.start(rolloutOfJob(job), { site: allowing(job) });
+  else if (move.do === 'finalize') await client.finalize(cluster);
+  else if (move.do === 'rollback') {
+    const reason = 'requested with quorumshift migrate';
+    await client.rollback(cluster, { member: null, reason, endsIfNone: true });
+  } else if (move.do === 'resume') {
+    display.say('trying again');
+    await client.resume(cluster);
+  }
+}
+
+/** Null for "later". */
+async function answerTo(run: Followed, question: Question, wish: Wish): Promise<Wish | null> {
+  const { job, client, machines, watch } = run;
+  const isBack = wish.decision === 'rollback';
+  const others = isBack ? (question === 'step-downs' ? ['stop-leader'] : []) : ['rollback'];
+  const answer = await whileAsking(run, () =>
+    question === 'soaked'
+      ? ask('The soak has ended. Finalize cannot be undone.', 'finalize', 'rollback', 'later')
+      : ask('The migration has stopped. What now?', 'resume', ...others, 'later'),
+  );
+  if (answer === 'later') return null;
+  if (answer === 'stop-leader') await client.allow(job.rollout.cluster, [answer]);
+  if (answer === 'rollback') {
+    // One machine's note is enough to keep a later command from going forward.
+    await Promise.any(
+      [...machines.links.values()].map((link) => link.keepJob({ ...job, isRollingBack: true })),
+    ).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+  }
+  const decision = answer === 'rollback' || answer === 'finalize' ? answer : wish.decision;
+  return { decision, retry: answer === 'finalize' ? null : attemptsOf(watch.latest) };
+}
+
+/** The answer may take hours, and a server may fail meanwhile. */
+async function whileAsking(run: Followed, question: () => Promise<string>): Promise<string> {
+  run.display.end();
+  const answer = question();
+  for (;;) {
+    const given = await Promise.race([
+      answer,
+      delay(2 * lookEveryMs, null, { signal: run.signal }),
+    ]);
+    if (given !== null) return given;
+    const seen = await look(run).catch(() => null);
+    if (seen !== null) run.display.tell(progressEvents({ ...seen, job: run.job }));
   }
 }

@@ -2,10 +2,11 @@
 import { readFile } from 'node:fs/promises';
 
 import { fail, messageOf } from '../../core/errors.ts';
+import type { Override } from '../../core/migration/overrides.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
-import type { OutputFormat } from '../text/output.ts';
 import { overrideNames, secretNames, type Overrides, type Secrets } from '../../remote/contract.ts';
 import type { Destination } from '../../remote/root-shell.ts';
+import type { OutputFormat } from '../text/output.ts';
 
 /** Each value is for all machines, or has the form `<name>=<value>`. */
 type PerMachine = Partial<Record<keyof Overrides | 'ssh', readonly string[]>>;
@@ -24,6 +25,10 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly dryRun?: boolean;
   readonly finalize?: boolean;
   readonly rollback?: boolean;
+  readonly status?: boolean;
+  readonly allow?: readonly Override[];
+  readonly remoteDir?: string;
+  readonly sudoPasswordFile?: string;
   readonly takeOver?: boolean;
   readonly output: OutputFormat;
 }

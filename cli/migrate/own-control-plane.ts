@@ -16,19 +16,21 @@ import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { assert } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { oneLine } from '../../core/text/one-line.ts';
+import type { Machines } from '../../remote/machines.ts';
+import { temporalGateway } from '../../remote/temporal-gateway.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
 import { startDev } from '../../worker/dev/dev.ts';
 import { portHolder } from '../../worker/dev/port-holder.ts';
+import { whyNoPrivateNetwork } from '../../worker/dev/private-network.ts';
 import { resolveTemporalServer } from '../../worker/dev/temporal-server-source.ts';
 import { freePort } from '../../worker/dev/temporal-server.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { identity } from '../connection/identity.ts';
-import type { Machines } from '../../remote/machines.ts';
 import { usage } from './options.ts';
-import { temporalGateway } from '../../remote/temporal-gateway.ts';
 
 export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
 
@@ -36,7 +38,12 @@ export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
 export async function startControlPlane(machines: Machines, directory: string, say: Log) {
   // A first use downloads the server, which the user should see.
   const wanted = { env: process.env, install: true, external: true, log: say };
-  if ((await resolveTemporalServer(wanted)).kind === 'external') await requireOwnNamespace();
+  const server = await resolveTemporalServer(wanted);
+  const isExternal = server.kind === 'external';
+  if (isExternal)
+    say(`using the Temporal server at ${server.address}, because of ${server.foundBy}`);
+  if (isExternal) await requireOwnNamespace();
+  const exposure = isExternal ? null : await whyNoPrivateNetwork();
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await enroll(machines, directory);
   const control = controlConfigSchema.parse({
@@ -48,6 +55,7 @@ export async function startControlPlane(machines: Machines, directory: string, s
   const dev = await startDev({
     config: agentConfigSchema.parse({ host: 'operator', stateDir: directory, roots: [directory] }),
     agent: false,
+    isPrivate: exposure === null,
     control,
     port: await serverPort(directory),
     log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
@@ -64,15 +72,25 @@ export async function startControlPlane(machines: Machines, directory: string, s
     address: dev.address,
     namespace: dev.namespace,
     page: `${api.url}/#token=${token.secret}`,
+    notes: exposure === null ? [] : [exposedNote(exposure)],
     ended: dev.ended,
     showOnPage: (inventory: DeclaredInventory) => api.store.inventories.put(inventory, identity()),
     stop: async () => {
-      await token.revoke();
-      await api.close();
-      await client.connection.close();
-      await dev.stop();
+      try {
+        await token.revoke();
+      } finally {
+        await Promise.allSettled([api.close(), client.connection.close()]);
+        await dev.stop();
+      }
     },
   };
+}
+
+function exposedNote(reason: string): string {
+  return `Warning: every user of this machine can reach the embedded Temporal server, end its runs
+and replay its orders, because it cannot have a private network namespace:
+  ${oneLine(reason)}
+If you do not trust them, run the command as root or on another machine.`;
 }
 
 /** Each private key is made where it is used, and never leaves that machine. */

@@ -4,11 +4,13 @@
  * another operator has superseded therefore never run again.
  */
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { appendFile, readdir, readFile, rm } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { inspect } from 'node:util';
 
 import { signingKeyFile } from '../../control/signing/key-directory.ts';
+import { endLeftServer } from '../../worker/dev/temporal-server.ts';
 import type { MigrateOptions } from './options.ts';
 
 export function runDirectory({ stateDir }: MigrateOptions, runId: string): string {
@@ -21,6 +23,25 @@ export function hasRun(options: MigrateOptions, runId: string): boolean {
 }
 
 export async function keepOnlyLogs(directory: string): Promise<void> {
+  for (const name of await readdir(directory).catch(() => []))
+    if (name !== 'control' && !name.endsWith('log'))
+      await rm(join(directory, name), { recursive: true });
+}
+
+/** Removes the keys and the database of a run that a new one replaces. */
+export async function retireRun(directory: string): Promise<void> {
+  const port = Number(await readFile(join(directory, 'port'), 'utf8').catch(() => 0));
   for (const name of await readdir(directory))
-    if (name !== 'control' && name !== 'log') await rm(join(directory, name), { recursive: true });
+    if (name.endsWith('.db')) await endLeftServer({ dbFile: join(directory, name), port });
+  await keepOnlyLogs(directory);
+}
+
+/** Logs an error with its stack and causes. @returns the log; null if it cannot be written */
+export function noteError(directory: string, error: unknown): Promise<string | null> {
+  const log = join(directory, 'log');
+  const line = `${new Date().toISOString()} ${inspect(error)}\n`;
+  return appendFile(log, line).then(
+    () => log,
+    () => null,
+  );
 }

@@ -2,19 +2,26 @@
 import { Argument, Option, type Command } from 'commander';
 
 import { programNames } from '../../core/raft/programs.ts';
+import { requireLinux } from '../options/require-linux.ts';
 import { outputOption, parseSeconds } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
+import { allowOption } from './shared-options.ts';
 
-const run = onDemand(() => import('../commands/migrate.ts'));
+// The check comes first, because the command's modules do not load on other systems.
+const run = onDemand(() => {
+  requireLinux('migrate');
+  return import('../commands/migrate.ts');
+});
 
 const help = `
-The servers need systemd, sshd, and root or sudo without a password. You can interrupt the command
-at any time, and run it again to continue. --ssh and the options that override what is found can
-be repeated as <server>=<value>. The files of tokens and certificates are on this machine.
+The servers need systemd, sshd, and root or sudo. The token and the certificates come from the
+program's own variables, such as VAULT_TOKEN and VAULT_CACERT, unless options name files on this
+machine. You can interrupt the command at any time, and run it again to continue. --ssh and the
+options that override what is found can be repeated as <server>=<value>.
 
 Examples:
-  quorumshift migrate vault --to wal --ssh admin@vault-1 --token-file token
-  quorumshift migrate consul --compact
+  quorumshift migrate vault --compact --ssh admin@vault-1
+  quorumshift migrate consul --to wal --token-file token
   quorumshift migrate --inventory kv.yaml --policy policy.yaml --ssh admin@m1`;
 
 const repeated = (value: string, earlier: string[] = []) => [...earlier, value];
@@ -43,7 +50,17 @@ export function addCommands(program: Command): void {
     .option('--dry-run', 'show the plan, and remove the agents again')
     .addOption(new Option('--finalize', 'finalize the open migration').conflicts('rollback'))
     .option('--rollback', 'roll the open migration back')
+    .addOption(
+      new Option('--status', 'show the open migration, and change nothing').conflicts([
+        'finalize',
+        'rollback',
+        'dryRun',
+      ]),
+    )
+    .addOption(allowOption())
     .option('--take-over', 'continue the migration of an operator who is not connected')
+    .option('--sudo-password-file <file>', 'file with the password of sudo, instead of a prompt')
+    .option('--remote-dir <dir>', 'directory for the agent on the servers, instead of /opt')
     .option('--token-file <file>', 'file with the ACL token')
     .option('--ca-file <file>', 'CA certificates of the servers')
     .option('--cert-file <file>', 'client certificate')

@@ -121,7 +121,7 @@ function memberPlanLines(
   const how =
     size === null
       ? ''
-      : `${size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}`;
+      : `${size.mode === 'stopped' ? 'needs a stop' : size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}`;
   if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
   const space = findings
     .filter(({ check }) => check === 'compaction')

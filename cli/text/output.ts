@@ -69,7 +69,8 @@ export function printError(format: OutputFormat, thrown: unknown): number {
     process.stderr.write(`${forOutput(text, process.stderr)}\n`);
     if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
   } else {
-    process.stderr.write(`${toJson({ t: 'error', code, message, remedy })}\n`);
+    const stack = !known && error instanceof Error && { stack: error.stack };
+    process.stderr.write(`${toJson({ t: 'error', code, message, remedy, ...stack })}\n`);
   }
   return exitCode;
 }

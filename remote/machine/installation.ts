@@ -1,7 +1,7 @@
 /** The files and the unit of `migrate` on a machine. They are durable before any stop. */
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { chmod, readFile, rename, rm } from 'node:fs/promises';
+import { existsSync, lstatSync } from 'node:fs';
+import { chmod, readFile, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -25,13 +25,13 @@ import {
   agentUnit,
   home,
   jobSchema,
-  secretNames,
+  jobFile,
+  statusCommand,
   type Job,
   type NewFile,
-  type Secrets,
 } from '../contract.ts';
+import { confirmSecrets, removeSecrets } from './secrets.ts';
 
-const jobFile = `${home}/job.json`;
 const unitFile = `/etc/systemd/system/${agentUnit}`;
 
 /** Says that the machine had no state directory before. */
@@ -70,21 +70,9 @@ export async function readJob(): Promise<Job | null> {
 }
 
 export async function keepJob(job: Job): Promise<void> {
+  await confirmSecrets();
   await run('sync', ['-f', home, unitFile]);
   await write(jobFile, JSON.stringify(job, null, 2));
-}
-
-export async function keepSecrets(secrets: Secrets): Promise<void> {
-  for (const name of secretNames) {
-    const text = secrets[name];
-    if (text !== undefined) await write(join(home, name), text);
-  }
-}
-
-/** The paths of those that the operator has given. */
-export function secretFiles(): Secrets {
-  const given = secretNames.filter((name) => existsSync(join(home, name)));
-  return Object.fromEntries(given.map((name) => [name, join(home, name)]));
 }
 
 /** The agent reads its configuration only when it starts. */
@@ -109,8 +97,10 @@ export async function configure(files: readonly NewFile[]): Promise<void> {
 export async function startAgent(orderKey: string): Promise<string> {
   if (!existsSync(signingKeyFile(home))) await createSigningKey(home);
   await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
-  const command = `#!/bin/sh\nexec ${process.execPath} ${beside('../../cli/main.js')} "$@"\n`;
-  await write(`${home}/quorumshift`, command, 0o700);
+  const launcher = (module: string) =>
+    `#!/bin/sh\nexec ${process.execPath} ${beside(module)} "$@"\n`;
+  await write(`${home}/quorumshift`, launcher('../../cli/main.js'), 0o700);
+  await write(statusCommand, launcher('status-main.js'), 0o700);
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);
   await systemctl('enable', agentUnit);
@@ -136,7 +126,7 @@ export async function uninstall(): Promise<void> {
   const [open] = await openReplicas();
   if (open !== undefined) throw new Error(`the migration of ${replicaText(open)} is still open`);
   await removeUnit();
-  for (const file of Object.values(secretFiles())) await rm(file);
+  await removeSecrets();
   if (existsSync(firstUseFile)) {
     const { stateDir } = await readAgentConfig(agentConfigFile);
     const isUnused = (await knownReplicas(nodeFileLayer, stateDir)).length === 0;
@@ -144,10 +134,12 @@ export async function uninstall(): Promise<void> {
   }
   // The job goes with all else. Nothing can write to the old name during the deletion, and a
   // kill leaves no half of a runtime for the next command to run.
-  const removed = `${home}.removed`;
+  const real = await realpath(home);
+  const removed = `${real}.removed`;
   await run('rm', ['-rf', removed]);
-  await rename(home, removed);
-  await nodeFileLayer.syncDirectory(dirname(home));
+  if (lstatSync(home).isSymbolicLink()) await rm(home);
+  await rename(real, removed);
+  for (const path of [home, real]) await nodeFileLayer.syncDirectory(dirname(path));
   await run('rm', ['-rf', removed]);
 }
 

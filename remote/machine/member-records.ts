@@ -3,18 +3,21 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
 import { recordStore, type AgentContext } from '../../activities/agent-context.ts';
-import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
-import { fileBytes } from '../../activities/preflight/state-size.ts';
 import { replicaText } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
+import { downtimeOf, type TimedPhase } from '../../core/migration/downtime.ts';
+import { isNodeDown, phases, type Phase } from '../../core/phases.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
 import { readJournal, type JournalLine } from '../../storage/binding/record/journal.ts';
+import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentContext } from '../../worker/agent/configured-agent.ts';
 import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
-import { agentConfigFile, type MemberRecord } from '../contract.ts';
+import { agentConfigFile, type MemberRecord, type Period } from '../contract.ts';
+import { readOutages } from './outages.ts';
+import { conditionOf } from './server-condition.ts';
 
 export async function memberRecords(rollout: ClusterRollout): Promise<MemberRecord[]> {
   const context = await agentContext(await readAgentConfig(agentConfigFile), quiet);
@@ -26,9 +29,11 @@ const idOf = (line: JournalLine) => String(line['endedMigration'] ?? line['migra
 
 async function memberRecord(
   context: AgentContext,
-  { cluster, rolloutId, policy }: ClusterRollout,
-  { member, source, target }: RolloutMember,
+  rollout: ClusterRollout,
+  spec: RolloutMember,
 ): Promise<MemberRecord> {
+  const { cluster, rolloutId, policy } = rollout;
+  const { member, source, target } = spec;
   const { files, families } = context;
   const replica = { cluster, member };
   const store = recordStore(context, { replica });
@@ -45,42 +50,76 @@ async function memberRecord(
   const paths = [source, target ?? source]
     .flatMap((one) => ownPaths(families, one))
     .concat(compacted);
-  const proofs = last.flatMap(({ info }) => (info as { proof?: string } | undefined)?.proof ?? []);
-  const answer = await context
-    .memberAdapter(replica)
-    ?.view()
-    .catch((error: unknown) => error);
+  const facts = last.map(({ info }) => (info ?? {}) as { proof?: string; warning?: string });
+  const open = record?.migration?.id === migrationId ? record.migration : null;
+  const isStopped = open !== null && isNodeDown(open.mode, open.phase);
+  const condition = await conditionOf(context, { replica, uris, isStopped });
+  // A step may have stopped or started the server while it was asked.
+  if (
+    (await store.read())?.migration?.phase !== record?.migration?.phase &&
+    !isStopped &&
+    condition.kind === 'down'
+  )
+    return memberRecord(context, rollout, spec);
+  const atMs = Date.now();
+  const isRollingBack = open?.rollback != null;
+  const { endedMs, sinceMs } = downtimeOf(lines.flatMap(timedPhase));
   return {
     member,
     migrationId,
     state: migrationId === null ? 'untouched' : ended,
-    isRescued: last.some(({ event, by }) => event === 'decide-rollback' && by === rescuer),
-    isSealed: answer instanceof Sealed,
+    isRescued: last.some(isRescue),
+    rescues: lines.filter(isRescue).length,
+    phase: open?.phase ?? null,
+    isRollingBack,
+    condition,
+    unprovenStart: unprovenStart(last, atMs),
+    atMs,
     storage: families.familyOf(uris).name,
-    bytes: await fileBytes(files, [...ownPaths(families, uris), ...compacted]),
-    downtimeMs: downtimeMs(lines, ended === 'open' ? Date.now() : null),
-    proof: proofs.at(-1) ?? null,
+    bytes: await allocatedBytes(files, [...ownPaths(families, uris), ...compacted]),
+    sizes: isRollingBack || ended === 'rolled-back' ? null : sizesAtCutover(last),
+    downtimeMs: (endedMs ?? 0) + (open === null || sinceMs === null ? 0 : atMs - sinceMs),
+    ...(await readOutages(member)),
+    warnings: facts.flatMap(({ warning }) => warning ?? []),
+    proof: facts.findLast(({ proof }) => proof !== undefined)?.proof ?? null,
     kept: [context.config.stateDir, ...new Set((await Promise.all(paths.map(keptBeside))).flat())],
   };
 }
 
-/**
- * The sum of the times from a stop hook's beginning to the end of the next probe.
- * @param nowMs ends the time of a server that is still down; null if its migration has ended
- */
-function downtimeMs(lines: readonly JournalLine[], nowMs: number | null): number {
-  let sum = 0;
+function isRescue({ event, by }: JournalLine): boolean {
+  return event === 'decide-rollback' && by === rescuer;
+}
+
+/** The beginning and the end of a step have a line each. */
+function timedPhase({ event, phase, step, outcome, at }: JournalLine): TimedPhase[] {
+  const name = String(event === 'begin' ? phase : step);
+  if (!['begin', 'finish', 'ended'].includes(String(event)) || !Object.hasOwn(phases, name))
+    return [];
+  const atMs = Date.parse(String(at));
+  const end =
+    event === 'begin'
+      ? { endedMs: null, outcome: null }
+      : { endedMs: atMs, outcome: String(outcome) };
+  return [{ phase: name as Phase, startedMs: atMs, ...end }];
+}
+
+function unprovenStart(lines: readonly JournalLine[], nowMs: number): Period | null {
+  let givenUp: Period | null = null;
   let sinceMs: number | null = null;
-  for (const { event, phase, step, at } of lines) {
-    const atMs = Date.parse(String(at));
-    if (event === 'begin') {
-      if (phase === 'stop' || phase === 'rollback-stop') sinceMs ??= atMs;
-    } else if (sinceMs !== null && (step === 'probe' || step === 'probe-back')) {
-      sum += atMs - sinceMs;
+  for (const { phase, startedMs, outcome } of lines.flatMap(timedPhase)) {
+    if (phase === 'start' || phase === 'start-back') sinceMs ??= startedMs;
+    else if (phases[phase].node !== 'started' && sinceMs !== null) {
+      givenUp = { sinceMs, untilMs: startedMs };
       sinceMs = null;
-    }
+    } else if (outcome === 'done') sinceMs = null;
   }
-  return sinceMs === null || nowMs === null ? sum : sum + nowMs - sinceMs;
+  return sinceMs === null ? givenUp : { sinceMs, untilMs: nowMs };
+}
+
+function sizesAtCutover(lines: readonly JournalLine[]): MemberRecord['sizes'] {
+  const admitted = lines.find(({ event, step }) => event === 'finish' && step === 'admit');
+  const { bytesBefore, bytesAfter } = (admitted?.['info'] ?? {}) as Record<string, number>;
+  return bytesBefore === undefined || bytesAfter === undefined ? null : { bytesBefore, bytesAfter };
 }
 
 async function keptBeside(path: string): Promise<string[]> {

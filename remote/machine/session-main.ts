@@ -4,10 +4,12 @@
  * the installation.
  */
 import { once } from 'node:events';
-import { open, readFile, rm } from 'node:fs/promises';
+import { open, readFile, realpath, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { processes } from '../../activities/server/processes.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { PathLock } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import {
@@ -20,9 +22,12 @@ import {
 } from '../contract.ts';
 import { Peer, silenceMs } from '../peer.ts';
 import { discover } from './discover.ts';
-import { configure, keepJob, keepSecrets, readJob, startAgent, uninstall } from './installation.ts';
+import { configure, keepJob, readJob, startAgent, uninstall } from './installation.ts';
 import { memberRecords } from './member-records.ts';
-import { processes } from '../../activities/server/processes.ts';
+import { noteOutages } from './outages.ts';
+import { keepSecrets } from './secrets.ts';
+import { acceptsSecrets } from './server-condition.ts';
+import { serverOutput } from './server-output.ts';
 
 const holderFile = `${home}/holder`;
 const agentStartMs = 120_000;
@@ -34,7 +39,7 @@ async function claim(name: string): Promise<unknown> {
   const notes = new Set<string>();
   const untilMs = performance.now() + 2 * silenceMs;
   for (; ; await delay(250)) {
-    const lock = await nodeFileLayer.lock(home, 'exclusive');
+    const lock = await nodeFileLayer.lock(await realpath(home), 'exclusive');
     if ('release' in lock) {
       held.lock = lock;
       break;
@@ -96,7 +101,9 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   startAgent: inTurn(startAgent),
   admitAgent,
   keepJob: inTurn(keepJob),
-  records: memberRecords,
+  acceptsSecrets: inTurn(acceptsSecrets),
+  records: inTurn(async (rollout: ClusterRollout) => noteOutages(await memberRecords(rollout))),
+  serverOutput,
   uninstall: inTurn(async () => {
     if (held.lock === undefined) return;
     await uninstall();

@@ -1,16 +1,14 @@
 /** The rules of `migrate` that need no machine. test/e2e/machines/ has its journeys. */
 import { execFileSync } from 'node:child_process';
-import { machine } from 'node:os';
 import { PassThrough } from 'node:stream';
 
 import { status } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
 import { identity } from '../../cli/connection/identity.ts';
 import { whyNotOwn } from '../../cli/migrate/find-job.ts';
-import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
-import { openEntrance } from '../../remote/machine/tunnel-entrance.ts';
 import {
   destinationOf,
   firstNames,
@@ -19,11 +17,14 @@ import {
   requireOneEach,
   requireOwnUrls,
 } from '../../cli/migrate/options.ts';
-import { Disconnected, Peer } from '../../remote/peer.ts';
-import { obstacleIn, rootCommand } from '../../remote/root-shell.ts';
-import { temporalGateway } from '../../remote/temporal-gateway.ts';
+import { usableAdvice } from '../../cli/migrate/text/advice.ts';
+import { Display } from '../../cli/migrate/text/display.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { openEntrance } from '../../remote/machine/tunnel-entrance.ts';
+import { Disconnected, Peer } from '../../remote/peer.ts';
+import { rootCommand } from '../../remote/root-shell.ts';
+import { temporalGateway } from '../../remote/temporal-gateway.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
 
 describe('SSH', () => {
@@ -50,29 +51,27 @@ describe('SSH', () => {
     expect(destinationOf({ ssh }, 'n2', address)).toBe(expected);
   });
 
-  test('calls pass a login greeting, and fail when the connection ends', async () => {
+  test('calls pass a login greeting, cannot be read on the way, and fail when the connection ends', async () => {
     const [there, back] = [new PassThrough(), new PassThrough()];
     back.write('Welcome\nno line feed');
+    let recorded = '';
+    there.on(
+      'data',
+      (bytes) => (recorded += `${bytes}${Buffer.from(String(bytes), 'base64').toString()}`),
+    );
     const served = { twice: async (n: number) => 2 * n, never: () => new Promise(() => {}) };
     const remote = new Peer(there, back, served);
     const local = new Peer<typeof served>(back, there, {});
     const waiting = local.call('never');
     expect(await local.call('twice', 2)).toBe(4);
+    expect(recorded).toContain('quorumshift-key');
+    expect(recorded).not.toContain('twice');
     remote.close();
     await expect(waiting).rejects.toThrow(Disconnected);
   });
 });
 
 describe('refusals', () => {
-  const platform = `platform=Linux ${machine()}\n`;
-
-  test('name what is wrong with a machine', () => {
-    expect(obstacleIn(`Welcome\n${platform}has=systemd`)).toBeNull();
-    expect(obstacleIn('platform=Linux s390x\nhas=systemd')).toContain('it is Linux s390x');
-    expect(obstacleIn(platform)).toContain('systemd');
-    expect(obstacleIn(`${platform}has=systemd\nhas=agent`)).toContain('installed agent');
-  });
-
   test('keep another operator and another goal off an open migration', () => {
     const job = { goal: 'vault --to wal', operator: identity(), runId: 'lost' };
     const options = { program: 'vault', output: 'text' } as const;
@@ -80,6 +79,32 @@ describe('refusals', () => {
     expect(whyNotOwn(job, { ...options, compact: true })).toContain('roll it back first');
     expect(whyNotOwn({ ...job, operator: 'ann@a' }, options)).toMatch(/ann@a.*--take-over/);
     expect(whyNotOwn({ ...job, operator: 'ann@a' }, { ...options, takeOver: true })).toBeNull();
+  });
+});
+
+describe('output', () => {
+  test('advises only commands that a user of migrate has', () => {
+    const remedy =
+      'Run "quorumshift accept kv/n1 target-lost". Or roll back with "quorumshift rollback kv/n1".';
+    expect(usableAdvice(remedy)).toBe(
+      'Run "/opt/quorumshift-migrate/quorumshift recover --config /opt/quorumshift-migrate/agent.json kv/n1 --accept target-lost".',
+    );
+  });
+
+  test('has one line in a pipe each time that an event begins', () => {
+    const pipe = new PassThrough({ encoding: 'utf8' });
+    const display = new Display(pipe);
+    for (const text of ['up', 'up', 'down', 'up'])
+      display.show('table', [{ text, isInTable: true }]);
+    expect(pipe.read()).toMatch(/^\S+ up\n\S+ down\n\S+ up\n$/);
+  });
+
+  test('sends a user of macOS to a bastion', () => {
+    const asMac = 'data:text/javascript,Object.defineProperty(process,"platform",{value:"darwin"})';
+    const args = ['--import', asMac, 'bin/quorumshift.mjs', 'migrate', 'vault', '--compact'];
+    expect(() => execFileSync(process.execPath, args, { stdio: 'pipe' })).toThrow(
+      /macOS.*Linux bastion/,
+    );
   });
 });
 

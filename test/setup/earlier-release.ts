@@ -9,12 +9,10 @@ import { promisify } from 'node:util';
 import { productCache } from '../../worker/dev/product-cache.ts';
 import { registryEnvironment } from './process-environment.ts';
 
-const commit = 'd4c7126';
-
 const run = promisify(execFile);
 
 /** @returns its command, `quorumshift`; builds it the first time, which takes minutes */
-export async function earlierRelease(): Promise<string> {
+export async function earlierRelease(commit = 'd4c7126'): Promise<string> {
   const directory = join(productCache(process.env), 'releases', commit);
   // The last that a build writes.
   const isBuilt = await access(join(directory, 'dist', 'workflow-bundle.json')).then(

@@ -191,6 +191,10 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Needs five failing rollouts. e2e/signing/signed-recovery has one that notifies by itself',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
+  'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
+  'e2e/machines/migrate-troubles.test.ts':
+    'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
+  'e2e/machines/migrate-upgrade.test.ts': 'Builds an earlier release, and boots three clusters',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

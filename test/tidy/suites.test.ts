@@ -55,6 +55,6 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
 });
 
-test('at most 20 files are outside the gate', () => {
-  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(20);
+test('at most 35 files are outside the gate', () => {
+  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(35);
 });

@@ -17,7 +17,10 @@ export interface Call {
   readonly timeoutMs: number;
   /** For a time limit that began before this request. */
   readonly signal?: AbortSignal;
-  readonly tls?: Pick<RequestOptions, 'ca' | 'cert' | 'key' | 'servername'>;
+  readonly tls?: Pick<
+    RequestOptions,
+    'ca' | 'cert' | 'key' | 'servername' | 'allowPartialTrustChain'
+  >;
   /** Sent in this header, and removed from an error response that repeats it. */
   readonly secret?: { readonly header: string; readonly value: string };
 }
@@ -30,6 +33,19 @@ export class StatusError extends Error {
     super(message);
     this.status = status;
   }
+}
+
+/** Which credential was refused, in this error or in one of its causes; null if none was. */
+export function refusalOf(
+  error: unknown,
+): 'token' | 'client-certificate' | 'server-certificate' | null {
+  if (!(error instanceof Error)) return null;
+  if (error instanceof StatusError) return [401, 403].includes(error.status) ? 'token' : null;
+  const { code = '', message } = error as NodeJS.ErrnoException;
+  // With TLS 1.2 the code is only EPROTO, and OpenSSL's text names the alert.
+  if (/alert (certificate|bad certificate|unknown ca|handshake failure)/.test(message))
+    return 'client-certificate';
+  return /CERT|UNABLE_TO_VERIFY/.test(code) ? 'server-certificate' : refusalOf(error.cause);
 }
 
 /** @returns the body of a response with status 200, or 204 to a PUT */

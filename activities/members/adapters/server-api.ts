@@ -84,7 +84,11 @@ export class ServerApi {
   async #tls(): Promise<NonNullable<Call['tls']>> {
     const { caFile, certFile, keyFile, serverName } = this.#access;
     return {
-      ...(caFile !== undefined && { ca: await this.#read('CA', caFile) }),
+      // As for the programs' own clients, an intermediate CA is enough.
+      ...(caFile !== undefined && {
+        ca: await this.#read('CA', caFile),
+        allowPartialTrustChain: true,
+      }),
       ...(certFile !== undefined && { cert: await this.#read('certificate', certFile) }),
       ...(keyFile !== undefined && { key: await this.#read('key', keyFile) }),
       ...(serverName !== undefined && { servername: serverName }),

@@ -32,7 +32,8 @@ const healthPath = `sys/health?${states.map((state) => `${state}code=200`).join(
 const healthSchema = z.object({
   initialized: z.boolean(),
   sealed: z.boolean(),
-  version: z.string(),
+  // A listener may redact the version and the addresses.
+  version: z.string().default(''),
   enterprise: z.boolean().optional(),
   replication_dr_mode: z.string().optional(),
   removed_from_cluster: z.boolean().nullish(),
@@ -42,12 +43,17 @@ const healthSchema = z.object({
 const leaderSchema = z.object({
   // OpenBao omits it on a standby.
   is_self: z.boolean().default(false),
-  leader_cluster_address: z.string(),
+  leader_cluster_address: z.string().default(''),
   raft_committed_index: z.int(),
   raft_applied_index: z.int(),
 });
 
-const serverSchema = z.object({ node_id: z.string(), address: z.string(), voter: z.boolean() });
+const serverSchema = z.object({
+  node_id: z.string(),
+  address: z.string(),
+  voter: z.boolean(),
+  leader: z.boolean().optional(),
+});
 const configurationSchema = z.object({
   data: z.object({ config: z.object({ servers: z.array(serverSchema) }) }),
 });
@@ -57,7 +63,13 @@ const autopilotSchema = z.object({
 });
 
 const haStatusSchema = z.object({
-  nodes: z.array(z.object({ api_address: z.string(), cluster_address: z.string() })),
+  nodes: z.array(
+    z.object({
+      api_address: z.string(),
+      cluster_address: z.string(),
+      version: z.string().optional(),
+    }),
+  ),
 });
 
 const cleanupSchema = z.object({
@@ -112,7 +124,9 @@ export function raftAddressOf(clusterAddress: string): string {
 async function viewOf(api: ServerApi, { withPeers = false } = {}): Promise<RaftView> {
   const { leader, servers } = await askVault(api);
   const leaderAddress = raftAddressOf(leader.leader_cluster_address);
-  const leaderId = servers.find(({ address }) => address === leaderAddress)?.node_id ?? null;
+  // The advertised address differs from the one in Raft once `cluster_addr` has been changed.
+  const leading = servers.find((one) => one.leader ?? one.address === leaderAddress);
+  const leaderId = leading?.node_id ?? null;
   const rated =
     leader.is_self || withPeers
       ? (await api.get('sys/storage/raft/autopilot/state', autopilotSchema)).data.servers
@@ -152,7 +166,7 @@ async function clusterOf(api: ServerApi): Promise<FoundCluster> {
     raftDir: null,
     servers: servers.map(({ node_id: raftId, address }) => {
       const node = own.find((one) => raftAddressOf(one.cluster_address) === address);
-      return { name: raftId, raftId, host: hostOf(address), url: node?.api_address ?? null };
+      return { name: raftId, raftId, host: hostOf(address), url: node?.api_address || null };
     }),
   };
 }
@@ -173,9 +187,16 @@ async function healthOf(api: ServerApi): Promise<z.infer<typeof healthSchema>> {
 /** OpenBao's versions begin at 2. It was forked before Vault began to report `enterprise`. */
 async function releaseOf(api: ServerApi): Promise<Release> {
   const health = await healthOf(api);
-  const version = versionOf(health.version);
+  const version = versionOf(health.version || (await oldestVersion(api)));
   const isFork = version[0] >= 2 && health.enterprise === undefined;
   return { version, ...(isFork && { fork: 'OpenBao' }) };
+}
+
+/** A standby cannot tell which of these nodes it is. */
+async function oldestVersion(api: ServerApi): Promise<string> {
+  const { nodes } = await api.get('sys/ha-status', haStatusSchema);
+  const versions = nodes.flatMap(({ version }) => version || []);
+  return versions.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))[0] ?? '';
 }
 
 async function rejoins(api: ServerApi, manner?: StopManner): Promise<string | Warning> {

@@ -1,138 +1,118 @@
-/** Three Vault or Consul servers on machines, installed as the vendor's package does it. */
+/** Consul, Nomad or Vault on machines, with a private CA, ACLs and a token of least privilege. */
+import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 
+import { clientSettings } from '../../../core/raft/client-settings.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
 import { toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import type { Machine, MachineSpec } from './machine.ts';
 import { Network } from './network.ts';
+import { certificatesScript, ports, settings, transit, unitOf } from './server-files.ts';
 
-type Program = 'vault' | 'consul';
-
-const ports = { vault: 8200, consul: 8500 };
-
-const services = {
-  vault: `Type=notify
-ProtectSystem=full
-ProtectHome=read-only
-PrivateTmp=yes
-NoNewPrivileges=yes
-ExecStart=/usr/bin/vault server -config=/etc/vault.d/vault.hcl
-KillSignal=SIGINT
-RestartSec=5
-TimeoutStopSec=30`,
-  consul: `ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/
-KillSignal=SIGTERM`,
-};
-
-const unitOf = (program: Program) => `[Unit]
-Description=${program}
-ConditionFileNotEmpty=/etc/${program}.d/${program}.hcl
-StartLimitIntervalSec=60
-StartLimitBurst=3
-
-[Service]
-User=${program}
-Group=${program}
-EnvironmentFile=-/etc/${program}.d/${program}.env
-KillMode=process
-Restart=on-failure
-${services[program]}
-
-[Install]
-WantedBy=multi-user.target
-`;
-
-const settings = {
-  vault: ({ name }: Machine) => `disable_mlock = true
-api_addr = "http://${name}:8200"
-cluster_addr = "https://${name}:8201"
-
-listener "tcp" {
-  address = "0.0.0.0:8200"
-  tls_disable = true
+export interface ClusterOptions {
+  /** Further machines, without a server. */
+  readonly others?: readonly string[];
+  readonly shared?: MachineSpec['shared'];
+  readonly size?: number;
+  /** See `ServerSpec`. */
+  readonly isPlain?: boolean;
 }
 
-storage "raft" {
-  path = "/opt/vault/data"
-  node_id = "${name}"
-  performance_multiplier = 2
-  autopilot_reconcile_interval = "3s"
-  retry_join {
-    leader_api_addr = "http://vault-1:8200"
-  }
-}
-`,
-  consul: ({ address }: Machine) => `server = true
-bootstrap_expect = 3
-data_dir = "/opt/consul"
-bind_addr = "${address}"
-client_addr = "0.0.0.0"
-retry_join = ["consul-1", "consul-2", "consul-3"]
-disable_update_check = true
-performance { raft_multiplier = 2 }
-autopilot { server_stabilization_time = "1s" }
-`,
-};
+const listPaths = { vault: 'kv/?list=true', consul: 'kv/?keys&stale', nomad: 'vars?stale' };
 
 export class InstalledCluster {
-  readonly program: Program;
+  readonly program: ProgramName;
   readonly network: Network;
-  /** Vault's root token. It is also in the operator's file `token`. */
+  readonly servers: Machine[];
+  /** The operator's, which is also in that computer's file `token`. */
   token = '';
   readonly acknowledged: string[] = [];
+  readonly #isPlain: boolean;
+  #rootToken: string = randomUUID();
   #unsealKey = '';
 
-  /** The machines are `vault-1` and so on. @param more.others further machines, without a server */
+  /** The machines are `vault-1` and so on. */
   static async start(
-    program: Program,
-    {
-      others = [],
-      shared = {},
-    }: { others?: readonly string[]; shared?: MachineSpec['shared'] } = {},
+    program: ProgramName,
+    options: ClusterOptions = {},
   ): Promise<InstalledCluster> {
-    const names = [1, 2, 3].map((n) => `${program}-${n}`);
+    const { others = [], shared = {}, size = 3, isPlain = false } = options;
+    const names = Array.from({ length: size }, (_, i) => `${program}-${i + 1}`);
     const binary = { [`/usr/bin/${program}`]: process.env[toolchains[program]] ?? '' };
     const network = await Network.start([...names, ...others], { ...binary, ...shared });
-    const cluster = new InstalledCluster(program, network);
+    const cluster = new InstalledCluster(program, network, { size, isPlain });
     try {
+      await network.operator.run(certificatesScript([...names, 'operator']));
+      if (program === 'vault' && !isPlain) await cluster.#startTransit();
       await Promise.all(cluster.servers.map((machine) => cluster.#install(machine)));
-      if (program === 'vault') await cluster.#initialize();
+      await cluster.#initialize();
+      await cluster.newToken();
       await eventually('a first write', () => cluster.write());
+      await cluster.untilHealthy();
       return cluster;
     } catch (error) {
+      console.log((await cluster.servers[0]?.attempt(`journalctl -n 30 -u ${program}`))?.text);
       await network.close();
       throw error;
     }
   }
 
-  private constructor(program: Program, network: Network) {
+  private constructor(
+    program: ProgramName,
+    network: Network,
+    { size, isPlain }: { size: number; isPlain: boolean },
+  ) {
     this.program = program;
     this.network = network;
+    this.servers = network.machines.slice(0, size);
+    this.#isPlain = isPlain;
   }
 
-  get servers(): Machine[] {
-    return this.network.machines.slice(0, 3);
+  /** With which the program's own command line works on the operator's computer. */
+  get variables(): Record<string, string> {
+    const tls = `${this.network.operator.directory}/tls`;
+    return {
+      vault: { VAULT_TOKEN: this.token, VAULT_CACERT: `${tls}/ca.pem` },
+      consul: { CONSUL_HTTP_TOKEN: this.token, CONSUL_CACERT: `${tls}/ca.pem` },
+      nomad: {
+        NOMAD_TOKEN: this.token,
+        NOMAD_CACERT: `${tls}/ca.pem`,
+        NOMAD_CLIENT_CERT: `${tls}/operator.pem`,
+        NOMAD_CLIENT_KEY: `${tls}/operator.key`,
+      },
+    }[this.program];
   }
 
-  /** From the operator's computer. @returns the response's body, or null if the request fails */
+  /** From the operator's computer, with every right. @returns the body, or null if it fails */
   async call(server: string, path: string, put?: object): Promise<string | null> {
-    const { program, token } = this;
+    const { program } = this;
     const body = put === undefined ? '' : `-X PUT -d '${JSON.stringify(put)}'`;
-    const url = `http://${server}:${ports[program]}/v1/${path}`;
+    const url = `${this.#isPlain ? 'http' : 'https'}://${server}:${ports[program]}/v1/${path}`;
+    const tls = '--cacert tls/ca.pem --cert tls/operator.pem --key tls/operator.key';
     // A standby that cannot forward a request redirects it. Without -L, curl calls that a success.
-    const script = `curl -sfL --max-redirs 0 --noproxy '*' -m 30 -H @- ${body} '${url}'`;
-    const { code, text } = await this.network.operator.attempt(
-      script,
-      `X-${program}-Token: ${token}`,
-    );
+    const script = `curl -sfL --max-redirs 0 --noproxy '*' -m 30 ${tls} -H @- ${body} '${url}'`;
+    const header = path === 'acl/bootstrap' ? '' : `X-${program}-Token: ${this.#rootToken}`;
+    const { code, text } = await this.network.operator.attempt(script, header);
     return code === 0 ? text : null;
+  }
+
+  /** Repeats a request to the first server until it succeeds. */
+  async put<Answer>(path: string, body: object): Promise<Answer> {
+    const { text } = await eventually(path, async () => {
+      const answer = await this.call(`${this.program}-1`, path, body);
+      return answer !== null && { text: answer };
+    });
+    return JSON.parse(text || '{}') as Answer;
   }
 
   /** Tries each server. @returns whether one has acknowledged a new key */
   async write(): Promise<boolean> {
     const key = randomUUID();
+    const path = `${this.program === 'nomad' ? 'var' : 'kv'}/${key}`;
     for (const { name } of this.servers) {
-      if ((await this.call(name, `kv/${key}`, { key })) === null) continue;
+      if ((await this.call(name, path, { Items: { key } })) === null) continue;
       this.acknowledged.push(key);
       return true;
     }
@@ -141,43 +121,102 @@ export class InstalledCluster {
 
   /** The acknowledged keys that a server does not return. */
   async lostKeys(): Promise<string[]> {
-    const path = this.program === 'vault' ? 'kv/?list=true' : 'kv/?keys&stale';
-    const lists = await Promise.all(this.servers.map(({ name }) => this.call(name, path)));
+    const lists = await Promise.all(
+      this.servers.map(({ name }) => this.call(name, listPaths[this.program])),
+    );
     return this.acknowledged.filter((key) => lists.some((list) => list?.includes(key) !== true));
   }
 
-  /** Unseals each Vault server that is sealed. */
+  /** Unseals each Vault server that does not do so itself. */
   async unseal(): Promise<void> {
-    for (const { name } of this.servers)
+    for (const { name } of this.#isPlain ? this.servers : [])
       await this.call(name, 'sys/unseal', { key: this.#unsealKey });
+  }
+
+  /** Autopilot may have removed a stopped server, and calls the others healthy. */
+  async untilHealthy(): Promise<void> {
+    const path =
+      this.program === 'vault' ? 'sys/storage/raft/autopilot/state' : 'operator/autopilot/health';
+    await eventually('healthy voters', async () => {
+      await this.unseal();
+      const text = (await this.call(`${this.program}-1`, path)) ?? '';
+      const voters = text.match(/"Voter":true|"status":"(voter|leader)"/g) ?? [];
+      return voters.length === this.servers.length && !/"healthy":false/i.test(text);
+    });
+  }
+
+  /** Gives the operator a token with the policy that `migrate` prints. */
+  async newToken(ttl = '12h'): Promise<void> {
+    const [path, body] = (
+      {
+        vault: ['auth/token/create', { policies: ['migrate'], ttl }],
+        consul: ['acl/token', { Policies: [{ Name: 'migrate' }], ExpirationTTL: ttl }],
+        nomad: ['acl/token', { Type: 'management', ExpirationTTL: ttl }],
+      } as const
+    )[this.program];
+    const made = await this.put<{ SecretID: string; auth?: { client_token: string } }>(path, body);
+    this.token = made.auth?.client_token ?? made.SecretID;
+    await this.network.operator.write('token', this.token);
   }
 
   async #install(machine: Machine): Promise<void> {
     const { program } = this;
+    const { name, address } = machine;
+    const names = this.servers.map((one) => one.name);
+    const spec = { name, address, names, isPlain: this.#isPlain, rootToken: this.#rootToken };
+    for (const [to, from] of Object.entries({
+      ca: 'ca.pem',
+      cert: `${name}.pem`,
+      key: `${name}.key`,
+    }))
+      await machine.write(
+        `/etc/tls/${to}.pem`,
+        await readFile(`${this.network.operator.directory}/tls/${from}`, 'utf8'),
+      );
     await machine.write(`/usr/lib/systemd/system/${program}.service`, unitOf(program));
-    await machine.write(`/etc/${program}.d/${program}.hcl`, settings[program](machine));
+    await machine.write(`/etc/${program}.d/${program}.hcl`, settings[program](spec));
+    if (program === 'vault')
+      await machine.write('/etc/vault.d/vault.env', `VAULT_TOKEN=${transit.token}\n`);
     await machine.run(`
       useradd --system --user-group --shell /bin/false ${program}
       mkdir -p /opt/${program === 'vault' ? 'vault/data' : program}
-      chown -R ${program}: /opt/${program} /etc/${program}.d
-      systemctl enable --now ${program} || { journalctl -n 20 -u ${program}; exit 1; }`);
+      chown -R ${program}: /opt/${program} /etc/${program}.d /etc/tls
+      systemctl enable --now ${program}`);
+  }
+
+  async #startTransit(): Promise<void> {
+    const { operator } = this.network;
+    const address = `${operator.address}:${transit.port}`;
+    const flags = `-dev -dev-no-store-token -dev-root-token-id=${transit.token} -dev-listen-address=${address}`;
+    const command = operator.command(
+      process.env[toolchains.vault] ?? '',
+      'server',
+      ...flags.split(' '),
+    );
+    this.network.endWithIt(
+      spawn('setpriv', ['--pdeathsig', 'KILL', ...command], { stdio: 'ignore' }),
+    );
+    const curl = `curl -sf --noproxy '*' -H 'X-Vault-Token: ${transit.token}' http://${address}/v1`;
+    const mount = `${curl}/sys/mounts/transit -d '{"type":"transit"}'`;
+    await eventually('the transit engine', async () => (await operator.attempt(mount)).code === 0);
+    await operator.run(`${curl}/transit/keys/unseal -d {}`);
   }
 
   async #initialize(): Promise<void> {
-    const until = (path: string, put: object) =>
-      eventually(path, async () => (await this.call('vault-1', path, put)) !== null);
-    const shares = { secret_shares: 1, secret_threshold: 1 };
-    const made = await eventually('init', () => this.call('vault-1', 'sys/init', shares));
-    const { keys, root_token: token } = JSON.parse(made) as { keys: [string]; root_token: string };
-    [this.token, this.#unsealKey] = [token, keys[0]];
-    await this.network.operator.write('token', token);
-    await this.unseal();
-    await until('sys/storage/raft/autopilot/configuration', { server_stabilization_time: '1s' });
-    await until('sys/mounts/kv', { type: 'kv' });
-    await eventually('three voters', async () => {
-      await this.unseal();
-      const configuration = await this.call('vault-1', 'sys/storage/raft/configuration');
-      return configuration?.match(/"voter":true/g)?.length === 3;
+    const { policy } = clientSettings[this.program];
+    if (this.program === 'consul')
+      return this.put('acl/policy', { Name: 'migrate', Rules: policy });
+    if (this.program === 'nomad')
+      return this.put('acl/bootstrap', { BootstrapSecret: this.#rootToken });
+    const kind = this.#isPlain ? 'secret' : 'recovery';
+    const made = await this.put<{ keys: [string]; root_token: string }>('sys/init', {
+      [`${kind}_shares`]: 1,
+      [`${kind}_threshold`]: 1,
     });
+    [this.#rootToken, this.#unsealKey] = [made.root_token, made.keys[0]];
+    await this.unseal();
+    await this.put('sys/storage/raft/autopilot/configuration', { server_stabilization_time: '1s' });
+    await this.put('sys/mounts/kv', { type: 'kv' });
+    await this.put('sys/policies/acl/migrate', { policy });
   }
 }

@@ -1,7 +1,7 @@
-/** `migrate` with Consul: a cut connection, a reboot, and the other two forms of the command. */
+/** `migrate` with Consul: a cut connection, a reboot, and an inventory. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
-import { missing, toolchains } from '../../setup/toolchain.ts';
+import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 import {
@@ -21,12 +21,7 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
   let last: Machine;
 
   beforeAll(async () => {
-    const shared = {
-      '/srv/quorumshift': process.cwd(),
-      '/srv/node': process.execPath,
-      '/srv/temporal': process.env[toolchains.temporal] ?? '',
-    };
-    cluster = await InstalledCluster.start('consul', { shared });
+    cluster = await InstalledCluster.start('consul');
     last = cluster.servers[2] as Machine;
     await last.run(String.raw`
       systemctl disable --now consul
@@ -36,12 +31,7 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
       sed -i 's|/consul\.d/|/kv.d/|' /usr/lib/systemd/system/consul.service
       systemctl enable --now consul`);
   }, patienceMs);
-  // Autopilot may have removed a stopped server, and calls the other two healthy.
-  beforeEach(() =>
-    last.until(
-      `curl -sf localhost:8500/v1/operator/autopilot/health | grep '"FailureTolerance":1'`,
-    ),
-  );
+  beforeEach(() => cluster.untilHealthy());
   afterAll(() => cluster.network.close());
 
   test('refuses a machine with an installed agent, and leaves nothing behind', async () => {
@@ -108,21 +98,12 @@ describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
     await expectUnharmed();
   });
 
-  test('compacts this machine’s server, and asks on a terminal', async () => {
-    const local =
-      '/srv/node /srv/quorumshift/bin/quorumshift.mjs migrate consul --compact --soak 1';
-    const said = await last.run(`
-      answer() { until grep -qsE "$1|Script done" /tmp/screen; do sleep 0.5; done; echo $2; }
-      export QUORUMSHIFT_TEMPORAL_BIN=/srv/temporal
-      { answer yes/no yes; answer /later finalize; } | script -fec '${local}' /tmp/screen`);
-    expect(said).toMatch(/web page: http.*consul-3 +boltdb .*Finalized/s);
-    await expectUninstalled(cluster);
-    await expect.poll(() => cluster.lostKeys()).toEqual([]);
-  });
-
   test('follows an inventory and a policy, with the hooks beside them', async () => {
+    for (const server of cluster.servers) await server.write('/etc/tls/token', cluster.token);
     await cluster.network.operator.run(`
-      node ${process.cwd()}/bin/quorumshift.mjs init consul --url http://consul-1:8500 --dir kv
+      node ${process.cwd()}/bin/quorumshift.mjs init consul --url https://consul-1:8501 --dir kv \\
+        --token-file $PWD/token --ca-file $PWD/tls/ca.pem --server-name server.dc1.consul
+      sed -i "s|$PWD/tls|/etc/tls|; s|$PWD/token|/etc/tls/token|" kv/machines/*/*
       sed -i '/"consul-3":/,$ s|/opt/consul|/opt/a b;$(c)|' kv/inventory.yaml
       sed -i 's|/opt/consul|/opt/a b;$(c)|' kv/machines/consul-3/agent.json
       sed -i 's/finalize: manual/finalize: per-cluster/' kv/policy.yaml`);

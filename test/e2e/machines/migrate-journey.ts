@@ -1,27 +1,92 @@
 /** An operator who runs `quorumshift migrate`, while a client writes and the quorum is watched. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { resolve } from 'node:path';
+import { mkdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { expect, onTestFinished } from 'vitest';
 
-import type { resultOf } from '../../../cli/migrate/migrate-text.ts';
+import type { Result } from '../../../cli/migrate/text/result-text.ts';
+import { quoted } from '../../../core/text/shell-word.ts';
+import { productCache } from '../../../worker/dev/product-cache.ts';
+import { toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import type { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 
 export const patienceMs = 600_000;
 
+/** For a machine on which the command itself runs. */
+export const installation = () => ({
+  '/srv/quorumshift': process.cwd(),
+  '/srv/node': process.execPath,
+  '/srv/temporal': process.env[toolchains.temporal] ?? '',
+  '/root/.cache/quorumshift/uploads': uploads(),
+});
+
+/** With the operator's own, the machine need not pack the agent again. */
+function uploads(): string {
+  const directory = join(productCache(process.env), 'uploads');
+  mkdirSync(directory, { recursive: true });
+  return directory;
+}
+
+interface Shell {
+  readonly variables?: Record<string, string>;
+  readonly bin?: string;
+}
+
 /** In a namespace of processes, so that a kill ends all of them, as closing a laptop does. */
-export function startMigrate({ network }: InstalledCluster, words: string) {
-  const [program, ...args] = network.operator.command(
-    ...'env -u TEMPORAL_ADDRESS unshare --pid --kill-child --mount-proc'.split(' '),
-    process.execPath,
-    resolve('bin/quorumshift.mjs'),
-    ...`migrate --state-dir state -o json ${words}`.split(' '),
+function inShell(cluster: InstalledCluster, variables = {}): string[] {
+  const set = Object.entries({ ...cluster.variables, ...variables }).map((pair) => pair.join('='));
+  return [
+    'env',
+    '-u',
+    'TEMPORAL_ADDRESS',
+    ...set,
+    ...'unshare --pid --kill-child --mount-proc'.split(' '),
+  ];
+}
+
+export function startMigrate(
+  cluster: InstalledCluster,
+  words: string,
+  { variables, bin = resolve('bin/quorumshift.mjs') }: Shell = {},
+) {
+  const args = `migrate --state-dir state -o json ${words}`.split(' ');
+  return started(
+    words,
+    cluster.network.operator.command(
+      ...inShell(cluster, variables),
+      process.execPath,
+      bin,
+      ...args,
+    ),
   );
-  const child = spawn(program, args);
+}
+
+/** Everything that it prints is in `out`. @param server has the {@link installation} */
+export function onTerminal(cluster: InstalledCluster, words: string, server?: Machine) {
+  const program = server
+    ? '/srv/node /srv/quorumshift'
+    : `${quoted(process.execPath)} ${quoted(process.cwd())}`;
+  const line = `stty cols 160 rows 40; TERM=xterm ${program}/bin/quorumshift.mjs migrate --state-dir state ${words}`;
+  const script = ['script', '-qfec', line, '/dev/null'];
+  const token = Object.entries(cluster.variables)
+    .filter(([name]) => name.endsWith('TOKEN'))
+    .map((pair) => pair.join('='));
+  return started(
+    words,
+    server
+      ? server.command(...token, 'QUORUMSHIFT_TEMPORAL_BIN=/srv/temporal', ...script)
+      : cluster.network.operator.command(...inShell(cluster), ...script),
+  );
+}
+
+function started(words: string, [program, ...args]: [string, ...string[]]) {
+  // A session of its own has no terminal on which to ask for a password.
+  const child = spawn(program, args, { detached: true });
   const said = { out: '', text: '' };
   child.stdout.on('data', (text) => (said.out += String(text)));
   child.stderr.on('data', (text) => (said.text += String(text)));
@@ -29,18 +94,32 @@ export function startMigrate({ network }: InstalledCluster, words: string) {
   const kill = async () => void (child.kill('SIGKILL') && (await ended));
   onTestFinished(async ({ task }) => {
     await kill();
-    if (task.result?.state === 'fail') console.log(`migrate ${words}\n${said.text}`);
+    // Without what was drawn on the alternate screen.
+    const scrollback = said.out.replaceAll(/.\[\?1049h[^]*?.\[\?1049l/g, '').slice(-20_000);
+    if (task.result?.state === 'fail' || process.env['QUORUMSHIFT_SHOW_OUTPUT'] === '1')
+      console.log(`migrate ${words}\n${said.text}${scrollback}`);
   });
+  /** Fails at once if the command ends first. */
+  const before = <T>(awaited: Promise<T>) =>
+    Promise.race([
+      awaited,
+      ended.then(({ text }) => Promise.reject(new Error(`it has ended: ${text}`))),
+    ]);
+  const until = (text: string) =>
+    before(eventually(text, async () => `${said.out}${said.text}`.includes(text), patienceMs));
   return {
     said,
     ended,
     kill,
-    /** Fails at once if the command ends first. */
-    before: <T>(awaited: Promise<T>) =>
-      Promise.race([awaited, ended.then(({ text }) => Promise.reject(new Error(text)))]),
+    before,
+    until,
+    answer: async (question: string, line: string) => {
+      await until(question);
+      child.stdin.write(`${line}\n`);
+    },
     result: async () => {
       expect((await ended).code, said.text).toBe(0);
-      return JSON.parse(said.out) as ReturnType<typeof resultOf>;
+      return JSON.parse(said.out) as Result;
     },
   };
 }
@@ -73,19 +152,18 @@ export function untilRescued(server: Machine): Promise<void> {
 }
 
 /** @returns a function that ends the writes, and checks them and the quorum */
-export function underWrites(cluster: InstalledCluster, each = async () => {}) {
+export function underWrites(cluster: InstalledCluster) {
   // A standby still votes while it has no connection to an active server.
   const path =
     cluster.program === 'vault' ? 'sys/health?standbyok=true&haunhealthycode=200' : 'status/leader';
   const ending = new AbortController();
   const serving: number[] = [];
   const writing = (async () => {
-    for (; !ending.signal.aborted; await delay(500)) {
+    for (; !ending.signal.aborted; await delay(1_000)) {
       const answers = await Promise.all(
         cluster.servers.map(({ name }) => cluster.call(name, path)),
       );
       serving.push(answers.filter((answer) => answer !== null).length);
-      await each();
       await cluster.write();
     }
   })();
@@ -101,7 +179,8 @@ export function underWrites(cluster: InstalledCluster, each = async () => {}) {
 
 export async function expectUninstalled({ servers }: InstalledCluster): Promise<void> {
   for (const server of servers) {
-    const found = 'find /opt /etc/systemd /sys/fs/cgroup -name "quorumshift-migrate*"';
+    const found =
+      'find /opt /usr/local/lib /run/quorumshift-migrate /etc/systemd /sys/fs/cgroup -name "quorumshift-migrate*"';
     expect(await server.run(`${found} 2>/dev/null || true`)).toBe('');
   }
 }

@@ -5,35 +5,35 @@ import { InstalledCluster } from './installed-cluster.ts';
 import {
   expectUninstalled,
   holdNext,
+  installation,
+  onTerminal,
   startMigrate,
   underWrites,
   untilRescued,
 } from './migrate-journey.ts';
 
-const command = 'vault --to wal --ssh admin@vault-1 --token-file token --soak 1 --yes';
+const command = 'vault --to wal --ssh admin@vault-1 --soak 1 --yes';
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
-  'one command moves Vault to WAL and back, although it is killed and loses its state [AVAIL-6]',
+  'one command moves Vault to WAL and back and finalizes a compaction, although it is killed and loses its state [AVAIL-6]',
   { timeout: 1_500_000 },
   async () => {
-    const cluster = await InstalledCluster.start('vault');
+    const cluster = await InstalledCluster.start('vault', { shared: installation() });
     onTestFinished(() => cluster.network.close());
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
     let migrate = startMigrate(cluster, command);
-    // The operator unseals only a server that the command has named.
-    const expectUnharmed = underWrites(cluster, async () => {
-      for (const { name } of cluster.servers) {
-        if (!new RegExp(`${name}.* is sealed`).test(migrate.said.text)) continue;
-        const status = await cluster.call(name, 'sys/seal-status');
-        if (status?.includes('"sealed":true') === true) await cluster.unseal();
-      }
-    });
+    const expectUnharmed = underWrites(cluster);
 
     const stopped = await migrate.before(untilStopped());
     expect(await startMigrate(cluster, `${command} --state-dir other`).ended).toMatchObject({
       code: 3,
       text: expect.stringMatching(/@.* is running .*migrate/),
     });
+    const status = await startMigrate(cluster, '--ssh admin@vault-1 --status').result();
+    expect(status).toMatchObject({ outcome: 'open', isFollowed: true });
+    expect(status.members.filter(({ server }) => server === 'down')).toMatchObject([
+      { machine: stopped.name },
+    ]);
     const asUser = await stopped.attempt('runuser -u vault cat /opt/quorumshift-migrate/tokenFile');
     expect(asUser.text).toContain('Permission denied');
     const shown = await stopped.attempt('cat /proc/[0-9]*/{cmdline,environ}; journalctl');
@@ -43,9 +43,10 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     await untilRescued(stopped);
     await stopped.run('systemctl is-active vault; test -f /opt/vault/data/raft/raft.db');
 
-    migrate = startMigrate(cluster, command);
+    // The stored token works, so that of the shell does not replace it.
+    migrate = startMigrate(cluster, command, { variables: { VAULT_TOKEN: 'of-another-cluster' } });
     const migrated = await migrate.result();
-    expect(migrate.said.text).not.toContain('uploading');
+    expect(migrate.said.text).not.toMatch(/uploading|VAULT_TOKEN|ECONNREFUSED/);
     expect(migrated.outcome).toBe('soaked');
     expect(migrated.members.map(({ storage }) => storage)).toEqual(['wal', 'wal', 'wal']);
     for (const { downtimeMs, bytesBefore, bytesAfter, proof } of migrated.members) {
@@ -64,6 +65,18 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       await server.run('test -f /opt/vault/data/raft/raft.db -a -d /var/lib/quorumshift/replicas');
       expect(await server.run('cat /etc/vault.d/vault.hcl')).not.toContain('raft_wal');
     }
+    await expectUninstalled(cluster);
+
+    await cluster.untilHealthy();
+    const local = onTerminal(cluster, 'vault --compact --soak 1', stopped);
+    await local.answer('[yes/no]', 'yes');
+    await local.answer('[finalize/rollback/later]', 'finalize');
+    expect(await local.ended).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(
+        /share no lock.*quorum .*raft_. +localhost +- +down .*Finalized on this server/s,
+      ),
+    });
     await expectUninstalled(cluster);
     await expectUnharmed();
   },

@@ -67,6 +67,10 @@ export class Network {
     await this.operator.run(`ip route ${isReachable ? 'del' : 'add'} blackhole ${address}`);
   }
 
+  endWithIt(child: ChildProcess): void {
+    this.#holders.push(child);
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.machines.map((machine) => machine.powerOff()));
     for (const holder of this.#holders) holder.kill();

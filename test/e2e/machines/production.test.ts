@@ -76,7 +76,11 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       '/usr/bin/node': process.execPath,
       '/usr/bin/temporal': process.env[toolchains.temporal] ?? '',
     };
-    const cluster = await InstalledCluster.start('vault', { others: ['control'], shared });
+    const cluster = await InstalledCluster.start('vault', {
+      others: ['control'],
+      shared,
+      isPlain: true,
+    });
     onTestFinished(() => cluster.network.close());
     const [first, , , control] = cluster.network.machines as [Machine, Machine, Machine, Machine];
     const command = (words: string) => control.attempt(`${operator}; quorumshift ${words}`);

@@ -1,0 +1,21 @@
+/** The rollout that carries out a job. The job keeps the policy as the operator gave it. Pure. */
+import type { Job } from '../../remote/contract.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+
+export function rolloutOfJob({
+  rollout,
+  goal,
+  site,
+}: Pick<Job, 'rollout' | 'goal' | 'site'>): ClusterRollout {
+  const isFew = rollout.members.length <= 2;
+  const isEarlier = site === undefined || site.warnsOnly === true;
+  const policy = {
+    ...rollout.policy,
+    // The operator has confirmed the plan.
+    approval: 'none' as const,
+    ...(goal !== '--inventory' && { undoFailedStart: true }),
+    ...(isFew && { smallGroup: true }),
+    ...(isFew && isEarlier && { continuesSingles: true }),
+  };
+  return { ...rollout, policy };
+}

@@ -1,0 +1,140 @@
+/**
+ * Decides which request `migrate` makes next. The rollout's workflow sequences, retries and rolls
+ * back, so this only starts it and passes on the operator's answers. Pure, and without a clock.
+ */
+import type { RunState } from '../../client/temporal/workflow-calls.ts';
+import type { Condition, MemberRecord } from '../../remote/contract.ts';
+import type { ClusterStanding, Waiting } from '../../workflows/messages.ts';
+
+export interface Sight {
+  /** Null if this control plane has no run of the rollout. */
+  readonly run: RunState | null;
+  /** Null if the workflow has not answered. */
+  readonly standing: ClusterStanding | null;
+  /** The running migrations, which were asked after the rollout. */
+  readonly migrations: readonly {
+    readonly member: string;
+    readonly waitsFor: Waiting['kind'] | null;
+  }[];
+  readonly records: readonly Pick<
+    MemberRecord,
+    'member' | 'migrationId' | 'state' | 'isRescued' | 'rescues' | 'condition'
+  >[];
+  /** The members whose machines are not connected, so that their records are old. */
+  readonly unreachable: readonly string[];
+  /** The probes of the soak roll a server back that stays down. */
+  readonly isProbed: boolean;
+}
+
+export interface Wish {
+  readonly decision: 'finalize' | 'rollback' | null;
+  /**
+   * The operator has asked to try again, by an answer or by running the command again. It has the
+   * attempts that existed then, because a later one that fails is news. Null once it is used up.
+   */
+  readonly retry: readonly string[] | null;
+}
+
+export type Question = 'soaked' | 'stuck' | 'step-downs';
+
+export type Move =
+  | { readonly do: 'wait' | 'start' | 'resume' | 'rollback' | 'finalize' | 'end' }
+  | { readonly do: 'ask'; readonly question: Question };
+
+/** Each rescue has cost a stop in vain, so a connection that keeps failing needs a person. */
+const mostRescues = 2;
+
+/** A restarted Nomad denies every token until it has restored its state. */
+const deniedForMs = 20_000;
+
+const wait: Move = { do: 'wait' };
+const stuck: Move = { do: 'ask', question: 'stuck' };
+
+export function nextMove(sight: Sight, wish: Wish): Move {
+  const { run, standing, records } = sight;
+  if (run !== 'running') return withoutRun(sight, wish);
+  if (standing === null) return wait;
+  if (wish.decision === 'rollback' && !standing.isRollingBack) return { do: 'rollback' };
+  const { waitsFor, mayFinalize } = standing;
+  if (waitsFor === 'failed' || waitsFor === 'stopped' || waitsFor === 'step-downs') {
+    if (isRecovering(sight)) return wait;
+    if (wish.retry !== null || isOnlyRescued(sight, standing)) return { do: 'resume' };
+    return waitsFor === 'step-downs' ? { do: 'ask', question: waitsFor } : stuck;
+  }
+  const needsToken =
+    waitsFor === 'health' || sight.migrations.some((one) => one.waitsFor === 'lease');
+  if (needsToken && isLockedOut(sight)) return stuck;
+  if (!mayFinalize || (waitsFor !== 'soak' && waitsFor !== 'finalize')) return wait;
+  if (wish.decision === 'finalize') return { do: 'finalize' };
+  const isWell = !records.some(
+    ({ member, condition }) =>
+      (condition.kind === 'sealed' && !sight.unreachable.includes(member)) ||
+      failsProbes(sight, member),
+  );
+  return waitsFor === 'finalize' && isWell ? { do: 'ask', question: 'soaked' } : wait;
+}
+
+/** A retry is for one failure from before it. It lapses when the rollout is past any such. */
+export function wishAfter(move: Move, sight: Sight, wish: Wish): Wish {
+  const { retry } = wish;
+  const isUsed =
+    ['resume', 'rollback', 'finalize'].includes(move.do) ||
+    (move.do === 'start' && sight.run !== null);
+  const isPast = ['soak', 'finalize', 'health'].includes(sight.standing?.waitsFor ?? '');
+  const hasNewAttempt = attemptsOf(sight).some((attempt) => retry?.includes(attempt) !== true);
+  return isUsed || isPast || hasNewAttempt ? { ...wish, retry: null } : wish;
+}
+
+export function attemptsOf({ records }: Pick<Sight, 'records'>): string[] {
+  return records.map(({ member, migrationId }) => `${member} ${migrationId}`);
+}
+
+export function isDenied({ kind, forMs }: Condition): boolean {
+  return kind === 'denied' && forMs >= deniedForMs;
+}
+
+function withoutRun({ run, records, unreachable }: Sight, { decision, retry }: Wish): Move {
+  if (unreachable.length > 0) return stuck;
+  const isOpen = records.some(({ state }) => state === 'open');
+  // A start would migrate the members again that have been rolled back.
+  if (isOpen || (run !== 'completed' && decision !== 'rollback'))
+    return run === null || retry !== null ? { do: 'start' } : stuck;
+  // A rollback ends before its last server is unsealed.
+  return records.some(({ condition }) => condition.kind === 'sealed') ? wait : { do: 'end' };
+}
+
+/** A rollout that has stopped may still be bringing a member back, unless a machine is missing. */
+function isRecovering(sight: Sight): boolean {
+  const { migrations, unreachable } = sight;
+  return migrations.some(({ member, waitsFor }) => {
+    if (waitsFor === 'lease') return unreachable.length === 0 && !isLockedOut(sight);
+    if (waitsFor === 'soak' || waitsFor === 'finalize') return failsProbes(sight, member);
+    return (waitsFor === null || waitsFor === 'host-unreachable') && !unreachable.includes(member);
+  });
+}
+
+function failsProbes({ records, unreachable, isProbed }: Sight, name: string): boolean {
+  const { state, condition } = records.find(({ member }) => member === name) ?? {};
+  return isProbed && state === 'open' && condition?.kind === 'down' && !unreachable.includes(name);
+}
+
+function isLockedOut({ records }: Sight): boolean {
+  const answering = records.filter(({ condition }) => ['up', 'denied'].includes(condition.kind));
+  return answering.length > 0 && answering.every(({ condition }) => isDenied(condition));
+}
+
+/** Nothing has failed but the connection, and the agents have rolled their servers back. */
+function isOnlyRescued(
+  { records, unreachable }: Sight,
+  { undecided, waitsFor }: ClusterStanding,
+): boolean {
+  const rescued = records.filter(
+    (one) => one.isRescued && one.state === 'rolled-back' && one.rescues <= mostRescues,
+  );
+  const attempts = attemptsOf({ records: rescued });
+  return (
+    waitsFor === 'stopped' &&
+    unreachable.length === 0 &&
+    undecided.every(({ member, migrationId }) => attempts.includes(`${member} ${migrationId}`))
+  );
+}

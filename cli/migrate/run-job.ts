@@ -1,0 +1,232 @@
+/** Runs one command's part of a migration: the plan, the rollout and the result. */
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+
+import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import { exitCodes } from '../../core/error-registry.ts';
+import { hasCode, messageOf } from '../../core/errors.ts';
+import { allowing, strictTerms } from '../../core/migration/overrides.ts';
+import type { Job, MemberRecord } from '../../remote/contract.ts';
+import type { Machines } from '../../remote/machines.ts';
+import { ServerWatch } from '../../remote/server-watch.ts';
+import { temporalFailure, temporalTarget } from '../../worker/temporal/temporal-connection.ts';
+import { identity } from '../connection/identity.ts';
+import { confirmName } from '../options/confirm-name.ts';
+import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
+import { durationText, print } from '../text/output.ts';
+import type { Draft } from './declared-cluster.ts';
+import { follow, type Ending } from './follow.ts';
+import { rolloutOfJob } from './job-rollout.ts';
+import { attemptsOf } from './next-move.ts';
+import { goalOf, type MigrateOptions } from './options.ts';
+import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
+import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
+import { reworded } from './text/advice.ts';
+import type { Display } from './text/display.ts';
+import { machineOf } from './text/progress-text.ts';
+import { ask } from './text/prompts.ts';
+import { memberResults, resultText, type Outcome } from './text/result-text.ts';
+import { showValidators } from './text/server-output.ts';
+
+interface Command {
+  readonly options: MigrateOptions;
+  readonly machines: Machines;
+  readonly display: Display;
+}
+
+interface Running extends Command {
+  readonly job: Job;
+  readonly plane: OwnControlPlane;
+  readonly client: ClusterClient;
+}
+
+const newRunId = (): string => randomBytes(6).toString('hex');
+
+export async function runJob(command: Command, found: Job | Draft): Promise<void> {
+  const { options, machines, display } = command;
+  const isContinued = 'runId' in found;
+  const job = isContinued ? await continuedJob(command, found) : await proposedJob(command, found);
+  const directory = runDirectory(options, job.runId);
+  const isConfirmed = (): boolean => [...machines.links.values()].some((link) => link.job !== null);
+  // Ctrl-C at the question leaves nothing behind either.
+  const removeUnused = (): void => {
+    if (!isConfirmed()) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  };
+  process.once('exit', removeUnused);
+  let plane: OwnControlPlane | undefined;
+  let hasEnded = false;
+  try {
+    plane = await startControlPlane(machines, directory, display.say);
+    const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
+    if (isContinued || (await confirm(running, found)))
+      hasEnded = await carryOut(running, isContinued);
+  } catch (error) {
+    process.off('exit', removeUnused);
+    hasEnded = !isConfirmed();
+    display.end();
+    const log = await noteError(directory, error);
+    if (log !== null) display.say(`the log of this run is kept in ${log}`);
+    throw temporalFailure(plane ?? temporalTarget(), error);
+  } finally {
+    // A failure of the clean-up must not take the place of the result, or of the error.
+    const warn = (error: unknown): void =>
+      display.say(`warning: the clean-up failed: ${messageOf(error)}`);
+    await machines.close().catch(warn);
+    await plane?.stop().catch(warn);
+    if (hasEnded) await keepOnlyLogs(directory).catch(warn);
+  }
+}
+
+async function proposedJob({ options, machines, display }: Command, draft: Draft): Promise<Job> {
+  const { rollout, addresses } = draft;
+  display.write(`\n${draft.description}\n`);
+  await machines.each((link, host) => link.call('configure', draft.files.get(host) ?? []));
+  const sizes = (await machines.records(rollout)).map(
+    ({ member, bytes }) => [member, bytes] as const,
+  );
+  return {
+    rollout,
+    goal: goalOf(options),
+    addresses,
+    bytesBefore: Object.fromEntries(sizes),
+    operator: identity(),
+    runId: newRunId(),
+    isRollingBack: false,
+    site: allowing({ site: strictTerms }, options.allow),
+  };
+}
+
+/** The workflows of 0.6.0 relied on their command, so new ones continue from the records. */
+async function continuedJob({ options, machines, display }: Command, found: Job): Promise<Job> {
+  const jobs = [...machines.links.values()].map(({ job }) => job);
+  const isKnown =
+    hasRun(options, found.runId) &&
+    jobs.every((it) => it?.runId === found.runId && it.site !== undefined);
+  display.say(
+    `continuing ${found.rollout.rolloutId}${isKnown ? '' : ' from the records on the machines'}`,
+  );
+  if (options.finalize === true && options.yes !== true) await confirmName(found.rollout.cluster);
+  // A machine may have been disconnected when the rollback was noted.
+  const wasRollingBack = options.finalize !== true && jobs.some((it) => it?.isRollingBack);
+  const job = {
+    ...found,
+    runId: isKnown ? found.runId : newRunId(),
+    operator: identity(),
+    isRollingBack: options.rollback ?? wasRollingBack,
+    site: allowing(found, options.allow),
+  };
+  await machines.each((link) => link.keepJob(job));
+  if (!isKnown && hasRun(options, found.runId)) await retireRun(runDirectory(options, found.runId));
+  return job;
+}
+
+/** Shows the plan, and gives the machines their job if it is confirmed. */
+async function confirm(running: Running, { inventory, notes }: Draft): Promise<boolean> {
+  const { options, machines, display, job, plane, client } = running;
+  const { rollout } = job;
+  const plan = await client.plan(rolloutOfJob(job), { site: allowing(job) });
+  const members = plan.members.map((one) => ({ ...one, host: machineOf(job, one.member) }));
+  display.write(
+    reworded(clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond)),
+  );
+  await showValidators(running);
+  for (const note of [...notes, ...plane.notes]) display.write(`\n${note}`);
+  const soak = durationText(rollout.policy.soakSeconds * 1000);
+  const question = `\nMigrate ${members.length === 1 ? 'this server' : 'one server at a time'}, and soak for ${soak}?`;
+  const isPossible = !isRefused(plan) && options.dryRun !== true;
+  if (!isPossible || !(options.yes ?? (await ask(question, 'yes', 'no')) === 'yes')) {
+    const result = { t: 'plan', cluster: rollout.cluster, rollout, ...plan };
+    print(options.output, result, () => '\nNothing was changed.');
+    if (isRefused(plan) || isPossible) process.exitCode = exitCodes.refused;
+    return false;
+  }
+  await plane.showOnPage(inventory);
+  await machines.each((link) => link.keepJob(job));
+  return true;
+}
+
+/** @returns whether the migration has ended, and the agents are removed */
+async function carryOut(running: Running, isContinued: boolean): Promise<boolean> {
+  const { options, machines, display, job, plane } = running;
+  const { cluster, rolloutId } = job.rollout;
+  if (isContinued) {
+    for (const note of plane.notes) display.write(note);
+    await passOverrides(running);
+  }
+  display.say(`web page: ${plane.page}`);
+  const watch = new ServerWatch(machines, job.rollout);
+  const ending = await followToEnd(running, watch, isContinued);
+  display.end();
+  const outcome = outcomeOf(ending, watch.latest.records);
+  if (outcome === 'stuck') await showValidators(running);
+  if (ending.question === null) await machines.uninstall();
+  const isRollingBack = ending.decision === 'rollback';
+  const members = memberResults(job, watch.latest);
+  const result = {
+    t: 'migrate',
+    cluster,
+    rolloutId,
+    outcome,
+    members,
+    directory: runDirectory(options, job.runId),
+  } as const;
+  print(options.output, result, () => resultText(result, { ...job, isRollingBack }));
+  process.exitCode = {
+    finalized: isRollingBack ? exitCodes.missed : exitCodes.ok,
+    soaked: exitCodes.ok,
+    'rolled-back': isRollingBack ? exitCodes.ok : exitCodes.rolledBack,
+    partly: exitCodes.partly,
+    stuck: exitCodes.needsOperator,
+  }[outcome];
+  return ending.question === null;
+}
+
+/** A rollout that is not running gets them with its start. */
+async function passOverrides({ client, job }: Running): Promise<void> {
+  const { allow } = allowing(job);
+  if (allow.length === 0) return;
+  await client.allow(job.rollout.cluster, allow).catch((error: unknown) => {
+    if (!hasCode(error, 'rollout.not-found') && !hasCode(error, 'rollout.illegal-action'))
+      throw error;
+  });
+}
+
+async function followToEnd(
+  running: Running,
+  watch: ServerWatch,
+  isContinued: boolean,
+): Promise<Ending> {
+  const { options, machines, job, plane } = running;
+  const attempts = attemptsOf(await watch.refresh());
+  const decision = job.isRollingBack ? 'rollback' : options.finalize === true ? 'finalize' : null;
+  const ended = new AbortController();
+  const { signal } = ended;
+  const mayAsk = options.yes !== true && process.stdin.isTTY;
+  const reading = watch.keepReading(signal);
+  const beside = [
+    plane.ended,
+    ...[...machines.links.values()].map((link) => link.stayConnected(job.runId, plane.namespace)),
+  ];
+  const ending = follow(
+    { ...running, watch, page: plane.page, mayAsk, signal },
+    { decision, retry: isContinued ? attempts : null },
+  );
+  try {
+    return await Promise.race([ending, Promise.all(beside).then(() => ending)]);
+  } finally {
+    ended.abort();
+    await reading;
+  }
+}
+
+function outcomeOf(
+  { question, decision, report }: Ending,
+  records: readonly MemberRecord[],
+): Outcome {
+  if (question !== null) return question === 'soaked' ? question : 'stuck';
+  const finalized = records.filter(({ state }) => state === 'finalized').length;
+  // A member that needed no migration has no record of one.
+  const isComplete = decision !== 'rollback' && report?.outcome === 'finalized';
+  if (isComplete || finalized === records.length) return 'finalized';
+  return finalized === 0 ? 'rolled-back' : 'partly';
+}

@@ -1,0 +1,64 @@
+/** Shows a live table on a terminal, and in a pipe one line for each event. */
+import { oneLine } from '../../text/output.ts';
+import { Screen, type Terminal } from '../../watch/screen.ts';
+
+/** Below the table. */
+const recentLines = 16;
+
+export interface ProgressEvent {
+  readonly text: string;
+  /** The table says the same. */
+  readonly isInTable?: boolean;
+}
+
+export class Display {
+  readonly #stream: Terminal;
+  readonly #screen: Screen | null;
+  /** What was written while the table is shown; null while it is not. */
+  #below: string[] | null = null;
+  #table = '';
+  #told: readonly string[] = [];
+
+  constructor(stream: Terminal & { readonly isTTY?: boolean }, term = process.env['TERM']) {
+    this.#stream = stream;
+    this.#screen = stream.isTTY === true && term !== 'dumb' ? new Screen(stream) : null;
+  }
+
+  write(text: string): void {
+    if (this.#below === null) this.#stream.write(`${text}\n`);
+    else this.#below.push(...text.split('\n'));
+  }
+
+  /** Writes one line, with the time. */
+  readonly say = (line: string): void => {
+    this.write(`${new Date().toTimeString().slice(0, 8)} ${oneLine(line)}`);
+  };
+
+  /** @param events all that hold now. Only those that are new are written */
+  tell(events: readonly ProgressEvent[]): void {
+    const wanted = events.filter(({ isInTable }) => isInTable !== true || this.#below === null);
+    for (const text of new Set(wanted.map((event) => event.text)))
+      if (!this.#told.includes(text)) this.say(text);
+    this.#told = events.map(({ text }) => text);
+  }
+
+  show(table: string, events: readonly ProgressEvent[]): void {
+    if (this.#screen !== null) this.#below ??= [];
+    this.#table = table;
+    this.tell(events);
+    const room = (this.#stream.rows || 24) - table.split('\n').length - 3;
+    this.#draw(Math.max(1, Math.min(recentLines, room)));
+  }
+
+  /** Leaves the table and all lines in the scrollback. */
+  end(): void {
+    this.#draw(Infinity);
+    this.#screen?.end();
+    this.#below = null;
+  }
+
+  #draw(lines: number): void {
+    if (this.#below !== null)
+      this.#screen?.draw([this.#table, '', ...this.#below.slice(-lines)].join('\n'));
+  }
+}

@@ -1,0 +1,81 @@
+/** Finds everything that a machine lacks, from the output of `inspectScript`. Pure. */
+import { bytesText } from '../core/text/amount-text.ts';
+import { oneLine } from '../core/text/one-line.ts';
+import { isOlder, type UploadNeeds } from './upload-needs.ts';
+
+/** The values of a script's lines `name=value`. */
+export function valuesOf(output: string, name: string): string[] {
+  const lines = output.split('\n').filter((line) => line.startsWith(`${name}=`));
+  return lines.map((line) => line.slice(name.length + 1));
+}
+
+const flawTexts: Readonly<Record<string, string>> = {
+  noexec: 'is mounted with noexec',
+  ro: 'is read-only',
+  tmpfs: 'does not survive a reboot',
+  missing: 'does not exist',
+};
+
+/** Each has its remedy. */
+export function obstaclesIn(facts: string, needs: UploadNeeds): string[] {
+  const [platform = 'unknown'] = valuesOf(facts, 'platform');
+  if (platform !== needs.platform)
+    return [
+      `it is ${oneLine(platform)}, and this installation is for ${needs.platform}; run the command on a machine of that kind`,
+    ];
+  const has = valuesOf(facts, 'has');
+  const tools = valuesOf(facts, 'lacks');
+  return [
+    !has.includes('systemd') && 'it does not run systemd; install an agent instead',
+    has.includes('agent') &&
+      'it has an installed agent; use "cluster start", or run "systemctl disable --now quorumshift-agent" there',
+    tools.length > 0 && `it lacks ${tools.join(', ')}; install that with its package manager`,
+    ...(has.includes('runtime') ? [] : [...ofLibraries(facts, needs), ofDirectory(facts, needs)]),
+  ].flatMap((text) => (text === false ? [] : oneLine(text)));
+}
+
+export function warningsIn(facts: string, { addonGlibc }: UploadNeeds): string[] {
+  const glibc = glibcIn(facts);
+  if (addonGlibc === null || glibc === null || !isOlder(glibc, addonGlibc)) return [];
+  return [
+    `the native addon needs glibc ${addonGlibc}, and it has ${glibc}, so its copy and its downtime take longer`,
+  ];
+}
+
+function glibcIn(facts: string): string | null {
+  return /^glibc ([\d.]+)$/.exec(valuesOf(facts, 'libc').join())?.[1] ?? null;
+}
+
+function ofLibraries(facts: string, needs: UploadNeeds): (string | false)[] {
+  const glibc = glibcIn(facts);
+  const present = valuesOf(facts, 'library');
+  const missing =
+    present.length === 0 ? [] : needs.libraries.filter((one) => !present.includes(one));
+  const remedy = 'run the command with a build from nodejs.org';
+  return [
+    glibc !== null &&
+      needs.glibc !== null &&
+      isOlder(glibc, needs.glibc) &&
+      `it has glibc ${glibc}, and the agent needs ${needs.glibc}; upgrade the machine or, if your node comes from a distribution, ${remedy}`,
+    missing.length > 0 &&
+      `it lacks ${missing.join(', ')}, which your node needs; install that there, or ${remedy}`,
+  ];
+}
+
+function ofDirectory(facts: string, { diskBytes }: UploadNeeds): string | false {
+  const [directory = ''] = valuesOf(facts, 'directory');
+  const [blocks = NaN, blockBytes = NaN] = valuesOf(facts, 'free')[0]?.split(' ').map(Number) ?? [];
+  const flaws = valuesOf(facts, 'flaw').map((flaw) => flawTexts[flaw] ?? flaw);
+  if (blocks * blockBytes < diskBytes)
+    flaws.push(
+      `has ${bytesText(blocks * blockBytes)} free, of ${bytesText(diskBytes)} that the agent needs`,
+    );
+  // Root runs the agent from there.
+  if (directory !== '/opt' && valuesOf(facts, 'owner').some((one) => /^[1-9]|w.$/.test(one)))
+    flaws.push('can be changed by other users');
+  const other = valuesOf(facts, 'usable').find((one) => one !== directory) ?? '<directory>';
+  return (
+    flaws.length > 0 &&
+    `${directory} ${flaws.join(' and ')}; choose another directory, as with --remote-dir ${other}`
+  );
+}

@@ -1,0 +1,63 @@
+/** Reads the credentials with which a program's own command line works in the operator's shell. */
+import { existsSync, statSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+import { fail, messageOf } from '../core/errors.ts';
+import { clientSettings } from '../core/raft/client-settings.ts';
+import type { ProgramName } from '../core/raft/programs.ts';
+import { secretNames, type Secrets } from './contract.ts';
+
+export interface ShellCredentials {
+  readonly secrets: Secrets;
+  /** Such as "the token from VAULT_TOKEN". */
+  readonly sources: readonly string[];
+}
+
+const titles = {
+  tokenFile: 'token',
+  caFile: 'CA',
+  certFile: 'client certificate',
+  keyFile: 'client key',
+};
+
+/** @param given those that options name, which take precedence @throws `usage.invalid` */
+export async function shellCredentials(
+  program: ProgramName,
+  given: Secrets,
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<ShellCredentials> {
+  const secrets: Secrets = {};
+  const sources: string[] = [];
+  for (const name of secretNames.filter((one) => given[one] === undefined)) {
+    for (const source of clientSettings[program][name]) {
+      const text = await contentOf(source, env).catch((cause: unknown) => {
+        const reason = `the ${titles[name]} from ${source} cannot be read: ${messageOf(cause)}`;
+        throw fail('usage.invalid', { reason }, { cause });
+      });
+      if (text.trim() === '') continue;
+      secrets[name] = text;
+      sources.push(`the ${titles[name]} from ${source}`);
+      break;
+    }
+  }
+  return { secrets, sources };
+}
+
+/** Empty if it is not set. */
+async function contentOf(source: string, env: NodeJS.ProcessEnv): Promise<string> {
+  if (source.startsWith('~/')) {
+    const file = join(env['HOME'] ?? homedir(), source.slice(2));
+    return existsSync(file) ? readFile(file, 'utf8') : '';
+  }
+  const value = env[source] ?? '';
+  if (value === '' || /_(TOKEN|BYTES)$/.test(source)) return value;
+  if (!source.endsWith('PATH')) return readFile(value, 'utf8');
+  const paths = (await readdir(value, { recursive: true })).map((name) => join(value, name));
+  const files = paths.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+  const texts = await Promise.all(files.map((file) => readFile(file, 'utf8')));
+  // The directory may hold private keys too.
+  const certificates = texts.join('\n').match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
+  return [...new Set(certificates)].join('\n');
+}
