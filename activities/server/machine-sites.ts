@@ -35,7 +35,7 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
   const store = context.families.familyOf(node.uris).name === 'wal' ? 'wal' : 'boltdb';
   return {
     isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
-    stopManner: await stopManner(server),
+    stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
     dependents: () => dependentsOf(server),
     checks: (change) => [...unitChecks(seen, change), ...configChecks(seen, change)],
     settingProblem: async () => program && settingProblem({ ...server, program }, store),
@@ -54,6 +54,14 @@ interface Seen extends Server {
   readonly config: ServerConfig | null;
   readonly executable: string | null;
   readonly outputFile: string;
+}
+
+function lacksJoin({ running, config }: Seen): boolean {
+  if (running === null || config === null) return false;
+  const joining = /^(?!\s*(#|\/\/)).*(retry_join|start_join|rejoin_after_leave|-(re)?join)\b/m;
+  return [...running.argv, ...config.files.map(({ text }) => text)].every(
+    (text) => text !== null && !joining.test(text),
+  );
 }
 
 async function dependentsOf({ unit }: Server): Promise<Dependent[] | null> {

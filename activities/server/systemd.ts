@@ -68,7 +68,7 @@ const restartsMs = 20_000;
 const pollMs = 250;
 
 function systemctl(words: readonly string[], timeoutMs = answerMs): Promise<string> {
-  const exec = ['systemctl', '--no-ask-password', ...words];
+  const exec = ['systemctl', ...words.toSpliced(1, 0, '--no-ask-password')];
   const env = commandEnvironment({ LC_ALL: 'C' });
   return runCommand({ exec, env, timeoutMs, maxOutputBytes: 64 * 1024 * 1024 });
 }

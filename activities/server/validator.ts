@@ -11,6 +11,7 @@ import { z } from 'zod';
 
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { runCommand } from '../../storage/os/run-command.ts';
+import { commandEnvironment } from '../hooks/command-environment.ts';
 import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
 import type { RunningProcess } from './find-server.ts';
 import { procText } from './processes.ts';
@@ -171,7 +172,15 @@ async function validate(given: Validated, paths: readonly string[]) {
     const printed = await runCommand({
       exec: [process.execPath, '-e', asServer],
       env: {},
-      input: JSON.stringify({ uid, gid, groups: ids('Groups'), paths, exec, cwd, env }),
+      input: JSON.stringify({
+        uid,
+        gid,
+        groups: ids('Groups'),
+        paths,
+        exec,
+        cwd,
+        env: commandEnvironment(env),
+      }),
       timeoutMs,
       maxOutputBytes: 1024 * 1024,
     });

@@ -106,9 +106,11 @@ find_block() {
 
 # Keeps your own value before it is changed. A rollback gets it as $own, if it selects this family.
 own_value() {
-  if [ "$direction" = forward ]; then
-    value=$(edit "$found" $block "") || true
-    [ -n "$value" ] && ! selects "$value" "$1" && [ -w "$(dirname "$memory")" ] || return 0
+  value=$(edit "$found" $block "") || true
+  if [ -n "$value" ] && selects "$value" "$1"; then
+    own=$value
+  elif [ "$direction" = forward ]; then
+    [ -n "$value" ] && [ -w "$(dirname "$memory")" ] || return 0
     replace "$memory" "$migration $value"
   elif [ -f "$memory" ] && read -r by value <"$memory" && [ "$by" = "$migration" ]; then
     ! selects "$value" "$1" || own=$value

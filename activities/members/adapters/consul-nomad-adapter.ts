@@ -266,7 +266,7 @@ async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster
 async function rejoins(
   program: Program,
   api: ServerApi,
-  { command, interrupts, terminates }: StopManner = {
+  { command, interrupts, terminates, lacksJoin }: StopManner = {
     command: null,
     interrupts: true,
     terminates: true,
@@ -279,7 +279,7 @@ async function rejoins(
   const leavesBy =
     command ?? (terminates && onTerminate ? 'leave_on_terminate' : interrupts && onInterrupt);
   if (leavesBy === false) return 'it does not leave when it is stopped';
-  if (joins) return 'it leaves, and joins again';
+  if (joins && lacksJoin !== true) return 'it leaves, and joins again';
   if ((await askServer(program, api)).servers.length === 1) return 'it is the only server';
   const leaves = `the server leaves the cluster when it is stopped (${leavesBy}), and has no retry_join`;
   const remedy = 'add retry_join with the other servers to its configuration, and restart it';

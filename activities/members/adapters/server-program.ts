@@ -28,6 +28,8 @@ export interface StopManner {
   readonly command: string | null;
   readonly interrupts: boolean;
   readonly terminates: boolean;
+  /** Its files no longer name a server to join, whatever it was started with. */
+  readonly lacksJoin?: boolean;
 }
 
 /** The questions change nothing. An `Obstacle` means "no", and any other error "unknown". */

@@ -144,7 +144,9 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
         t: 'accepted',
         fresh: true,
       });
-      await json('operate', 'cluster', 'resume', 'a');
+      const allowing = ['cluster', 'resume', 'a', '--allow', 'missing-file'];
+      expect((await as('operate', ...allowing)).stderr).toContain('error [auth.role]');
+      await json('approve', ...allowing);
       expect((await as('operate', 'cluster', 'approve', 'a')).code).toBe(3);
       // As Temporal itself says it.
       const [seen, straight] = [await statusOf('a'), await environment.clusters.status('a')];
@@ -205,7 +207,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const watched = as('view', 'fleet', 'status', '-w', 'f');
       await json('approve', 'fleet', 'rollback', 'f', '--reason', 'another day');
       // What was stopped takes no step before it is resumed.
-      await json('operate', 'fleet', 'resume', 'f');
+      await json('approve', 'fleet', 'resume', 'f', '--allow', 'missing-file');
       expect(await environment.outcome('f')).toBe('rolled-back');
       expect(await watched).toMatchObject({
         code: exitCodes.rolledBack,
