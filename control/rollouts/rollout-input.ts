@@ -34,17 +34,17 @@ export interface RolloutName {
  * Parses labels such as `env=prod`, as commands and API filters give them. @throws `usage.invalid`
  */
 export function parseLabels(texts: readonly string[]): Record<string, string> {
-  const labels: Record<string, string> = {};
+  const labels = new Map<string, string>();
   for (const text of texts.flatMap((part) => part.split(','))) {
     const split = text.indexOf('=');
     const name = text.slice(0, split);
-    if (split < 0 || !isName(name) || Object.hasOwn(labels, name)) {
+    if (split < 0 || !isName(name) || labels.has(name)) {
       const reason = `"${text}" is not a label selector: use <name>=<value>, and each name once`;
       throw fail('usage.invalid', { reason });
     }
-    labels[name] = text.slice(split + 1);
+    labels.set(name, text.slice(split + 1));
   }
-  return labels;
+  return Object.fromEntries(labels);
 }
 
 /** @throws `rollout.invalid` for a name that the inventory lacks, or when nothing is selected */

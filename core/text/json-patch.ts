@@ -37,7 +37,7 @@ export function applyPatch(value: unknown, patch: JsonPatch): unknown {
       const child = childOf(parent, key);
       const own = copies.has(child) ? child : copyOf(child);
       copies.add(own);
-      Reflect.set(parent, key, own);
+      setOwn(parent, key, own);
       parent = own;
       key = next;
     }
@@ -128,7 +128,17 @@ function applyAt(parent: object, key: string, operation: JsonOperation): void {
     const removed = operation.op === 'add' ? 0 : 1;
     parent.splice(Number(key), removed, ...('value' in operation ? [operation.value] : []));
   } else if (operation.op === 'remove') Reflect.deleteProperty(parent, key);
-  else Reflect.set(parent, key, operation.value);
+  else setOwn(parent, key, operation.value);
+}
+
+/** An assignment to `__proto__` would change the prototype instead. */
+function setOwn(parent: object, key: string, value: unknown): void {
+  Object.defineProperty(parent, key, {
+    value,
+    writable: true,
+    enumerable: true,
+    configurable: true,
+  });
 }
 
 function copyOf(value: object): object {
@@ -138,7 +148,7 @@ function copyOf(value: object): object {
 }
 
 function childOf(parent: object, key: string): object {
-  const child: unknown = Reflect.get(parent, key);
+  const child: unknown = Object.hasOwn(parent, key) ? Reflect.get(parent, key) : undefined;
   if (typeof child === 'object' && child !== null) return child;
   throw new Error(`the patch does not match the value: ${key} does not exist`);
 }

@@ -24,6 +24,9 @@ import { falseSpace, markdownFence, withPlainSpaces } from './yaml-paste.ts';
 /** Nobody fixes more problems than this at once. */
 const maxProblems = 20;
 
+/** No schema has a map below so many levels. */
+const deepestMap = 16;
+
 /** A problem in a file, with its line and column counted from 1. */
 export interface FileProblem {
   readonly line: number;
@@ -132,7 +135,7 @@ export function problemText({ line, column, path, message }: FileProblem): strin
 export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checked<Value> {
   if (text.length > maxFileBytes) return refused([{ ...start, path: [], message: tooLarge }]);
   const json = plainJson(text);
-  if (json !== null) {
+  if (json !== null && droppedKey(json) === null) {
     const parsed = schema.safeParse(withoutEditorSchema(json), inPlainWords);
     const file = new YamlFile(() => parseYaml(text), json);
     if (parsed.success) return { ok: true, value: parsed.data, file };
@@ -219,9 +222,22 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
   if (problems.length > 0) {
     return refused(problems.map(({ offset, message }) => at(offset, message)));
   }
+  const dropped = droppedKey(value);
+  if (dropped !== null)
+    return refused([file.problem(dropped, 'this name cannot be used: choose another')]);
   const parsed = schema.safeParse(withoutEditorSchema(value), inPlainWords);
   if (parsed.success) return { ok: true, value: parsed.data, file };
   return refused(problemsOf(file, parsed.error.issues));
+}
+
+/** The path of a key named `__proto__`, which zod would silently drop from a map. */
+function droppedKey(content: unknown, depth = 0): string[] | null {
+  if (!isObject(content) || depth > deepestMap) return null;
+  for (const [key, value] of Object.entries(content)) {
+    const below = key === '__proto__' ? [] : droppedKey(value, depth + 1);
+    if (below !== null) return [key, ...below];
+  }
+  return null;
 }
 
 /** Finds a JavaScript-style comment outside strings, as some editors allow in JSON. */

@@ -128,6 +128,16 @@ describe('an inventory file', () => {
       good.replace('zeta:', '__proto__:'),
       /^6:3 clusters\.__proto__: this name cannot be used/,
     ],
+    [
+      'such a label',
+      good.replace('tier:', '__proto__:'),
+      /labels\.__proto__: this name cannot be used/,
+    ],
+    [
+      'such a machine, in JSON',
+      '{"version":1,"machines":{"__proto__":{}},"clusters":{}}',
+      /^1:26 machines\.__proto__: this name cannot be used/,
+    ],
     ['another version', good.replace('version: 1', 'version: 2'), /^1:1 version: /],
     ['no YAML', 'version: [1', /^1:12 /],
     ['nothing', '', /^1:1 : /],
@@ -284,6 +294,7 @@ describe('the rollouts of an inventory', () => {
     expect(names({ clusters: ['10', 'zeta'] })).toEqual(['10', 'zeta']);
     expect(() => names({ labels: { env: 'none' } })).toThrow(/none of its 2 clusters/);
     expect(() => names({ clusters: ['kv'] })).toThrow(/"kv": the inventory has no cluster/);
+    expect(() => names({ labels: parseLabels(['__proto__=x']) })).toThrow(/none of its 2 clusters/);
     expect(() => parseLabels(['env'])).toThrow(/"env" is not a label selector/);
   });
 });

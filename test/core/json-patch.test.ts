@@ -20,6 +20,17 @@ test('whatever has changed, the patch makes the second value from the first, whi
   );
 });
 
+test('a key named __proto__ is added, changed and removed like any other', () => {
+  let value: unknown = {};
+  for (const text of ['{"__proto__":{"a":1}}', '{"__proto__":{"a":2}}', '{"__proto__":3}', '{}']) {
+    value = applyPatch(value, patchBetween(value, JSON.parse(text)));
+    expect(JSON.stringify(value)).toBe(text);
+  }
+  expect(() => applyPatch({}, [{ op: 'add', path: '/__proto__/a', value: 1 }])).toThrow(
+    'does not exist',
+  );
+});
+
 const runs = Array.from({ length: 1_000 }, (_, i) => ({
   kind: 'cluster',
   name: `c${i}`,
