@@ -10,7 +10,11 @@ export default defineConfig({
   test: {
     include: ['dist/test/**/*.test.js'],
     globalSetup: ['dist/test/setup/global-setup.js'],
-    setupFiles: ['dist/test/setup/running-test.js', 'dist/test/setup/seeded-properties.js'],
+    setupFiles: [
+      'dist/test/setup/running-test.js',
+      'dist/test/setup/seeded-properties.js',
+      'dist/test/setup/temporary-directory.js',
+    ],
     reporters: ['default', new RunReport()],
     sequence: { sequencer: LongestFirst },
     // As Node loads them by itself: vitest rewrites the test files alone.

@@ -58,7 +58,7 @@ async function runTests(excluded, wanted) {
     try {
       return { code, ...JSON.parse(readFileSync(summary, 'utf8')) };
     } catch {
-      const nothing = { passed: 0, failures: [], seconds: {} };
+      const nothing = { passed: 0, failures: [], skipped: [], unproven: [], seconds: {} };
       return { code: code === 0 ? 1 : code, failed: 1, ...nothing };
     }
   } finally {
@@ -79,16 +79,25 @@ await launch(async () => {
   console.log(`QUORUMSHIFT_SEED=${seed}`);
   const excluded = await filesOutside(chosenSuite());
   const result = await part('tests', () => runTests(excluded, forVitest));
-  const { code, passed, failed, failures, seconds } = result;
+  const { code, passed, failed, failures, skipped, seconds } = result;
   const durations = await setup('durations');
   if (areWholeFiles) durations.keepDurations(durations.ownDurations, seconds);
   if (given.includes(commitDurations)) {
     durations.keepDurations(durations.committedDurations, seconds);
   }
+  if (areWholeFiles) for (const tests of skipped) console.log(`skipped: ${tests}`);
+  const isGate = chosenSuite() === 'gate' && forVitest.length === 0;
+  if (isGate) {
+    const { onlyAll } = await setup('long-files');
+    for (const [file, why] of Object.entries(onlyAll)) console.log(`not run: ${file} (${why})`);
+  }
   if (excluded.length > 0) {
     console.log(`${excluded.length} long files are not in this suite: npm test -- ${everyTest}`);
   }
   for (const failure of failures) console.log(`failed: ${failure}`);
-  console.log(`${passed} passed, ${failed} failed`);
-  return code;
+  const unproven = isGate ? result.unproven : [];
+  for (const subject of unproven) console.log(`failed: no test of ${subject} has passed`);
+  if (code !== 0) console.log(`Repeat the random choices with QUORUMSHIFT_SEED=${seed}`);
+  console.log(`${passed} passed, ${failed + unproven.length} failed`);
+  return unproven.length > 0 ? 1 : code;
 });

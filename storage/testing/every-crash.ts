@@ -2,6 +2,8 @@ import { CrashFileLayer } from './crash-file-layer.ts';
 
 export interface CrashCase<Context> {
   readonly seed: number;
+  /** Chooses a sample of the crash points. The one after the last operation is always tried. */
+  readonly tries?: (k: number) => boolean;
   /** Makes the state before; what it leaves unsynced is at stake too. */
   prepare(files: CrashFileLayer): Promise<Context>;
   /** What is stopped at each of its operations in turn, and once more right after the last. */
@@ -26,6 +28,7 @@ const lossesPerPlace = 8;
  */
 export async function everyCrash<Context>(crashCase: CrashCase<Context>): Promise<number> {
   for (let k = 1; ; k += 1) {
+    if (crashCase.tries?.(k) === false) continue;
     const files = new CrashFileLayer(crashCase.seed + k);
     const context = await crashCase.prepare(files);
     const before = files.operations;

@@ -10,17 +10,20 @@ import { isLong } from '../setup/long.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
-import { seed } from '../setup/sampling.ts';
+import { isExhaustive, seed } from '../setup/sampling.ts';
 
-/** Of each operation, beyond those that cover every border of its schema. */
-const examples = isLong ? 20 : 2;
+/** `coverage` sends every boundary value of every schema, which takes minutes. */
+const phases = isExhaustive ? 'coverage,fuzzing' : 'fuzzing';
+
+/** Random requests for each operation. */
+const examples = isLong ? 20 : 3;
 
 /**
  * Left out: what a schema lets through may break a rule that no schema says; the streams, which end
  * when what they tell of does.
  */
 const args = [
-  ...['--phases', 'coverage,fuzzing', '--max-examples', String(examples), '--seed', String(seed)],
+  ...['--phases', phases, '--max-examples', String(examples), '--seed', String(seed)],
   ...['--exclude-checks', 'positive_data_acceptance', '--exclude-path-regex', '/events$'],
   // Two of them at once meet a defect of Python's parser.
   ...['--workers', '1', '--request-timeout', '30', '--no-color', '--no-shrink'],

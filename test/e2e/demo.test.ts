@@ -7,6 +7,7 @@ import { missing } from '../setup/toolchain.ts';
 import { pidsNaming } from './support/dev-process.ts';
 import { eventually } from './support/eventually.ts';
 import { spawnDemo, startDemo } from './support/running-demo.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 
 describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
   const leftIn = async (parent: string) => [
@@ -39,7 +40,7 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
     expect(await leftIn(demo.parent)).toEqual([]);
   });
 
-  test('reports writes that are gone from the disk', async () => {
+  test.runIf(isExhaustive)('reports writes that are gone from the disk', async () => {
     const demo = await startDemo();
     demo.type('host m2');
     await demo.said(/Killed the storage host of m2/);

@@ -9,7 +9,7 @@ type Durations = Readonly<Record<string, number>>;
 /** Known on a fresh clone. */
 export const committedDurations = 'test/setup/durations.json';
 
-/** Of this clone's own runs. */
+/** Of this clone's own runs. It is complete, so it can be copied over the committed file. */
 export const ownDurations = 'dist/test/durations.json';
 
 /** Of the first of these files that knows it; a test file that is new has none. */
@@ -20,7 +20,7 @@ export function readDurations(...from: readonly string[]): Durations {
 
 /** Test files that did not run keep theirs. */
 export function keepDurations(file: string, seconds: Durations): void {
-  const all = Object.entries({ ...readDurations(file), ...seconds });
+  const all = Object.entries({ ...readDurations(file, committedDurations), ...seconds });
   const there = all.filter(([path]) => existsSync(path)).toSorted(([a], [b]) => (a < b ? -1 : 1));
   writeFileSync(file, `${JSON.stringify(Object.fromEntries(there), null, 2)}\n`);
 }

@@ -3,6 +3,7 @@
  * worker, started by the first file that asks (see shared-temporal.ts) and stopped at the end; an
  * eye on tests that hang.
  */
+import { chmod, rm } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 
 import type { TestProject } from 'vitest/node';
@@ -13,6 +14,7 @@ import { makeHungTests, type HungTests } from './hung-tests.ts';
 import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
 import { startTestServer } from './test-server.ts';
+import { makeMemoryDirectory } from './memory-directory.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -20,6 +22,8 @@ declare module 'vitest' {
     temporalStarter: string;
     /** Directory of the notes of running-test.ts. */
     runningTests: string;
+    /** For temporary-directory.ts. */
+    memoryDirectory: string;
   }
 }
 
@@ -32,6 +36,7 @@ let server: TemporalServer | undefined;
 const processes = new ReadyProcesses();
 let starter: Server | undefined;
 let hung: HungTests | undefined;
+let memory: string | undefined;
 let looking: NodeJS.Timeout | undefined;
 /** Tests whose process hung or died. Said again at the end, which is all that some logs keep. */
 const lost: string[] = [];
@@ -42,6 +47,10 @@ export async function setup(project: TestProject): Promise<void> {
   const install = process.env['QUORUMSHIFT_INSTALL_TOOLCHAINS'] === '1';
   await provideToolchains(project.vitest.state.getPaths(), { install });
   lightenProcesses();
+  // The name is short because a socket's path has at most 107 bytes. Other users write there too.
+  memory = await makeMemoryDirectory('q');
+  await chmod(memory, 0o1777);
+  project.provide('memoryDirectory', memory);
   project.provide('runningTests', await watchForHungTests());
   project.provide('temporalStarter', await listenForStart());
 }
@@ -55,6 +64,7 @@ export async function teardown(): Promise<void> {
   await processes.killAll();
   // Its state is thrown away: no need for the seconds of an orderly end.
   await server?.kill();
+  if (memory !== undefined) await rm(memory, { recursive: true, force: true, maxRetries: 5 });
 }
 
 async function watchForHungTests(): Promise<string> {

@@ -14,7 +14,14 @@ import { machineRoot } from './machine-root.ts';
 import { findPostgres } from './postgres-server.ts';
 import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
-import { areRequired, isOnPath, mayBeMissing, toolchains, type Toolchain } from './toolchain.ts';
+import {
+  areRequired,
+  isOnPath,
+  mayBeMissing,
+  toolchains,
+  toolchainsIn,
+  type Toolchain,
+} from './toolchain.ts';
 
 const log = (line: string) => console.log(`   ${line}`);
 
@@ -52,9 +59,7 @@ async function provide(
 
 async function neededBy(files: readonly string[]): Promise<Toolchain[]> {
   const texts = await Promise.all(files.map((file) => readFile(file, 'utf8')));
-  const isNeeded = (toolchain: string) =>
-    texts.some((text) => text.includes(`missing('${toolchain}')`));
-  return Object.keys(toolchains).filter((name): name is Toolchain => isNeeded(name));
+  return toolchainsIn(texts.join('\n'));
 }
 
 /** @throws Error saying why it cannot be had */

@@ -2,16 +2,23 @@
  * What a run came to: names the files that failed, each with the command that repeats it, and
  * leaves the counts and durations to `npm test` in the file that QUORUMSHIFT_TEST_SUMMARY names.
  */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
+
+import { unproven, type TestOutcome } from './proven.ts';
+import { skipReason } from './skip-reasons.ts';
 
 export interface RunSummary {
   readonly passed: number;
   readonly failed: number;
   /** What failed, and the first line of why: said again at the very end. */
   readonly failures: readonly string[];
+  /** For each file with skipped tests: the reason, and their names. */
+  readonly skipped: readonly string[];
+  /** Clauses and kinds without a test that passed. */
+  readonly unproven: readonly string[];
   /** Of each file that passed: see durations.ts. */
   readonly seconds: Readonly<Record<string, number>>;
 }
@@ -47,10 +54,24 @@ export class RunReport implements Reporter {
       passed: count('passed'),
       failed: Math.max(failures.length, broken),
       failures,
+      skipped: modules.flatMap(skippedOf),
+      unproven: unproven(tests.map(outcomeOf)),
       seconds: Object.fromEntries(passed.map(({ module, path }) => [path, secondsOf(module)])),
     };
     writeFileSync(summary, JSON.stringify(result));
   }
+}
+
+function outcomeOf(test: TestCase): TestOutcome {
+  const file = relative('dist/test', test.module.moduleId);
+  return { file, name: test.fullName, hasPassed: test.result().state === 'passed' };
+}
+
+function skippedOf({ children, moduleId }: TestModule): string[] {
+  const names = new Set([...children.allTests('skipped')].map(({ name }) => name));
+  if (names.size === 0) return [];
+  const reason = skipReason(readFileSync(moduleId, 'utf8'));
+  return [[`${relative('', moduleId)} (${reason})`, ...names].join('\n    ')];
 }
 
 function failureOf(test: TestCase): string[] {

@@ -27,3 +27,8 @@ export function isSampled(index: number, { oneIn, turn = 0 }: Sampling): boolean
 export function sample<Case>(cases: readonly Case[], sampling: Sampling): Case[] {
   return cases.filter((_, index) => isSampled(index, sampling));
 }
+
+/** The first number above `index` whose case runs, for a series whose length is unknown. */
+export function nextSampled(index: number, sampling: Sampling): number {
+  return isSampled(index + 1, sampling) ? index + 1 : nextSampled(index + 1, sampling);
+}

@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs';
 
 import { gateAndAll, onlyAll } from './long-files.ts';
 
-/** Three files keep two cores busy, because many wait for processes most of the time. */
-export const filesAtOnce = 3;
+/** Four files keep two cores busy, because many wait for processes most of the time. */
+export const filesAtOnce = 4;
 
 const outsideGate = Object.keys(onlyAll);
 const skipped = { quick: [...gateAndAll, ...outsideGate], gate: outsideGate, all: [] } as const;

@@ -33,8 +33,7 @@ export async function startTestServer(
 }
 
 /**
- * For a server's database: its syncs, several for each workflow task, cost nothing there. Ours stay
- * on the disk.
+ * For a server's database: its syncs, several for each workflow task, cost nothing there.
  */
 export async function makeServerDirectory(): Promise<string> {
   return makeMemoryDirectory('quorumshift-temporal-');

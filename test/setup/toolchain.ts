@@ -40,11 +40,22 @@ export function mayBeMissing(toolchain: Toolchain): boolean {
  * @throws Error in CI, where a skip would hide a hole
  */
 export function missing(toolchain: Toolchain): boolean {
-  const variable = toolchains[toolchain];
-  const there = variable === null ? isOnPath(toolchain) : process.env[variable] !== undefined;
+  const there = isPresent(toolchain);
   if (!there && areRequired() && !mayBeMissing(toolchain))
     throw new Error(`this suite needs ${toolchain}, which is not here`);
   return !there;
+}
+
+export function isPresent(toolchain: Toolchain): boolean {
+  const variable = toolchains[toolchain];
+  return variable === null ? isOnPath(toolchain) : process.env[variable] !== undefined;
+}
+
+/** The toolchains that the source of a test declares. */
+export function toolchainsIn(source: string): Toolchain[] {
+  return Object.keys(toolchains).filter((name): name is Toolchain =>
+    source.includes(`missing('${name}')`),
+  );
 }
 
 /** Whether a skip is an error. */

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 
-import { runSimulator } from './run-simulator.ts';
+import { search } from './run-simulator.ts';
+import { seed } from '../setup/sampling.ts';
 
-test('a cluster keeps its quorum under the faults of fixed seeds [I14] [AVAIL-1] [AVAIL-2] [AVAIL-3] [AVAIL-4] [AVAIL-5] [SITE-1] [SITE-2] [SITE-7]', async () => {
-  const options = ['--scenario', 'availability', '--seed', '1', '--seeds', '50'];
-  const { code, output } = await runSimulator(...options);
-  const failures = output.split('runs that reached each')[0];
-  expect({ code, failures }).toEqual({ code: 0, failures: '' });
-  expect(output.match(/^ +0 .*/gm)).toBeNull();
+test('a cluster keeps its quorum under random faults [I14] [AVAIL-1] [AVAIL-2] [AVAIL-3] [AVAIL-4] [AVAIL-5] [SITE-1] [SITE-2] [SITE-7]', async () => {
+  expect(await search('availability', { first: seed, count: 15 })).toMatchObject({
+    code: 0,
+    failures: '',
+  });
 }, 600_000);

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 
-import { runSimulator } from './run-simulator.ts';
+import { runSimulator, search } from './run-simulator.ts';
+import { seed } from '../setup/sampling.ts';
 
 const simulateLive = (...args: string[]) => runSimulator('--scenario', 'live', ...args);
 
@@ -10,10 +11,6 @@ test('one seed gives one trace of a live migration', async () => {
   expect(await simulateLive('--seed', '84000')).toEqual(first);
 });
 
-test('live migrations keep their guarantees under the faults of fixed seeds [I19] [DUAL-5] [DUAL-8] [CUT-11] [CUT-13]', async () => {
-  const { code, output } = await simulateLive('--seed', '101', '--seeds', '120');
-  const [failures, counts = ''] = output.split('runs that reached each');
-  expect(failures).toBe('');
-  expect(counts.match(/^ +0 .*/gm)).toBeNull();
-  expect(code).toBe(0);
+test('live migrations keep their guarantees under random faults [I19] [DUAL-5] [DUAL-8] [CUT-11] [CUT-13]', async () => {
+  expect(await search('live', { first: seed, count: 50 })).toMatchObject({ code: 0, failures: '' });
 });

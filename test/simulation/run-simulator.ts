@@ -14,3 +14,11 @@ export function runSimulator(...args: readonly string[]): Promise<Simulated> {
     );
   });
 }
+
+/** Runs so many seeds. Returns the failures, and the situations that no run has reached. */
+export async function search(scenario: string, seeds: { first: number; count: number }) {
+  const range = ['--seed', String(seeds.first), '--seeds', String(seeds.count)];
+  const { code, output } = await runSimulator('--scenario', scenario, ...range);
+  const [failures, counts = ''] = output.split('runs that reached each');
+  return { code, failures, unreached: counts.match(/^ +0 .*/gm) ?? [] };
+}

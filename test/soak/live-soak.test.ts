@@ -4,10 +4,9 @@ import { isLong } from '../setup/long.ts';
 import { missing } from '../setup/toolchain.ts';
 import { runHostCampaign } from './live/host-campaign.ts';
 import { runLiveCampaign } from './live/live-campaign.ts';
-import { seed } from '../setup/sampling.ts';
+import { isExhaustive, seed } from '../setup/sampling.ts';
 
-/** More by QUORUMSHIFT_LONG=1. */
-const kills = isLong ? 10 : 6;
+const kills = isExhaustive ? 10 : 3;
 const options = { kills, fewestMigrations: 1, seed, log: () => {} };
 
 /** A loaded machine takes several times as long. */

@@ -5,36 +5,15 @@ import { expect, test } from 'vitest';
 
 import { gateAndAll, onlyAll } from '../setup/long-files.ts';
 import { filesOf, matches, type Suite } from '../setup/suites.ts';
+import { clausesIn, kinds, unproven } from '../setup/proven.ts';
 
-/** The gate runs at least one of the files of each kind. */
-const kinds = {
-  Go: /^integrations\/go\//,
-  'C++': /^integrations\/cpp\/(?!earlier-host)/,
-  crash: /crash\.test/,
-  'power loss': /power-loss\.test/,
-  soak: /^soak\/.*soak\.test/,
-  browser: /^web\/(?!screenshots)/,
-  'API fuzzing': /^api\/schemathesis/,
-  simulator: /^simulation\//,
-  replay: /^e2e\/replay/,
-  upgrade: /^e2e\/fleet\/upgrade/,
-  kill: /^e2e\/failures\/kill/,
-  'live migration': /^e2e\/replica\/live/,
-  'in place': /^e2e\/in-place\//,
-  signing: /^e2e\/signing\/signed/,
-  'Consul, Nomad and Vault': /^e2e\/hashicorp\//,
-  schedule: /^e2e\/fleet\/schedules/,
-  'own family': /^docs\/family-tutorial/,
-  demo: /^e2e\/demo/,
-};
-
-/** Names of tests that run only with QUORUMSHIFT_LONG=1, and so prove nothing in a suite. */
-const longTests = /\.runIf\(\s*isLong\b.*?\)\(\s*(['"`]).*?\1/g;
+/** Names of tests that run only with `--all` or QUORUMSHIFT_LONG=1, and so prove nothing. */
+const longTests = /\.runIf\(\s*(?:isLong|isExhaustive)\b.*?\)\(\s*(['"`]).*?\1/g;
 
 function clausesOf(suite: Suite): Set<string> {
   const texts = filesOf(suite).map((file) => readFileSync(`test/${file}`, 'utf8'));
   return new Set(
-    texts.flatMap((text) => text.replaceAll(longTests, '').match(/\[[A-Z]+-?\d+\]/g) ?? []),
+    texts.flatMap((text) => clausesIn(suite === 'all' ? text : text.replaceAll(longTests, ''))),
   );
 }
 
@@ -53,6 +32,23 @@ test('the gate proves every clause', () => {
 
 test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind]) => {
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
+});
+
+test('a skipped test proves neither its clause nor its kind', () => {
+  const passed = filesOf('gate').map((file) => ({ file, name: '[I1]', hasPassed: true }));
+  expect(unproven(passed)).toEqual([]);
+  const demo = { file: 'e2e/demo.test.ts', name: '[I1] [I2]', hasPassed: false };
+  expect(unproven([...passed.filter(({ file }) => file !== demo.file), demo])).toEqual([
+    '[I2]',
+    'demo',
+  ]);
+});
+
+test('no test draws a seed of its own', () => {
+  const ownSeed = /env\['\w*SEED'\]|seed\b.*(?:Date\.now|Math\.random|randomInt)\(/i;
+  expect(
+    filesOf('all').filter((file) => ownSeed.test(readFileSync(`test/${file}`, 'utf8'))),
+  ).toEqual([]);
 });
 
 test('at most 35 files are outside the gate', () => {

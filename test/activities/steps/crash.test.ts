@@ -16,10 +16,14 @@ import { callName } from './machine-driver.ts';
 import { checkEnd, checkMachine, namesOf } from './machine-invariants.ts';
 import { scenarios, uriA } from './machine-scenarios.ts';
 import { killedAt } from './process-file-layer.ts';
-import { seed } from '../../setup/sampling.ts';
+import { isExhaustive, nextSampled, seed } from '../../setup/sampling.ts';
 
 /** Losses looked at for each place of a crash; the seeds of neighbouring places give others. */
 const lossesPerPlace = 1;
+
+/** Steps begin and end with the same operations, so each step samples different ones. */
+const oneIn = 7;
+const next = (k: number, turn: number) => nextSampled(k, { oneIn, turn });
 
 interface Survivor {
   readonly files: CrashFileLayer;
@@ -67,8 +71,8 @@ describe('a machine that loses power', () => {
       const run = await everyMoment(scenario, { seed });
       const seen = new SeenStates();
       let places = 0;
-      for (const moment of ownMoments(run)) {
-        for (let k = 1, crashed = true; crashed; k += 1, places += 1) {
+      for (const [turn, moment] of ownMoments(run).entries()) {
+        for (let k = next(0, turn), crashed = true; crashed; k = next(k, turn), places += 1) {
           const files = moment.files(seed + k);
           files.crashAt(k);
           const driver = driverOf(run, files, moment.memory);
@@ -86,7 +90,7 @@ describe('a machine that loses power', () => {
           }
         }
       }
-      expect(places).toBeGreaterThan(30);
+      expect(places).toBeGreaterThan(isExhaustive ? 30 : 30 / oneIn);
     },
   );
 });
@@ -97,8 +101,8 @@ describe('an agent that is killed', () => {
     async (scenario) => {
       const run = await everyMoment(scenario, { seed });
       const seen = new SeenStates();
-      for (const moment of ownMoments(run)) {
-        for (let k = 1, killed = true; killed; k += 1) {
+      for (const [turn, moment] of ownMoments(run).entries()) {
+        for (let k = next(0, turn), killed = true; killed; k = next(k, turn)) {
           const files = moment.files(seed + k);
           const process = killedAt(files, k);
           const driver = driverOf(run, process.files, moment.memory);
@@ -134,9 +138,9 @@ describe('an operator who rolls back after a power cut', () => {
       if (scenario === undefined) throw new Error('there is a scenario');
       const run = await everyMoment(scenario, { seed, snapshot });
       const seen = new SeenStates();
-      for (const moment of run.moments) {
+      for (const [turn, moment] of run.moments.entries()) {
         if (moment.call.kind === 'step' && moment.call.phase === 'finalize') break;
-        for (let k = 1, crashed = true; crashed; k += 1) {
+        for (let k = next(0, turn), crashed = true; crashed; k = next(k, turn)) {
           const files = moment.files(seed + k);
           files.crashAt(k);
           await driverOf(run, files, moment.memory)

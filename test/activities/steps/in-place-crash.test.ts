@@ -14,7 +14,7 @@ import { callName, machineContext, MachineDriver, migrationInput } from './machi
 import { namesOf, recordStoreOf } from './machine-invariants.ts';
 import { killedAt } from './process-file-layer.ts';
 import { firstWrites, laterWrite } from './two-disks.ts';
-import { seed } from '../../setup/sampling.ts';
+import { nextSampled, seed } from '../../setup/sampling.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 300 });
 const families = new FamilyRegistry([local, nestedFamily(local)]);
@@ -65,7 +65,11 @@ describe(`a migration in place [CUT-7] [CUT-15] [OPS-1] (seed ${seed})`, () => {
       files = files.afterCrash(seed);
       for (let driver = driverOn(files); !driver.ended;) {
         const [call, { memory }] = [await driver.next(), driver];
-        for (let k = 1, isKilled = ownSteps.test(callName(call)); isKilled; k += 1) {
+        for (
+          let k = 1, isKilled = ownSteps.test(callName(call));
+          isKilled;
+          k = nextSampled(k, { oneIn: 3 })
+        ) {
           const struck = files.afterCrash(seed);
           const agent = killedAt(struck, k);
           await driverOn(agent.files, memory)

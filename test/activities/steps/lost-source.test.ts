@@ -4,49 +4,65 @@ import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
 import { familyPairs, laterWrite, TwoDisks } from './two-disks.ts';
+import { pairwise } from '../../setup/pairwise.ts';
 
 const rolledBack = { migration: null, lastEnded: { result: 'rolled-back' } };
 
 describe.each(familyPairs)('a stopped replica on its way from $from to $to', (pair) => {
-  it('whose parked source has lost a file rolls back to a copy of the target [CUT-11]', async () => {
-    const disks = await TwoDisks.soaking(pair);
-    const state = await disks.stateAt(disks.target);
-    await disks.loseOneFile(disks.parked('source'));
-    await disks.decide('rollback');
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(state);
-    expect(await disks.record()).toMatchObject(rolledBack);
-  });
+  const inTurn = pairwise(familyPairs, pair);
 
-  it('whose source has lost a file before the cutover rolls back to a copy of the target [CUT-11]', async () => {
-    const disks = await TwoDisks.create(pair);
-    const state = await disks.stateAt(disks.source);
-    await disks.runTo('swap');
-    await disks.loseOneFile(disks.parked('source'));
-    await disks.decide('rollback');
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(state);
-  });
+  inTurn(
+    'whose parked source has lost a file rolls back to a copy of the target [CUT-11]',
+    async () => {
+      const disks = await TwoDisks.soaking(pair);
+      const state = await disks.stateAt(disks.target);
+      await disks.loseOneFile(disks.parked('source'));
+      await disks.decide('rollback');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+      expect(await disks.record()).toMatchObject(rolledBack);
+    },
+  );
 
-  it('whose source’s disk is gone keeps running, and is copied back on the operator’s word [CUT-13]', async () => {
-    const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
-    const state = await disks.stateAt(disks.target);
-    await disks.unmount('old');
-    await disks.decide('rollback');
-    const { code, message, details } = await disks.runToWait();
-    expect([code, details['choices']]).toEqual(['migration.needs-choice', 'source-lost']);
-    expect(message).toContain(disks.path('old'));
-    expect((await disks.record()).migration?.phase).toBe('rollback-stop');
-    expect(await disks.names('old')).toEqual([]);
-    await disks.decide('source-lost');
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(state);
-    expect(await disks.journal()).toContainEqual(
-      expect.objectContaining({ event: 'decide-accept', by: 'operator', accepted: 'source-lost' }),
-    );
-  });
+  inTurn(
+    'whose source has lost a file before the cutover rolls back to a copy of the target [CUT-11]',
+    async () => {
+      const disks = await TwoDisks.create(pair);
+      const state = await disks.stateAt(disks.source);
+      await disks.runTo('swap');
+      await disks.loseOneFile(disks.parked('source'));
+      await disks.decide('rollback');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+    },
+  );
 
-  it('keeps its target until it has passed the probe on the source [CUT-11]', async () => {
+  inTurn(
+    'whose source’s disk is gone keeps running, and is copied back on the operator’s word [CUT-13]',
+    async () => {
+      const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
+      const state = await disks.stateAt(disks.target);
+      await disks.unmount('old');
+      await disks.decide('rollback');
+      const { code, message, details } = await disks.runToWait();
+      expect([code, details['choices']]).toEqual(['migration.needs-choice', 'source-lost']);
+      expect(message).toContain(disks.path('old'));
+      expect((await disks.record()).migration?.phase).toBe('rollback-stop');
+      expect(await disks.names('old')).toEqual([]);
+      await disks.decide('source-lost');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+      expect(await disks.journal()).toContainEqual(
+        expect.objectContaining({
+          event: 'decide-accept',
+          by: 'operator',
+          accepted: 'source-lost',
+        }),
+      );
+    },
+  );
+
+  inTurn('keeps its target until it has passed the probe on the source [CUT-11]', async () => {
     const disks = await TwoDisks.soaking(pair);
     const state = await disks.stateAt(disks.target);
     await disks.decide('rollback');
@@ -56,16 +72,19 @@ describe.each(familyPairs)('a stopped replica on its way from $from to $to', (pa
     expect((await disks.names('new')).filter((name) => name.includes('.quorumshift-'))).toEqual([]);
   });
 
-  it('is not finalized while the source’s disk is missing, unless that is accepted [CUT-13]', async () => {
-    const disks = await TwoDisks.soaking({ ...pair, deleteSource: true });
-    await disks.unmount('old');
-    expect((await disks.runToWait()).details['choices']).toBe('source-lost');
-    expect((await disks.record()).migration?.phase).toBe('soak');
-    await disks.decide('source-lost');
-    await disks.runTo('ended');
-    expect(await disks.names('old')).toEqual([]);
-    expect((await disks.journal()).at(-1)).toMatchObject({ info: { source: 'not found' } });
-  });
+  inTurn(
+    'is not finalized while the source’s disk is missing, unless that is accepted [CUT-13]',
+    async () => {
+      const disks = await TwoDisks.soaking({ ...pair, deleteSource: true });
+      await disks.unmount('old');
+      expect((await disks.runToWait()).details['choices']).toBe('source-lost');
+      expect((await disks.record()).migration?.phase).toBe('soak');
+      await disks.decide('source-lost');
+      await disks.runTo('ended');
+      expect(await disks.names('old')).toEqual([]);
+      expect((await disks.journal()).at(-1)).toMatchObject({ info: { source: 'not found' } });
+    },
+  );
 });
 
 describe('a stopped replica whose source', () => {

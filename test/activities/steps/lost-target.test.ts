@@ -4,62 +4,77 @@ import { describe, expect, it } from 'vitest';
 
 import { appendOf, voteA, voteB } from '../../../storage/testing/conformance-env.ts';
 import { familyPairs, firstWrites, laterWrite, TwoDisks } from './two-disks.ts';
+import { pairwise } from '../../setup/pairwise.ts';
 
 describe.each(familyPairs)('a stopped replica that has moved from $from to $to', (pair) => {
-  it('whose target is not mounted is not stopped, and rolls back once it is [CUT-13]', async () => {
-    const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
-    const state = await disks.stateAt(disks.target);
-    const mount = await disks.unmount('new');
-    await disks.decide('rollback');
-    const { message, details } = await disks.runToWait();
-    expect(details['choices']).toBe('target-lost');
-    expect(message).toContain(disks.path('new'));
-    expect(message).not.toContain('.quorumshift-');
-    expect((await disks.record()).migration?.phase).toBe('rollback-stop');
-    expect(await disks.names('new')).toEqual([]);
-    await mount();
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(state);
-  });
+  const inTurn = pairwise(familyPairs, pair);
 
-  it('whose target was wiped and begun anew shows both states, and returns on request [CUT-12]', async () => {
-    const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
-    const proven = await disks.stateAt(disks.parked('source'));
-    await disks.unmount('new');
-    await disks.write(disks.target, [appendOf(0n, 1, 1n), { meta: { term: 1n } }], 'create');
-    await disks.decide('rollback');
-    const { message, details } = await disks.runToWait();
-    expect(details['choices']).toBe('target-lost target-behind');
-    expect(message).toMatch(/source holds entries 1\.\.9 .*target holds entries 1\.\.1 /);
-    await disks.decide('target-lost');
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(proven);
-    expect(await disks.stateAt(disks.parked('target'))).toMatchObject({ lastIndex: 1n });
-  });
+  inTurn(
+    'whose target is not mounted is not stopped, and rolls back once it is [CUT-13]',
+    async () => {
+      const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
+      const state = await disks.stateAt(disks.target);
+      const mount = await disks.unmount('new');
+      await disks.decide('rollback');
+      const { message, details } = await disks.runToWait();
+      expect(details['choices']).toBe('target-lost');
+      expect(message).toContain(disks.path('new'));
+      expect(message).not.toContain('.quorumshift-');
+      expect((await disks.record()).migration?.phase).toBe('rollback-stop');
+      expect(await disks.names('new')).toEqual([]);
+      await mount();
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+    },
+  );
 
-  it('whose target was restored from before the cutover waits, though it equals the proof [CUT-12]', async () => {
-    const disks = await TwoDisks.create(pair);
-    await disks.runTo('swap');
-    const restore = await disks.backUp('new');
-    await disks.runTo('soak');
-    await disks.write(disks.target, [laterWrite]);
-    await restore();
-    await disks.decide('rollback');
-    expect((await disks.runToWait()).message).toContain('has lost its stamp');
-  });
+  inTurn(
+    'whose target was wiped and begun anew shows both states, and returns on request [CUT-12]',
+    async () => {
+      const disks = await TwoDisks.soaking({ ...pair, hasWritten: true });
+      const proven = await disks.stateAt(disks.parked('source'));
+      await disks.unmount('new');
+      await disks.write(disks.target, [appendOf(0n, 1, 1n), { meta: { term: 1n } }], 'create');
+      await disks.decide('rollback');
+      const { message, details } = await disks.runToWait();
+      expect(details['choices']).toBe('target-lost target-behind');
+      expect(message).toMatch(/source holds entries 1\.\.9 .*target holds entries 1\.\.1 /);
+      await disks.decide('target-lost');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(proven);
+      expect(await disks.stateAt(disks.parked('target'))).toMatchObject({ lastIndex: 1n });
+    },
+  );
 
-  it('whose target has a shorter log waits, and copies it back on request [CUT-12]', async () => {
-    const disks = await TwoDisks.soaking(pair);
-    await disks.rewriteTarget([{ ...appendOf(0n, 6, 2n), meta: { term: 2n, votedFor: voteA } }]);
-    const state = await disks.stateAt(disks.target);
-    await disks.decide('rollback');
-    expect((await disks.runToWait()).message).toContain('it ends at index 6, but ended at 9');
-    await disks.decide('target-behind');
-    await disks.runTo('ended');
-    expect(await disks.stateAt(disks.source)).toEqual(state);
-  });
+  inTurn(
+    'whose target was restored from before the cutover waits, though it equals the proof [CUT-12]',
+    async () => {
+      const disks = await TwoDisks.create(pair);
+      await disks.runTo('swap');
+      const restore = await disks.backUp('new');
+      await disks.runTo('soak');
+      await disks.write(disks.target, [laterWrite]);
+      await restore();
+      await disks.decide('rollback');
+      expect((await disks.runToWait()).message).toContain('has lost its stamp');
+    },
+  );
 
-  it('is not finalized on a target that was wiped and begun anew [CUT-11]', async () => {
+  inTurn(
+    'whose target has a shorter log waits, and copies it back on request [CUT-12]',
+    async () => {
+      const disks = await TwoDisks.soaking(pair);
+      await disks.rewriteTarget([{ ...appendOf(0n, 6, 2n), meta: { term: 2n, votedFor: voteA } }]);
+      const state = await disks.stateAt(disks.target);
+      await disks.decide('rollback');
+      expect((await disks.runToWait()).message).toContain('it ends at index 6, but ended at 9');
+      await disks.decide('target-behind');
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(state);
+    },
+  );
+
+  inTurn('is not finalized on a target that was wiped and begun anew [CUT-11]', async () => {
     const disks = await TwoDisks.soaking({ ...pair, deleteSource: true });
     const proven = await disks.stateAt(disks.parked('source'));
     await disks.unmount('new');

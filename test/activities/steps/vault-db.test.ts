@@ -42,7 +42,7 @@ import {
 } from './machine-driver.ts';
 import { recordStoreOf } from './machine-invariants.ts';
 import { killedAt } from './process-file-layer.ts';
-import { seed } from '../../setup/sampling.ts';
+import { nextSampled, seed } from '../../setup/sampling.ts';
 
 /** A server whose secret is the index of its last entry, so the two files must agree. */
 function vaultAt(root: string) {
@@ -290,7 +290,11 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
       await vault.install(files);
       for (let driver = vault.driverOn(files, way); !driver.ended;) {
         const [call, { memory }] = [await driver.next(), driver];
-        for (let k = 1, isKilled = steps.test(callName(call)); isKilled; k += 1) {
+        for (
+          let k = 1, isKilled = steps.test(callName(call));
+          isKilled;
+          k = nextSampled(k, { oneIn: 5 })
+        ) {
           const struck = files.afterCrash(seed);
           const agent = killedAt(struck, k);
           await vault

@@ -12,6 +12,7 @@ import { missing } from '../../setup/toolchain.ts';
 import { statusOf } from '../support/eventually.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a workflow', () => {
   let environment: ClusterEnvironment;
@@ -28,9 +29,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'under load: the leader last, no election but its transfer, nothing lost, each decision on record with its proof [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
-    {
-      timeout: 400_000,
-    },
+    { timeout: 400_000 },
     async () => {
       const { kv, client, members } = environment;
       const order = await environment.inOrder();
@@ -111,9 +110,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'a member that is down, lags or stands half way, and a change of the group that is not committed, are waited for, by name, before a start or a cutover [ROLL-2] [ROLL-3] [I14]',
-    {
-      timeout: 400_000,
-    },
+    { timeout: 400_000 },
     async () => {
       const { kv, client, migrations } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -217,9 +214,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'a member goes back by itself: the cluster stops; it is tried again, then all are rolled back, the newest first [ROLL-6] [OPS-3]',
-    {
-      timeout: 400_000,
-    },
+    { timeout: 400_000 },
     async () => {
       const { client, migrations } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -383,11 +378,9 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
     },
   );
 
-  test(
+  test.runIf(isExhaustive)(
     'terminated with a member in each state, and everything killed at once: started again with its id it goes on [OPS-1] [OPS-6]',
-    {
-      timeout: 400_000,
-    },
+    { timeout: 400_000 },
     async () => {
       const { kv, client, members } = environment;
       const [first = '', second = ''] = await environment.inOrder();

@@ -11,6 +11,7 @@ import { auditLines } from '../../setup/audit-lines.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 const yearly = ['--cron', '0 4 29 feb *', '--time-zone', 'Europe/Berlin'];
 const long = { timeout: 600_000 };
@@ -77,23 +78,30 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
     expect(await environment.primaries('c')).toEqual(environment.targets('c'));
   });
 
-  test('a fleet whose files are gone is abandoned, and can be started again', long, async () => {
-    const { client } = environment;
-    const { status } = await client.status('prod');
-    const start = { fleet: 'lost', rolloutId: 'r1', snapshot: 'f'.repeat(64) };
-    const again = () => client.start({ ...start, policy: status?.policy ?? { target: '' } });
-    await again();
-    expect((await environment.until('lost', 'it is stuck', isMissing)).actions).toContain(
-      'abandon',
-    );
-    await environment.cli('fleet', 'abandon', 'lost', '--reason', 'no files');
-    expect(await client.result('lost')).toMatchObject({ outcome: 'abandoned', reason: 'no files' });
-    const lines = await auditLines(environment.controlDir, 'fleet/lost');
-    expect(lines.map(({ action }) => action)).toEqual(['start', 'abandon', 'end']);
-    expect(readFileSync(environment.path('notices'), 'utf8')).toMatch(/fleet\/lost.*fleet pin/);
-    expect(await again()).toMatchObject({ fresh: true });
-    await client.abandon('lost', 'again');
-  });
+  test.runIf(isExhaustive)(
+    'a fleet whose files are gone is abandoned, and can be started again',
+    long,
+    async () => {
+      const { client } = environment;
+      const { status } = await client.status('prod');
+      const start = { fleet: 'lost', rolloutId: 'r1', snapshot: 'f'.repeat(64) };
+      const again = () => client.start({ ...start, policy: status?.policy ?? { target: '' } });
+      await again();
+      expect((await environment.until('lost', 'it is stuck', isMissing)).actions).toContain(
+        'abandon',
+      );
+      await environment.cli('fleet', 'abandon', 'lost', '--reason', 'no files');
+      expect(await client.result('lost')).toMatchObject({
+        outcome: 'abandoned',
+        reason: 'no files',
+      });
+      const lines = await auditLines(environment.controlDir, 'fleet/lost');
+      expect(lines.map(({ action }) => action)).toEqual(['start', 'abandon', 'end']);
+      expect(readFileSync(environment.path('notices'), 'utf8')).toMatch(/fleet\/lost.*fleet pin/);
+      expect(await again()).toMatchObject({ fresh: true });
+      await client.abandon('lost', 'again');
+    },
+  );
 
   test('without Temporal’s, schedules return and open migrations are resumed', long, async () => {
     const files = await environment.files({});

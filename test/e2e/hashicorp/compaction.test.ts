@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 const wrongToken = '00000000-1111-2222-3333-444444444444';
 
@@ -38,7 +39,7 @@ describe.skipIf(missing('temporal') || missing('openssl'))(
   'compaction',
   { timeout: 600_000 },
   () => {
-    test.skipIf(missing('consul'))(
+    test.runIf(isExhaustive && !missing('consul'))(
       'of Consul stops the leader, which cannot transfer',
       async () => {
         await compact(await ServerEnvironment.start('consul'), 'finalize');

@@ -1,11 +1,12 @@
-import { readdir, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { readdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 const policy = `compact: true
 minReclaimable: 6MiB
@@ -14,40 +15,91 @@ soakSeconds: 0
 finalize: auto
 replica: { deleteSource: true }`;
 
+/** Whether the store has grown before each run of the schedule. */
+const weeks = isExhaustive ? [true, false, true] : [true, false];
+
 test.skipIf(missing('temporal') || missing('openssl') || missing('consul'))(
-  'a weekly schedule compacts Consul when that is worth it, and leaves nothing behind',
-  { timeout: 600_000 },
+  'Consul is compacted weekly when that is worth it, is left to its operator, and is rolled back after all servers have died [AVAIL-2] [AVAIL-4]',
+  { timeout: 900_000 },
   async () => {
     const environment = await ServerEnvironment.start('consul');
-    const { servers, files } = environment;
-    const pids = () => Promise.all(members.map((member) => servers.pidOf(member)));
-    await writeFile(environment.path('rollout/policy.yaml'), policy);
-    await environment.succeed([
-      'schedule',
-      'create',
-      'weekly',
-      '--fleet=all',
-      '--cron=0 3 * * 0',
-      ...files,
-    ]);
-
-    for (const [week, hasGrown] of [true, false, true].entries()) {
-      if (hasGrown) await servers.bloat();
-      const before = await pids();
-      const plan = await environment.succeed(['cluster', 'plan', 'consul', ...files]);
-      expect(plan.match(/used, .* reclaimable/g), plan).toHaveLength(3);
-      await environment.succeed(['schedule', 'trigger', 'weekly']);
-      const notice = await environment.endNotice(week);
-      const status = await environment.succeed(['cluster', 'status', 'consul']);
-      const ofMember = hasGrown ? /MiB freed, downtime \d/g : /below the threshold of 6.0 MiB/g;
-      expect(status.match(ofMember), status).toHaveLength(3);
-      expect(notice).toMatch(hasGrown ? /finalized; .* MiB freed, longest downtime/ : /finalized$/);
-      expect((await pids()).filter((pid) => before.includes(pid))).toHaveLength(hasGrown ? 0 : 3);
-    }
-    for (const member of members) {
-      expect((await readdir(dirname(servers.raftDir(member)))).join()).not.toContain('quorumshift');
-    }
-    await servers.stopWriting();
-    await servers.checkWrites();
+    const wrongToken = '00000000-1111-2222-3333-444444444444';
+    expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
+    await compactWeekly(environment);
+    await recoverFromOutage(environment);
+    await environment.servers.stopWriting();
+    await environment.servers.checkWrites();
   },
 );
+
+async function compactWeekly(environment: ServerEnvironment): Promise<void> {
+  const { servers, files } = environment;
+  const pids = () => Promise.all(members.map((member) => servers.pidOf(member)));
+  await writeFile(environment.path('rollout/policy.yaml'), policy);
+  await environment.succeed([
+    'schedule',
+    'create',
+    'weekly',
+    '--fleet=all',
+    '--cron=0 3 * * 0',
+    ...files,
+  ]);
+
+  for (const [week, hasGrown] of weeks.entries()) {
+    if (hasGrown) await servers.bloat();
+    const before = await pids();
+    const plan = await environment.succeed(['cluster', 'plan', 'consul', ...files]);
+    expect(plan.match(/used, .* reclaimable/g), plan).toHaveLength(3);
+    await environment.succeed(['schedule', 'trigger', 'weekly']);
+    const notice = await environment.endNotice(week);
+    const status = await environment.succeed(['cluster', 'status', 'consul']);
+    const ofMember = hasGrown ? /MiB freed, downtime \d/g : /below the threshold of 6.0 MiB/g;
+    expect(status.match(ofMember), status).toHaveLength(3);
+    expect(notice).toMatch(hasGrown ? /finalized; .* MiB freed, longest downtime/ : /finalized$/);
+    expect((await pids()).filter((pid) => before.includes(pid))).toHaveLength(hasGrown ? 0 : 3);
+  }
+  for (const member of members) {
+    expect((await readdir(dirname(servers.raftDir(member)))).join()).not.toContain('quorumshift');
+  }
+}
+
+async function recoverFromOutage(environment: ServerEnvironment): Promise<void> {
+  const { servers } = environment;
+  for (const member of members) {
+    const source = `--source=boltdb://${servers.raftDir(member)}`;
+    const probes = `--probe-every=${member === 'n3' ? 1 : 0}`;
+    await environment.commandFor(
+      member,
+      'start',
+      `--host=${member}`,
+      source,
+      '--compact',
+      probes,
+      '--wait',
+    );
+  }
+  const recovery = join(servers.raftDir('n3'), 'peers.json');
+  await writeFile(recovery, '[]');
+  await environment.untilMember('n3', 'it yields', ({ waiting }) =>
+    /peers.json.*quorumshift adopt/.test(waiting?.reason ?? ''),
+  );
+  await rm(recovery);
+  await environment.commandFor('n3', 'adopt', '--state-dir', join(servers.dir, 'n3/state'));
+  const { reason } = await environment.untilMember(
+    'n3',
+    'it ends',
+    ({ outcome }) => outcome === 'abandoned',
+  );
+  expect(reason).toContain('adopted');
+
+  for (const member of members) process.kill(await servers.pidOf(member), 'SIGKILL');
+  for (const member of ['n1', 'n2']) await environment.commandFor(member, 'rollback');
+  for (const member of ['n1', 'n2'])
+    await environment.untilMember(
+      member,
+      'it is rolled back',
+      ({ outcome }) => outcome === 'rolled-back',
+    );
+  await environment.untilMoreWrites();
+  await servers.systemctl('start', 'n3');
+}

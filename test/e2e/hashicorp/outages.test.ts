@@ -1,13 +1,11 @@
-/** Real clusters in the situations in which a migration could take them down, or keep them down. */
-import { readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+/** A real cluster in situations in which a migration could take it down. */
+import { readFile, writeFile } from 'node:fs/promises';
 
 import { describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
 
 const waitsFor = (reason: RegExp) => (status: MigrationStatus) =>
@@ -81,47 +79,6 @@ describe.skipIf(missing('temporal') || missing('openssl'))(
         );
         await environment.untilMoreWrites();
         await servers.unseal();
-        await servers.stopWriting();
-        await servers.checkWrites();
-      },
-    );
-
-    test.skipIf(missing('consul'))(
-      'of Consul is left to its operator, and is rolled back after all servers have died [AVAIL-2] [AVAIL-4]',
-      async () => {
-        const environment = await ServerEnvironment.start('consul');
-        const { servers } = environment;
-        for (const member of members) {
-          const source = `--source=boltdb://${servers.raftDir(member)}`;
-          const probes = `--probe-every=${member === 'n3' ? 1 : 0}`;
-          await environment.commandFor(
-            member,
-            'start',
-            `--host=${member}`,
-            source,
-            '--compact',
-            probes,
-            '--wait',
-          );
-        }
-        const recovery = join(servers.raftDir('n3'), 'peers.json');
-        await writeFile(recovery, '[]');
-        await environment.untilMember('n3', 'it yields', waitsFor(/peers.json.*quorumshift adopt/));
-        await rm(recovery);
-        await environment.commandFor('n3', 'adopt', '--state-dir', join(servers.dir, 'n3/state'));
-        const { reason } = await environment.untilMember(
-          'n3',
-          'it ends',
-          ({ outcome }) => outcome === 'abandoned',
-        );
-        expect(reason).toContain('adopted');
-
-        for (const member of members) process.kill(await servers.pidOf(member), 'SIGKILL');
-        for (const member of ['n1', 'n2']) await environment.commandFor(member, 'rollback');
-        for (const member of ['n1', 'n2'])
-          await environment.untilMember(member, 'it is rolled back', isRolledBack);
-        await environment.untilMoreWrites();
-        await servers.systemctl('start', 'n3');
         await servers.stopWriting();
         await servers.checkWrites();
       },

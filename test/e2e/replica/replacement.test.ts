@@ -14,6 +14,7 @@ import { missing } from '../../setup/toolchain.ts';
 import { configurationFile, SupervisedReplica } from '../stand-in-node/supervised-replica.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
 import { runCli } from '../support/run-cli.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 describe.skipIf(missing('temporal'))('the program of a replica that runs', () => {
   let environment: MigrationEnvironment;
@@ -92,22 +93,25 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     expect(wrong.stdout).toContain('no data is copied');
   });
 
-  test('is put back from the soak, with the agent killed in every phase: what was written since stays [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]', async () => {
-    await start();
-    await soaks();
-    await replica.append('with-v2');
-    await arm('rollback-stop');
-    await environment.client.rollback(environment.replica, 'test');
-    await killAgentIn(['rollback-stop', 'replace-back', 'start-back', 'probe-back']);
-    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
+  test.runIf(isExhaustive)(
+    'is put back from the soak, with the agent killed in every phase: what was written since stays [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]',
+    async () => {
+      await start();
+      await soaks();
+      await replica.append('with-v2');
+      await arm('rollback-stop');
+      await environment.client.rollback(environment.replica, 'test');
+      await killAgentIn(['rollback-stop', 'replace-back', 'start-back', 'probe-back']);
+      expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
 
-    await servesAll('v1');
-    expect(await environment.store.read()).toMatchObject({
-      generation: 0,
-      primary: { parkedTag: null, uris: { log: `${source}/log` } },
-      lastEnded: { result: 'rolled-back', leftAside: [] },
-    });
-  });
+      await servesAll('v1');
+      expect(await environment.store.read()).toMatchObject({
+        generation: 0,
+        primary: { parkedTag: null, uris: { log: `${source}/log` } },
+        lastEnded: { result: 'rolled-back', leftAside: [] },
+      });
+    },
+  );
 
   test('is put back where the new one does not come up: it serves with the one of before [ROLL-6]', async () => {
     const broken = `import { writeFileSync } from 'node:fs';

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { enforceSigning, signedCli } from './signing-fleet.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
 describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => {
   let fleet: FleetEnvironment;
@@ -51,22 +52,25 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     expect(await fleet.primaries('a')).toEqual(fleet.sources('a'));
   });
 
-  test('a member that joins a cluster of a fleet needs an approval, and is finalized by the fleet [ROLL-3]', async () => {
-    const files = await fleet.files({ approval: 'per-wave', finalize: 'manual' });
-    await startWithoutMember('b', ['fleet', 'start', 'f', '--clusters', 'b'], files);
-    await untilWaiting('b', 'approval');
-    // As the fleet does whenever the cluster has been silent for a while.
-    const again = { order: 'approve', operationId: 'again', by: 'fleet/f', rolloutId: 'r' };
-    await fleet.workflow('cluster/b').signal('clusterOrder', again);
-    await fleet.untilNotified(/^cluster\/b waiting: .*approval/);
-    expect((await fleet.clusters.status('b')).status?.actions).toContain('approve');
+  test.runIf(isExhaustive)(
+    'a member that joins a cluster of a fleet needs an approval, and is finalized by the fleet [ROLL-3]',
+    async () => {
+      const files = await fleet.files({ approval: 'per-wave', finalize: 'manual' });
+      await startWithoutMember('b', ['fleet', 'start', 'f', '--clusters', 'b'], files);
+      await untilWaiting('b', 'approval');
+      // As the fleet does whenever the cluster has been silent for a while.
+      const again = { order: 'approve', operationId: 'again', by: 'fleet/f', rolloutId: 'r' };
+      await fleet.workflow('cluster/b').signal('clusterOrder', again);
+      await fleet.untilNotified(/^cluster\/b waiting: .*approval/);
+      expect((await fleet.clusters.status('b')).status?.actions).toContain('approve');
 
-    await cli('cluster', 'approve', 'b');
-    await fleet.until('f', 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
-    await cli('fleet', 'finalize', 'f', '--yes');
-    expect(await fleet.outcome('f')).toBe('finalized');
-    expect(await fleet.primaries('b')).toEqual(fleet.targets('b'));
-  });
+      await cli('cluster', 'approve', 'b');
+      await fleet.until('f', 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+      await cli('fleet', 'finalize', 'f', '--yes');
+      expect(await fleet.outcome('f')).toBe('finalized');
+      expect(await fleet.primaries('b')).toEqual(fleet.targets('b'));
+    },
+  );
 
   test('a refused approval of a wave is repeated with a key', async () => {
     const waves = [{ clusters: 1 }, { clusters: '100%' }];

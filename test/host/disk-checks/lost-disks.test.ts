@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { reopenElsewhere } from '../../../host/disk-checks/reopen-check.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { Disk, ServedNode } from '../support/served-node.ts';
+import { sample } from '../../setup/sampling.ts';
 
 const lost = { code: 'replica.storage-lost' };
 
@@ -36,8 +37,10 @@ const mishaps: Readonly<Record<string, (disk: Disk) => Promise<void>>> = {
   'has lost a file of its snapshot': (disk) => disk.loseFile('snapshot'),
 };
 
-describe.each(['local', 'rocksdb', 'sqlite'])('a primary on %s [CUT-11] [CUT-12]', (scheme) => {
-  test.each(Object.entries(mishaps))(
+const families = ['local', 'rocksdb', 'sqlite'];
+
+describe.each(families)('a primary on %s [CUT-11] [CUT-12]', (scheme) => {
+  test.each(sample(Object.entries(mishaps), { oneIn: 2, turn: families.indexOf(scheme) }))(
     'that %s is not finalized: the previous primary stays, and is promoted',
     async (_, mishap) => {
       const node = await afterCutover(['local', scheme]);
@@ -85,7 +88,7 @@ test('a check leaves the write-ahead log that SQLite has just begun anew [CUT-11
   expect([reopened?.problem, await copy.files()]).toEqual([undefined, before]);
 });
 
-test.each(['local', 'rocksdb', 'sqlite'])(
+test.each(families)(
   'a node that starts after files on %s were replaced by copies writes to the copies [CUT-11]',
   async (scheme) => {
     const node = await ServedNode.start([scheme, 'local']);

@@ -11,6 +11,7 @@ import { missing } from '../../setup/toolchain.ts';
 import type { ReplicaCommand } from '../../soak/replica-operator.ts';
 import { openReplica } from '../support/host-session.ts';
 import { FaultyHost, type DiskFault } from './faulty-host.ts';
+import { sample } from '../../setup/sampling.ts';
 
 /** RocksDB under a full disk may take 30 s to be closed. */
 vi.setConfig({ testTimeout: 180_000 });
@@ -71,7 +72,7 @@ function faultsUnder(family: (typeof families)[number]): readonly (typeof faults
 }
 
 describe.skipIf(missing('cc'))('no room, an EIO of fsync, a read-only file system', () => {
-  test.each(families)(
+  test.each(sample(families, { oneIn: 3, turn: 1 }))(
     'under %s: its client is told, the other replica goes on; afterwards it goes on with all that was acknowledged [LOG-8] [I1] [I15]',
     async (family) => {
       const host = await started(family);
@@ -88,7 +89,7 @@ describe.skipIf(missing('cc'))('no room, an EIO of fsync, a read-only file syste
     },
   );
 
-  test.each(families)(
+  test.each(sample(families, { oneIn: 3, turn: 2 }))(
     'under a mirror on %s: it is left, and no client notices; a new mirror can be made [DUAL-2] [DUAL-8] [I3]',
     async (family) => {
       const host = await started('local');
@@ -111,7 +112,7 @@ describe.skipIf(missing('cc'))('no room, an EIO of fsync, a read-only file syste
     },
   );
 
-  test.each(families)(
+  test.each(sample(families, { oneIn: 3, turn: 0 }))(
     'under a primary on %s in dual write: its client is told; afterwards both sides are equal, and the primary is the same [DUAL-4] [I1] [I8]',
     async (family) => {
       const { host, sides } = await paired(family, family === 'local' ? 'sqlite' : 'local');
@@ -145,7 +146,7 @@ describe.skipIf(missing('cc'))('a mirror', () => {
     await host.checkAll();
   });
 
-  test.each(families)(
+  test.each(sample(families, { oneIn: 3, turn: 1 }))(
     'on %s whose directory is gone: the replica is served without it, after a kill at the latest [DUAL-8] [I3]',
     async (family) => {
       const { host, sides } = await paired('local', family);

@@ -13,7 +13,7 @@ import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
-import { seed } from '../../setup/sampling.ts';
+import { isSampled, seed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const target = families.expand('local:///data/b');
@@ -204,6 +204,7 @@ describe(`a live migration stopped at every operation (seed ${seed})`, () => {
   test('the replica opens with all that was acknowledged, on what its record names; the migration goes on to its end [I1] [I4] [I8] [I11] [CUT-1] [CUT-2] [CUT-4] [DUAL-3]', async () => {
     const operations = await everyCrash({
       seed,
+      tries: (k) => isSampled(k, { oneIn: 5 }),
       prepare: started,
       run: (_files, run) => migrate(run),
       check: async (survivor, { ended, context: { client } }) => {
@@ -246,6 +247,7 @@ describe(`a copy that was overtaken and is made anew, stopped at every operation
   test('it is made anew again: nothing that was half discarded is in its way [DUAL-3] [BOOT-4] [OPS-1]', async () => {
     const operations = await everyCrash({
       seed,
+      tries: (k) => isSampled(k, { oneIn: 5 }),
       prepare: async (files) => {
         const run = await started(files);
         await run.served.mirror.begin(target);

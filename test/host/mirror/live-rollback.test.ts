@@ -15,6 +15,7 @@ import {
 } from '../../activities/steps/machine-driver.ts';
 import { replica } from '../support/host-session.ts';
 import { ServedNode } from '../support/served-node.ts';
+import { pairwise } from '../../setup/pairwise.ts';
 
 const families = defaultFamilies();
 
@@ -53,36 +54,46 @@ async function migratedTo(phase: Phase, schemes: readonly [string, string], dele
   return { node, sick, runTo, rollBack, accept };
 }
 
-describe.each([
+const pairs = [
   ['local', 'rocksdb'],
   ['rocksdb', 'sqlite'],
   ['sqlite', 'local'],
-] as const)('a live rollback from %s to %s', (...schemes) => {
-  test('copies the state back to a source that was restored, and keeps the target until the probe passes [CUT-11]', async () => {
-    const { node, sick, runTo, rollBack } = await migratedTo('soak', schemes);
-    await node.source.restore();
-    await writeFile(sick, '');
-    await rollBack();
-    await expect(runTo()).rejects.toMatchObject({ code: 'hook.failed' });
-    await node.restartHost();
-    expect(await node.target.hasData()).toBe(true);
-    await rm(sick);
-    await runTo();
-    expect(await node.target.hasData()).toBe(false);
-    await node.expectAllOn(node.source);
-  });
+] as const;
 
-  test('never copies back a target that has lost a file: the source is promoted [CUT-12]', async () => {
-    const { node, runTo, rollBack } = await migratedTo('soak', schemes);
-    await node.target.loseFile('log');
-    await rollBack();
-    await expect(runTo()).rejects.toMatchObject({ code: 'replica.storage-lost' });
-    await node.promote();
-    await node.operator.drop();
-    await node.expectAllOn(node.source);
-  });
+describe.for(pairs)('a live rollback from %s to %s', (schemes) => {
+  const inTurn = pairwise(pairs, schemes);
 
-  test('waits for a source that is not mounted, and writes nothing there [CUT-13]', async () => {
+  inTurn(
+    'copies the state back to a source that was restored, and keeps the target until the probe passes [CUT-11]',
+    async () => {
+      const { node, sick, runTo, rollBack } = await migratedTo('soak', schemes);
+      await node.source.restore();
+      await writeFile(sick, '');
+      await rollBack();
+      await expect(runTo()).rejects.toMatchObject({ code: 'hook.failed' });
+      await node.restartHost();
+      expect(await node.target.hasData()).toBe(true);
+      await rm(sick);
+      await runTo();
+      expect(await node.target.hasData()).toBe(false);
+      await node.expectAllOn(node.source);
+    },
+  );
+
+  inTurn(
+    'never copies back a target that has lost a file: the source is promoted [CUT-12]',
+    async () => {
+      const { node, runTo, rollBack } = await migratedTo('soak', schemes);
+      await node.target.loseFile('log');
+      await rollBack();
+      await expect(runTo()).rejects.toMatchObject({ code: 'replica.storage-lost' });
+      await node.promote();
+      await node.operator.drop();
+      await node.expectAllOn(node.source);
+    },
+  );
+
+  inTurn('waits for a source that is not mounted, and writes nothing there [CUT-13]', async () => {
     const { node, runTo, rollBack } = await migratedTo('soak', schemes);
     await node.source.unmount();
     await rollBack();

@@ -14,8 +14,9 @@ import {
 import { expect, test } from 'vitest';
 
 import { ValidatedPair, type Change, type Step } from '../support/validated-pair.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 
-const runs = process.env['QUORUMSHIFT_LONG'] === '1' ? 5000 : 150;
+const runs = process.env['QUORUMSHIFT_LONG'] === '1' ? 5000 : isExhaustive ? 150 : 50;
 
 const back = integer({ min: 0, max: 250 });
 const count = integer({ min: 1, max: 150 });

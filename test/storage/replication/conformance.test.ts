@@ -10,6 +10,7 @@ import { storeCases } from '../../../storage/testing/conformance.ts';
 import { pairFamily } from '../../../storage/testing/pair-family.ts';
 import { isLong } from '../../setup/long.ts';
 import { makeMemoryDirectory } from '../../setup/memory-directory.ts';
+import { sample } from '../../setup/sampling.ts';
 
 const families = defaultFamilies().families.map(anyStateFamily);
 /**
@@ -40,9 +41,9 @@ describe.each(pairs)('dual write to $name', ({ primary, mirror }) => {
     return { log: `pair:${groupId}`, meta: 'pair:', snapshot: 'pair:', groupId };
   };
   const index = pairs.findIndex((pair) => pair.primary === primary && pair.mirror === mirror);
-  // Together the pairs see every two mutations in sequence; in a long run each sees all.
+  // With --all the pairs together see every two mutations in sequence; in a long run each sees all.
   const part = isLong ? { index: 0, of: 1 } : { index, of: pairs.length };
-  for (const { name, clauses, run } of storeCases) {
+  for (const { name, clauses, run } of sample(storeCases, { oneIn: 3, turn: index })) {
     test(`${name} [FAM-4] [DUAL-1] [${clauses.join('] [')}]`, () =>
       run({ family, uris, context: { files: nodeFileLayer }, part }));
   }

@@ -19,6 +19,7 @@ import {
   raftEntry,
   unpack,
 } from './raft-directories.ts';
+import { isExhaustive } from '../../../setup/sampling.ts';
 
 describe.skipIf(missing('go'))('a Go service', () => {
   test('is adopted in place from raft.db, migrated live, and returns to the plain library [FAM-4] [FAM-12]', async () => {
@@ -65,43 +66,50 @@ describe.skipIf(missing('go'))('a Go service', () => {
     }
   });
 
-  test('a real cluster moves between boltdb, wal and rocksdb under writes, and loses none [CUT-1] [I1]', async () => {
-    const kv = await KvCluster.start({ families: ['boltdb', 'wal', 'rocksdb'], trailingLogs: 20 });
-    onTestFinished(async () => void (await kv.stop()));
-    const [first = ''] = kv.nodes;
-    await kv.until('the cluster commits', () => kv.write(first, 'first', 'value of first'));
-    const writer = new KvWriter(kv, 'a');
-    for (const [i, family] of ['wal', 'sqlite', 'boltdb'].entries()) {
-      const [node, address = ''] = [`n${i + 1}`, kv.nodes[i]];
-      const socket = ['--socket', join(kv.directory(node), 'host-admin.sock')];
-      for (const [command = '', ...rest] of [
-        ['mirror', `${family}://${kv.directory(node)}/next`],
-        ['prove'],
-        ['cutover'],
-        ['finalize'],
-      ]) {
-        if (command === 'mirror' || command === 'prove')
-          await kv.until('a snapshot', () => kv.ask(address, '/snapshot'));
-        const { code, stderr } = await runCli([
-          'replica',
-          command,
-          `kv/${node}`,
-          ...rest,
-          ...socket,
-        ]);
-        expect(code, stderr).toBe(0);
+  test.runIf(isExhaustive)(
+    'a real cluster moves between boltdb, wal and rocksdb under writes, and loses none [CUT-1] [I1]',
+    async () => {
+      const kv = await KvCluster.start({
+        families: ['boltdb', 'wal', 'rocksdb'],
+        trailingLogs: 20,
+      });
+      onTestFinished(async () => void (await kv.stop()));
+      const [first = ''] = kv.nodes;
+      await kv.until('the cluster commits', () => kv.write(first, 'first', 'value of first'));
+      const writer = new KvWriter(kv, 'a');
+      for (const [i, family] of ['wal', 'sqlite', 'boltdb'].entries()) {
+        const [node, address = ''] = [`n${i + 1}`, kv.nodes[i]];
+        const socket = ['--socket', join(kv.directory(node), 'host-admin.sock')];
+        for (const [command = '', ...rest] of [
+          ['mirror', `${family}://${kv.directory(node)}/next`],
+          ['prove'],
+          ['cutover'],
+          ['finalize'],
+        ]) {
+          if (command === 'mirror' || command === 'prove')
+            await kv.until('a snapshot', () => kv.ask(address, '/snapshot'));
+          const { code, stderr } = await runCli([
+            'replica',
+            command,
+            `kv/${node}`,
+            ...rest,
+            ...socket,
+          ]);
+          expect(code, stderr).toBe(0);
+        }
       }
-    }
-    for (const name of ['n1 host', 'n3 host']) await kv.kill(name);
-    await writer.stop();
-    await hasAll(kv, ['first', ...writer.acknowledged]);
-    for (const [format, node] of [
-      ['wal', 'n1'],
-      ['boltdb', 'n3'],
-    ] as const) {
-      const { entries, snapshots } = await libraryDump(format, join(kv.directory(node), 'next'));
-      expect(entries.length).toBeGreaterThan(0);
-      expect(snapshots).toEqual([expect.objectContaining({ sha256: expect.any(String) })]);
-    }
-  }, 300_000);
+      for (const name of ['n1 host', 'n3 host']) await kv.kill(name);
+      await writer.stop();
+      await hasAll(kv, ['first', ...writer.acknowledged]);
+      for (const [format, node] of [
+        ['wal', 'n1'],
+        ['boltdb', 'n3'],
+      ] as const) {
+        const { entries, snapshots } = await libraryDump(format, join(kv.directory(node), 'next'));
+        expect(entries.length).toBeGreaterThan(0);
+        expect(snapshots).toEqual([expect.objectContaining({ sha256: expect.any(String) })]);
+      }
+    },
+    300_000,
+  );
 });

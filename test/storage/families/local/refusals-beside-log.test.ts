@@ -41,7 +41,7 @@ describe('raft_meta [FAM-9]', () => {
   const withMeta = (bytes: Buffer) => ({ ...logMeta1, 'raft_meta/raft_meta': bytes });
   const metaOf = async (content: Content) => (await opensAs(content, [1, 0])).state().meta;
 
-  test('row 23: absent: term 1, no vote', async () => {
+  test('absent: term 1, no vote', async () => {
     expect(await metaOf(logMeta1)).toEqual({ term: 1n, votedFor: null, auxiliary: new Map() });
   });
 
@@ -52,7 +52,7 @@ describe('raft_meta [FAM-9]', () => {
     ['without a vote', framed('0807')],
     ['with a vote that is no peer', framed('08071204686f7374')],
     ['with an empty vote', framed('08071200')],
-  ])('row 24: %s: refused', async (_, bytes) => {
+  ])('%s: refused', async (_, bytes) => {
     await refuses(withMeta(bytes));
   });
 
@@ -62,7 +62,7 @@ describe('raft_meta [FAM-9]', () => {
     await writerRefuses({ ...log, ...logMeta1, 'raft_meta/quorumshift_meta': zeros(3) });
   });
 
-  test('row 25: a vote without a term: term 0; what follows a fault is not seen', async () => {
+  test('a vote without a term: term 0; what follows a fault is not seen', async () => {
     const vote = '1212' + Buffer.from('127.0.0.1:8000:0:0').toString('hex');
     expect(await metaOf(withMeta(framed(vote)))).toMatchObject({ term: 0n });
     const meta = await metaOf(withMeta(framed(`0807${vote}ff`)));
@@ -116,7 +116,7 @@ describe('snapshots [FAM-9]', () => {
       'a sibling with a suffix and a larger number',
       { [at(10, tableName)]: table, [`snapshot/snapshot_${pad(99)}.bak/x`]: zeros(1) },
     ],
-  ])('rows 26, 28: %s: no snapshot', async (_, content) => {
+  ])('%s: no snapshot', async (_, content) => {
     expect(await snapshotOf(content)).toBeNull();
   });
 
@@ -151,7 +151,7 @@ describe('snapshots [FAM-9]', () => {
     ['without metadata', '12080a04646174611200'],
     ['with incomplete metadata', '0a02080a'],
   ])(
-    'row 27: a table %s: the storage opens, its snapshot is a hazard, and a writer refuses [FAM-10]',
+    'a table %s: the storage opens, its snapshot is a hazard, and a writer refuses [FAM-10]',
     async (_, hex) => {
       const content = { ...logMeta1, [at(10, tableName)]: framed(hex) };
       const instance = await opensAs(content, [1, 0]);
@@ -216,7 +216,7 @@ describe('names that braft lists as bytes, and links [FAM-9] [FAM-10]', () => {
 });
 
 describe('places that are files [CUT-7]', () => {
-  test.each(['log', 'raft_meta', 'snapshot'])('row 29: %s is a file: refused', async (name) => {
+  test.each(['log', 'raft_meta', 'snapshot'])('%s is a file: refused', async (name) => {
     const content = name === 'log' ? {} : logMeta1;
     await refuses({ ...content, [name]: Buffer.from('something else') });
     // Of a fence it is said whose it is, and where the data lies.

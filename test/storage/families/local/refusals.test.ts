@@ -30,7 +30,7 @@ import {
 } from './opening.ts';
 
 describe('log_meta [FAM-9]', () => {
-  test('row 1: absent beside segments: an empty log with a warning; a writer refuses', async () => {
+  test('absent beside segments: an empty log with a warning; a writer refuses', async () => {
     const content = { [closed(1, 2)]: records(2) };
     const instance = await opensAs(content, [1, 0]);
     expect(instance.warnings.join()).toContain('log_meta is missing');
@@ -42,11 +42,11 @@ describe('log_meta [FAM-9]', () => {
     ['of 3 bytes', zeros(3)],
     ['of negative length', Buffer.from('ffffffff0801', 'hex')],
     ['longer by its length than the file', Buffer.from('000000030801', 'hex')],
-  ])('row 2: %s: refused', async (_, bytes) => {
+  ])('%s: refused', async (_, bytes) => {
     await refuses({ 'log/log_meta': bytes, [closed(1, 2)]: records(2) });
   });
 
-  test('row 3: unparsable or without its field: refused with closed segments, else begins at 0', async () => {
+  test('unparsable or without its field: refused with closed segments, else begins at 0', async () => {
     for (const hex of ['ff', '1001', '']) {
       await refuses({ 'log/log_meta': framed(hex), [closed(1, 2)]: records(2) });
       await opensAs({ 'log/log_meta': framed(hex) }, [0, -1]);
@@ -55,12 +55,12 @@ describe('log_meta [FAM-9]', () => {
     await writerRefuses({ 'log/log_meta': framed('') });
   });
 
-  test('row 4: bytes behind the message: accepted', async () => {
+  test('bytes behind the message: accepted', async () => {
     const bytes = Buffer.concat([framed('0802'), Buffer.from('rest')]);
     await opensAs({ 'log/log_meta': bytes, [closed(1, 3)]: records(3) }, [2, 3]);
   });
 
-  test('row 5: first index 0 or below with a closed segment at 1: refused', async () => {
+  test('first index 0 or below with a closed segment at 1: refused', async () => {
     await refuses({ 'log/log_meta': framed('0800'), [closed(1, 2)]: records(2) });
     const minusOne = framed('08ffffffffffffffffff01');
     await refuses({ 'log/log_meta': minusOne, [closed(1, 2)]: records(2) });
@@ -81,11 +81,11 @@ describe('names of segments [FAM-9]', () => {
       { [`${closed(1, 2)}x`]: records(2), [inProgress(1)]: records(3) },
     ],
     ['a name with a suffix alone', { [`${closed(1, 2)}.bak`]: records(2) }],
-  ])('rows 6, 7, 20: %s: refused', async (_, segments) => {
+  ])('%s: refused', async (_, segments) => {
     await refuses({ ...logMeta1, ...segments });
   });
 
-  test('row 8: an open segment after a hole: accepted as braft does, unreadable, not for writing', async () => {
+  test('an open segment after a hole: accepted as braft does, unreadable, not for writing', async () => {
     const content = { ...logMeta1, [closed(1, 2)]: records(2), [inProgress(5)]: records(2) };
     const instance = await opensAs(content, [1, 6]);
     expect(instance.warnings.join()).toContain('begins at 5');
@@ -93,7 +93,7 @@ describe('names of segments [FAM-9]', () => {
     await writerRefuses(content);
   });
 
-  test('row 8: an open segment over closed ones: its entries count', async () => {
+  test('an open segment over closed ones: its entries count', async () => {
     const content = {
       ...logMeta1,
       [closed(1, 4)]: records(4, { term: 1 }),
@@ -103,7 +103,7 @@ describe('names of segments [FAM-9]', () => {
     expect(terms).toEqual([1n, 1n, 2n, 2n, 2n]);
   });
 
-  test('rows 20, 21: names beside the canonical ones, and unknown ones: ignored, and left', async () => {
+  test('names beside the canonical ones, and unknown ones: ignored, and left', async () => {
     const content = {
       ...logMeta1,
       [closed(1, 2)]: records(2),
@@ -123,7 +123,7 @@ describe('names of segments [FAM-9]', () => {
     await opensAs({ ...logMeta1, ...Object.fromEntries(others.map((n) => [n, zeros(1)])) }, [1, 0]);
   });
 
-  test('row 22: segments below the first index: not read; a writer removes them', async () => {
+  test('segments below the first index: not read; a writer removes them', async () => {
     const content = {
       'log/log_meta': framed('0805'),
       [closed(1, 2)]: zeros(7),
@@ -157,14 +157,14 @@ describe('records of a closed segment [FAM-9]', () => {
       'a CONFIGURATION that is no message',
       Buffer.concat([records(2), record({ type: 3, payload: 'not a protobuf' })]),
     ],
-  ])('rows 9, 12, 15: %s: refused', async (_, segment) => {
+  ])('%s: refused', async (_, segment) => {
     await refuses({ ...logMeta1, [closed(1, 3)]: segment });
   });
 
   test.each<[string, Buffer]>([
     ['a few stray bytes', Buffer.alloc(23, 7)],
     ['a header without its body', record().subarray(0, 28)],
-  ])('row 10: %s behind them: accepted; a writer cuts them off', async (_, stray) => {
+  ])('%s behind them: accepted; a writer cuts them off', async (_, stray) => {
     const content = { ...logMeta1, [closed(1, 3)]: Buffer.concat([records(3), stray]) };
     const entries = await readAll(await opensAs(content, [1, 3]));
     expect(entries).toHaveLength(3);
@@ -206,7 +206,7 @@ describe('checks that are left to the reading [FAM-9]', () => {
 describe('records of the open segment [FAM-9]', () => {
   const opened = (bytes: Buffer) => ({ ...logMeta1, [inProgress(1)]: bytes });
 
-  test('row 11: a torn header or body: cut off, with a warning', async () => {
+  test('a torn header or body: cut off, with a warning', async () => {
     for (const bytes of [1, 23, 24, 30]) {
       const torn = Buffer.concat([records(2), record().subarray(0, bytes)]);
       const instance = await opensAs(opened(torn), [1, 2]);
@@ -220,16 +220,16 @@ describe('records of the open segment [FAM-9]', () => {
     ['a damaged header', flipped(records(3), 33)],
     ['an unknown checksum kind', record({ kind: 2 })],
     ['a CONFIGURATION that is no message', record({ type: 3, payload: 'not a protobuf' })],
-  ])('rows 12, 15: %s: refused', async (_, bytes) => {
+  ])('%s: refused', async (_, bytes) => {
     await refuses(opened(bytes));
   });
 
-  test('row 12: zeros to the end: a reader refuses them as an interrupted write', async () => {
+  test('zeros to the end: a reader refuses them as an interrupted write', async () => {
     const bytes = Buffer.concat([records(1), zeros(24)]);
     await refuses(opened(bytes), 'log.unfinished-write');
   });
 
-  test('row 12: zeros to the end: a writer takes them for never synced, warns and cuts [LOG-3]', async () => {
+  test('zeros to the end: a writer takes them for never synced, warns and cuts [LOG-3]', async () => {
     const files = await directoryOf(opened(Buffer.concat([records(2), zeros(5000)])));
     const instance = await open(files, 'read-write');
     expect(instance.state().lastIndex).toBe(2n);
@@ -240,7 +240,7 @@ describe('records of the open segment [FAM-9]', () => {
     await writerRefuses(opened(behind));
   });
 
-  test('row 13: a damaged DATA payload: it opens; reading names file and byte', async () => {
+  test('a damaged DATA payload: it opens; reading names file and byte', async () => {
     for (const count of [1, 9]) {
       const damaged = Buffer.concat([records(count), flipped(record(), -1)]);
       const instance = await opensAs(opened(damaged), [1, count + 1]);
@@ -250,13 +250,13 @@ describe('records of the open segment [FAM-9]', () => {
     }
   });
 
-  test('row 14: a damaged CONFIGURATION: it and all behind it are cut off', async () => {
+  test('a damaged CONFIGURATION: it and all behind it are cut off', async () => {
     const bytes = Buffer.concat([records(2), flipped(configuration, -1), records(5)]);
     const instance = await opensAs(opened(bytes), [1, 2]);
     expect(instance.warnings.join()).toContain('CONFIGURATION');
   });
 
-  test('rows 16, 17: peers that are none, or no peers at all: accepted', async () => {
+  test('peers that are none, or no peers at all: accepted', async () => {
     const invalid = Buffer.concat([Buffer.from([0x0a, 4]), Buffer.from('host')]);
     const bytes = Buffer.concat([
       record({ type: 3, payload: invalid }),
@@ -269,7 +269,7 @@ describe('records of the open segment [FAM-9]', () => {
     ]);
   });
 
-  test('row 18: a NO_OP with a payload: the payload is dropped', async () => {
+  test('a NO_OP with a payload: the payload is dropped', async () => {
     const bytes = Buffer.concat([records(2), record({ type: 1, payload: 'lost' }), records(2)]);
     const lengths = (await readAll(await opensAs(opened(bytes), [1, 5]))).map(
       (entry) => entry.payload.length,
@@ -277,7 +277,7 @@ describe('records of the open segment [FAM-9]', () => {
     expect(lengths).toEqual([7, 7, 0, 7, 7]);
   });
 
-  test('row 19: unknown types, terms that fall, reserved bytes, both checksums: read as they are', async () => {
+  test('unknown types, terms that fall, reserved bytes, both checksums: read as they are', async () => {
     const bytes = Buffer.concat([
       record({ type: 0, term: 9 }),
       record({ type: 7, term: -3, kind: 0 }),

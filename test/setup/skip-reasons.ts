@@ -1,0 +1,34 @@
+/** Why a file has skipped tests. Vitest keeps no reason, so the file's conditions tell it. */
+import { existsSync } from 'node:fs';
+
+import { isLong } from './long.ts';
+import { mayMount } from './may-mount.ts';
+import { isExhaustive } from './sampling.ts';
+import { isPresent, toolchainsIn } from './toolchain.ts';
+
+const conditions: readonly (readonly [RegExp, isMet: () => boolean, need: string])[] = [
+  [/If\(isExhaustive/, () => isExhaustive, '--all'],
+  [/(?:If\(|!)isLong|isLong \|\|/, () => isLong, 'QUORUMSHIFT_LONG=1'],
+  [/mayMount\(\)/, mayMount, 'the right to mount'],
+  [/gete?uid|isRoot/, () => process.geteuid?.() === 0, 'root'],
+  [/nativePart === null/, () => existsSync('dist/native'), 'npm run build:native'],
+  [
+    /runIf\(update\)/,
+    () => 'QUORUMSHIFT_UPDATE_GOLDEN' in process.env,
+    'QUORUMSHIFT_UPDATE_GOLDEN=1',
+  ],
+  [/runIf\(!?isBuiltIn/, () => false, 'the other adapter'],
+  [/runIf\(isWanted/, () => false, 'npm run screenshots'],
+];
+
+export function skipReason(source: string): string {
+  const needs = [
+    ...toolchainsIn(source).filter((toolchain) => !isPresent(toolchain)),
+    ...conditions
+      .filter(([used, isMet]) => used.test(source) && !isMet())
+      .map(([, , need]) => need),
+  ];
+  if (needs.length > 0) return `needs ${needs.join(', ')}`;
+  const others = new Set(source.match(/(?:run|skip)If\((?!missing).*?\)(?=[.(])/g));
+  return others.size > 0 ? [...others].join(', ') : 'not selected, or its set-up has failed';
+}

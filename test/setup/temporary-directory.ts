@@ -1,0 +1,29 @@
+/**
+ * Points `tmpdir()` of a test file, and of the processes that it starts, to memory. These tests
+ * would otherwise spend half of their time waiting for syncs whose effect they cannot observe.
+ * With `--all`, they use the disk.
+ */
+import { relative } from 'node:path';
+
+import { expect, inject } from 'vitest';
+
+import { matches } from './suites.ts';
+import { isExhaustive } from './sampling.ts';
+
+/**
+ * Not for tests that depend on the disk's file system, that interrupt running work, or whose client
+ * writes without a pause: in memory, such a client takes a whole core.
+ */
+const inMemory = [
+  'activities/steps/',
+  'e2e/hashicorp/',
+  'host/disk-checks/',
+  'host/mirror/live-rollback.test.ts',
+  'host/replicas/moved-parts.test.ts',
+  'host/replicas/never-empty.test.ts',
+];
+
+const file = relative('dist/test', expect.getState().testPath ?? '').replace(/js$/, 'ts');
+if (!isExhaustive && inMemory.some((entry) => matches(entry, file))) {
+  process.env['TMPDIR'] = inject('memoryDirectory');
+}

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+
+import { search } from './run-simulator.ts';
+
+test.for([
+  { scenario: 'stopped', first: 1, count: 300 },
+  { scenario: 'live', first: 101, count: 120 },
+  { scenario: 'cluster', first: 1, count: 80 },
+  { scenario: 'fleet', first: 1, count: 50 },
+  { scenario: 'availability', first: 1, count: 50 },
+])(
+  '$count seeds of $scenario reach every situation, and pass',
+  { timeout: 600_000 },
+  async ({ scenario, ...seeds }) => {
+    expect(await search(scenario, seeds)).toEqual({ code: 0, failures: '', unreached: [] });
+  },
+);
