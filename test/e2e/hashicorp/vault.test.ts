@@ -41,47 +41,44 @@ async function untilOnWal(environment: ServerEnvironment): Promise<void> {
 }
 
 describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('Vault', () => {
-  test(
-    'goes to WAL and back, gets the free space of vault.db back, and loses no write [CUT-17]',
-    { timeout: 900_000 },
-    async () => {
-      const environment = await ServerEnvironment.start('vault');
-      const { servers } = environment;
-      expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
+  test('goes to WAL and back, and loses no write', { timeout: 600_000 }, async () => {
+    const environment = await ServerEnvironment.start('vault');
+    const { servers } = environment;
+    expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
 
-      await environment.command('start');
-      await environment.killAgentOnTheWay();
-      await untilOnWal(environment);
+    await environment.command('start');
+    await environment.killAgentOnTheWay();
+    await untilOnWal(environment);
 
-      await environment.command('rollback');
-      await unsealInTurn(environment, { count: 2, doneStage: 'rolled-back' });
-      await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
-      await servers.unseal();
-      expect(await servers.openStores()).toEqual(onAll('raft.db'));
-      await environment.untilMoreWrites();
-      await environment.expectNothingLost(wrongToken);
+    await environment.command('rollback');
+    await unsealInTurn(environment, { count: 2, doneStage: 'rolled-back' });
+    await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
+    await servers.unseal();
+    expect(await servers.openStores()).toEqual(onAll('raft.db'));
+    await environment.untilMoreWrites();
+    await environment.expectNothingLost(wrongToken);
+  });
 
-      servers.startWriting();
-      await servers.bloat();
-      await writeFile(
-        environment.path('rollout/policy.yaml'),
-        'compact: true\nreplica: { deleteSource: true }',
-      );
-      await environment.command('start');
-      await environment.killAgentOnTheWay();
-      await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
-      await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
-      await environment.untilMoreWrites();
-      await environment.command('finalize');
-      expect((await environment.endNotice(1)).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(
-        3,
-      );
-      for (const member of members) {
-        const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
-        expect(blocks * 512).toBeLessThan(9_000_000);
-      }
-      await servers.stopWriting();
-      await servers.checkWrites();
-    },
-  );
+  test('gets the free space of vault.db back [CUT-17]', { timeout: 600_000 }, async () => {
+    const environment = await ServerEnvironment.start('vault');
+    const { servers } = environment;
+    await servers.bloat();
+    await writeFile(
+      environment.path('rollout/policy.yaml'),
+      'compact: true\nreplica: { deleteSource: true }',
+    );
+    await environment.command('start');
+    await environment.killAgentOnTheWay();
+    await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
+    await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
+    await environment.untilMoreWrites();
+    await environment.command('finalize');
+    expect((await environment.endNotice()).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(3);
+    for (const member of members) {
+      const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
+      expect(blocks * 512).toBeLessThan(9_000_000);
+    }
+    await servers.stopWriting();
+    await servers.checkWrites();
+  });
 });
