@@ -31,6 +31,23 @@ export function ifStillAbsent(stop: StepBody): StepBody {
   };
 }
 
+/**
+ * A start hook may succeed although the node exits at once, as with a unit of `Type=simple`. After
+ * a repair, the probe alone would fail for ever. `start` makes all checks of its own step.
+ */
+export function startingAgain(start: StepBody, probe: StepBody): StepBody {
+return async (step) => {
+const { context, request, guard, phase } = step;
+if (request.startsAgain !== true || guard.migration.mode === 'live') return probe(step);
+const { absence } = await readMember(context, request);
+if (absence !== 'no-process') return probe(step);
+const isIntact = phase === 'probe-back' || guard.migration.direction === 'back' || (await signOfRepair(inspect(step))) === null;
+if (!isIntact) return probe(step);
+const started = await start({ ...step, phase: phase === 'probe' ? 'start' : 'start-back' });
+return started.outcome === 'done' ? probe(step) : started;
+};
+}
+
 /** @throws `replica.changed-by-hand` while an operator's recovery of the primary is pending */
 export function unlessRecovering(body: StepBody): StepBody {
   return async (step) => {

@@ -186,7 +186,7 @@ function troubleOf({ member, phase, condition }: MemberRecord, machine: string):
   if (kind === 'down')
     return isInTransition(phase)
       ? null
-      : `${member} is down on ${machine}, and the migration did not stop it`;
+      : `${member} is down on ${machine}, and the migration did not stop it; repair and start it${phase === null ? '' : ', or press Ctrl-C and add --rollback, which is faster than waiting for its probes'}`;
   const isLasting = kind !== 'sealed' && problem !== null && forMs >= passingMs.silent;
   return isLasting ? `${member} does not report its state: ${problem}` : null;
 }

@@ -60,7 +60,8 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   const { members, waiting } = status;
   const failed = members.filter(({ stage }) => stage === 'failed');
   const ofMembers = failed.flatMap(({ member, reason, report }) => [
-    `${member} failed: ${reworded(reason ?? '')}`,
+    // A reason may quote the failure that has led to the rollback.
+`${member} failed: ${reworded(reason ?? '').replace(`${member} failed: `, '')}`,
     ...(report?.waiting?.kind === 'failed' || report?.waiting?.kind === 'held'
       ? adviceLines(report.waiting)
       : []),
