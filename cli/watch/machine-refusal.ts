@@ -13,9 +13,13 @@ const patienceMs = 8_000;
 const pollMs = 150;
 
 /** A wait has no code, so its remedy identifies the error. */
-const remedies = (['order.refused', 'rollback.refused'] as const).map(
+const remedies: readonly string[] = (['order.refused', 'rollback.refused'] as const).map(
   (code) => errorRegistry[code].remedy,
 );
+
+/** The remedy of a refused finalize is followed by the offer of a rollback. */
+const isRefusal = ({ remedy }: Waiting) =>
+  remedies.includes(remedy) || remedy.startsWith(errorRegistry['site.refused'].remedy);
 
 export interface Seen {
   /** The waits of the migrations that the decision concerns. */
@@ -29,7 +33,7 @@ export async function requireNotRefused(look: () => Promise<Seen>): Promise<void
   for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await delay(pollMs)) {
     // The request has been accepted, even if the status cannot be read.
     const { waits = [], isPending = false } = (await look().catch(() => null)) ?? {};
-    const refusal = waits.find((wait) => remedies.some((remedy) => wait?.remedy === remedy));
+    const refusal = waits.find((wait) => wait && isRefusal(wait));
     if (refusal) throw fail('request.refused', { reason: refusal.reason, remedy: refusal.remedy });
     if (!isPending) return;
   }

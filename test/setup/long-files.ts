@@ -89,6 +89,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/in-place/',
   'e2e/machines/migrate.test.ts',
   'e2e/machines/production.test.ts',
+  'e2e/machines/sites.test.ts',
   'e2e/replay.test.ts',
   'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',

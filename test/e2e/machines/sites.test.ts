@@ -1,0 +1,195 @@
+/** Sites at which a restart would do harm. Each run meets several faults, on different servers. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { isExhaustive } from '../../setup/sampling.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { eventually } from '../support/eventually.ts';
+import { InstalledCluster } from './installed-cluster.ts';
+import type { Machine } from './machine.ts';
+import { patienceMs, startMigrate } from './migrate-journey.ts';
+
+const long = { timeout: 1_500_000 };
+const lacksMachines = missing('machines') || missing('temporal');
+
+let cluster: InstalledCluster;
+let [first, second, third] = [] as Machine[] as [Machine, Machine, Machine];
+
+function shareCluster(...given: Parameters<typeof InstalledCluster.start>): void {
+  beforeAll(async () => {
+    cluster = await InstalledCluster.start(...given);
+    [first, second, third] = cluster.servers as [Machine, Machine, Machine];
+  }, patienceMs);
+  afterAll(() => cluster.network.close());
+}
+
+function migrate(words: string) {
+  const { program } = cluster;
+  return startMigrate(cluster, `${program} --ssh admin@${program}-1 --yes ${words}`);
+}
+
+/** @returns what it has printed, on one line */
+async function refused(words: string): Promise<string> {
+  const { code, text, out } = await migrate(words).ended;
+  expect(code, text).not.toBe(0);
+  return `${text}${out}`.replaceAll(/\s+/g, ' ');
+}
+
+async function amendUnit(server: Machine, settings: string): Promise<void> {
+  await server.write(`/etc/systemd/system/${cluster.program}.service.d/site.conf`, settings);
+  await server.run('systemctl daemon-reload');
+}
+
+/** `web` depends on the server only through `app`, and `idle` is not active. */
+async function addDependents(server: Machine): Promise<void> {
+  const { program } = cluster;
+  const units = {
+    app: `Requires=${program}`,
+    web: 'PartOf=app',
+    idle: `BindsTo=${program}`,
+    loose: `Wants=${program}`,
+  };
+  for (const [name, needs] of Object.entries(units)) {
+    const text = `[Unit]\n${needs}.service\n[Service]\nExecStart=/bin/sleep infinity\n`;
+    await server.write(`/etc/systemd/system/${name}.service`, text);
+  }
+  await server.run('systemctl daemon-reload; systemctl start app web loose');
+}
+
+async function restart(server: Machine): Promise<void> {
+  await server.run(`systemctl reset-failed; systemctl restart ${cluster.program}`);
+  await cluster.untilHealthy();
+}
+
+describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long, () => {
+  shareCluster('consul');
+
+  test('the plan names all that would not come back [SITE-2] [SITE-3] [SITE-5]', async () => {
+    await third.run('sed -i /retry_join/d /etc/consul.d/consul.hcl');
+    await amendUnit(third, '[Service]\nExecStop=/usr/bin/consul leave\n');
+    await Promise.all(cluster.servers.map(addDependents));
+    await first.write('/etc/consul.d/typo.hcl', 'log_levl = "INFO"\n');
+    await amendUnit(
+      second,
+      '[Unit]\nConditionPathExists=/etc/license\n[Service]\nEnvironmentFile=/etc/gone\n',
+    );
+    await second.run('mount --bind /bin/true /usr/bin/consul');
+
+    const text = await refused('--compact --dry-run');
+    expect(text).toMatch(/also stops app.service, web.service[^,].*--allow dependent-units/);
+    expect(text).toMatch(/rejects \/etc\/consul.d\/typo.hcl;.*--allow invalid-config/);
+    expect(text).toContain('lacks ConditionPathExists=/etc/license, EnvironmentFile=/etc/gone');
+    expect(text).toContain('/usr/bin/consul was replaced');
+    expect(text).toMatch(/ExecStop of consul.service runs "leave".*--allow leaves-cluster/);
+
+    await first.run('rm /etc/consul.d/typo.hcl');
+    await second.run('umount /usr/bin/consul; touch /etc/license /etc/gone');
+    await amendUnit(third, '');
+  });
+
+  test('allowed dependents are back before the next server stops [SITE-1] [SITE-2]', async () => {
+    const run = migrate('--compact --soak 1 --allow dependent-units');
+    expect((await run.result()).outcome).toBe('soaked');
+    expect(run.said.text).toMatch(/quorum\s+or\s+seal/);
+    expect(run.said.text).toMatch(/\/etc\/gone\s+changed/);
+    const outages = [];
+    for (const server of cluster.servers) {
+      const states = await server.run('systemctl is-active app web idle');
+      expect(states.split('\n')).toEqual(['active', 'active', 'inactive']);
+      const timeOf = (event: string, unit: string) =>
+        server.run(`systemctl show -P ${event}TimestampMonotonic ${unit}`).then(Number);
+      outages.push([
+        await timeOf('ActiveExit', 'consul'),
+        await timeOf('ActiveEnter', 'web'),
+      ] as const);
+    }
+    const times = outages.toSorted(([a], [b]) => a - b).flat();
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+  });
+
+  test.runIf(isExhaustive)(
+    'a group that autopilot has shrunk, and SIGINT, are refused',
+    async () => {
+      await migrate('--finalize').result();
+      await third.write('/etc/consul.d/leave.hcl', 'skip_leave_on_interrupt = false\n');
+      await restart(third);
+      await amendUnit(third, '[Service]\nKillSignal=SIGINT\n');
+      await second.run('systemctl stop consul');
+      await eventually(
+        'its removal',
+        async () => {
+          const peers = await cluster.call(first.name, 'status/peers');
+          return peers !== null && !peers.includes(second.address);
+        },
+        patienceMs,
+      );
+      const text = await refused('--compact --dry-run');
+      expect(text).toMatch(/2 of the 3 servers.*--allow shrunken-group/);
+      expect(text).toContain('(skip_leave_on_interrupt = false)');
+    },
+  );
+});
+
+describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault server', long, () => {
+  const file = '/etc/vault.d/vault.hcl';
+  shareCluster('vault', { size: 1 });
+
+  async function renderTo(path: string): Promise<void> {
+    await first.write(
+      '/usr/local/bin/run-vault',
+      `#!/bin/sh\nto=${path}\ncat ${file} >$to\nexec /usr/bin/vault server -config=$to\n`,
+    );
+    await first.run('chmod 755 /usr/local/bin/run-vault');
+    await amendUnit(
+      first,
+      '[Service]\nRuntimeDirectory=vault\nExecStart=\nExecStart=/usr/local/bin/run-vault\n',
+    );
+    await restart(first);
+  }
+
+  test('a rendered configuration is refused, and the server comes back if it vanishes', async () => {
+    await renderTo('/opt/vault/rendered.hcl');
+    expect(await refused('--to wal --dry-run')).toMatch(/rendered at each start.*--server-config/);
+    await renderTo('/run/vault/vault.hcl');
+    await addDependents(first);
+    expect(await refused('--to wal --allow rendered-config,dependent-units')).toContain(
+      'does not exist',
+    );
+    await first.run('for unit in vault app web; do systemctl is-active $unit; done');
+    await cluster.untilHealthy();
+    await migrate('--rollback').ended;
+    await first.run('systemctl stop app; test -f /opt/vault/data/raft/raft.db');
+  });
+
+  test('a reverted template blocks finalize, and a rollback restores the operator’s line', async () => {
+    await first.run(`sed -i '/^storage/a\\  raft_wal = "false"' ${file}; cp ${file} before`);
+    const run = migrate(`--to wal --soak 1h --server-config ${file}`);
+    await run.before(first.until('grep \'raft_wal = "true"\' /run/vault/vault.hcl'));
+    await first.run(`cp ${file} after; cp before ${file}`);
+    await run.until('no longer selects wal');
+    await run.kill();
+    expect(await refused('--finalize')).toContain('it needs raft_wal = "true"');
+    await first.run(`cp after ${file}`);
+    expect((await migrate('--rollback').result()).outcome).toBe('rolled-back');
+    await first.run(`cmp before ${file}`);
+  });
+
+  test('after our start has failed, the operator’s works at once', async () => {
+    await amendUnit(first, '[Unit]\nStartLimitIntervalSec=1h\n');
+    await restart(first);
+    await first.run(
+      'cp /etc/vault.d/vault.env env; echo VAULT_TOKEN=expired >/etc/vault.d/vault.env',
+    );
+    expect(await refused('--to wal --soak 1')).toContain('start hook');
+    await first.until('systemctl show -P ActiveState vault | grep -E "inactive|failed"');
+    await first.run('cp env /etc/vault.d/vault.env; systemctl start vault');
+    await cluster.untilHealthy();
+    expect(await cluster.lostKeys()).toEqual([]);
+  });
+
+  test('a server that is on WAL already is reported if its setting is gone', async () => {
+    await migrate('--to wal').result();
+    await migrate('--finalize').result();
+    await first.run(`cp before ${file}`);
+    expect((await migrate('--to wal').ended).out).toContain('no longer selects wal');
+  });
+});
