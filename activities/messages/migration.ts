@@ -137,8 +137,8 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly onlyIfAbsent?: true;
   /** The workflow has waited for nothing since `validate` answered (CUT-7). */
   readonly followsValidation?: true;
-/** An operator has resumed a failed probe, so a node that has died is started again. */
-readonly startsAgain?: true;
+  /** An operator has resumed a failed probe, so a node that has died is started again. */
+  readonly startsAgain?: true;
 }
 
 /** Identifies a replica that is in its soak under this lease. */

@@ -15,7 +15,12 @@ import {
   ifSourceIsThere,
   ifSourceIsWhole,
 } from '../steps/checks/source-checks.ts';
-import { afterLooking, ifStillAbsent, startingAgain, unlessRecovering } from '../steps/checks/stop-checks.ts';
+import {
+  afterLooking,
+  ifStillAbsent,
+  startingAgain,
+  unlessRecovering,
+} from '../steps/checks/stop-checks.ts';
 import { ifNothingIsLost, thenRecordState } from '../steps/checks/upgrade-checks.ts';
 import { copy } from '../steps/copy.ts';
 import { digestAgain } from '../steps/digest-again.ts';
@@ -58,8 +63,14 @@ const start = unlessRecovering(
   ifVaultDbIsThere(thenDependents('start', hookStep('start', 'target'))),
 );
 const checkedStart = byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) });
-const checkedStartBack = byMode({ stopped: ifSourceIsThere(startBack), binary: ifNothingIsLost(startBack) });
-const probeBack = startingAgain(checkedStartBack, thenDependents('probe', hookStep('probe', 'source')));
+const checkedStartBack = byMode({
+  stopped: ifSourceIsThere(startBack),
+  binary: ifNothingIsLost(startBack),
+});
+const probeBack = startingAgain(
+  checkedStartBack,
+  thenDependents('probe', hookStep('probe', 'source')),
+);
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   stop: unlessRecovering(
@@ -77,8 +88,11 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   repoint: repoint('target'),
   admit: ifPrimaryIsSound(afterUnfencingVaultDb(thenNameVaultDb(admit))),
   replace: hookStep('replace', 'target'),
-start: checkedStart,
-  probe: startingAgain(checkedStart, unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target')))),
+  start: checkedStart,
+  probe: startingAgain(
+    checkedStart,
+    unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target'))),
+  ),
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
   'rollback-stop': unlessRecovering(
@@ -94,7 +108,7 @@ start: checkedStart,
   'repoint-back': repoint('source'),
   unfence: ifSourceIsWhole(afterUnfencingVaultDb(unfence)),
   'replace-back': hookStep('replace', 'source'),
-'start-back': checkedStartBack,
+  'start-back': checkedStartBack,
   'probe-back': byMode({
     live: thenDeleteMirror(probeBack),
     stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),

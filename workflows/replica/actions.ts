@@ -214,7 +214,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...signed,
       ...(['stop', 'probe', 'finalize'].includes(phase) && { site: allowing(state) }),
       ...absent,
-...(state.resumedIn === phase && phases[phase].node === 'started' && ({ startsAgain: true } as const)),
+      ...(state.resumedIn === phase &&
+        phases[phase].node === 'started' &&
+        ({ startsAgain: true } as const)),
       ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
     };
     // A step may change the node, so earlier answers about it no longer count.

@@ -78,7 +78,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       const isAsked = state.waiting?.kind === 'approval';
       pause(state, false);
       state.resumes += 1;
-if (state.problem !== null) state.resumedIn = phaseOf(state);
+      if (state.problem !== null) state.resumedIn = phaseOf(state);
       askAgentsAgain(state);
       goOn(state);
       state.cancelled = false;

@@ -94,7 +94,7 @@ export function afterStep(state: ReplicaState, { result, view }: StepAnswer, now
   state.results = [...state.results, result].slice(-shownResults);
   const { did, outcome, next } = result;
   delete state.choices;
-delete state.resumedIn;
+  delete state.resumedIn;
   const { reason = '' } = commonFactsOf(result);
   if (did === 'soak-validate') {
     afterComparison(state, outcome === 'done' ? null : reason, nowMs);

@@ -69,8 +69,8 @@ export class ReplicaState extends ReplayedRules {
   recordReadMs?: number;
   /** It has changed direction by itself after a refusal, which it does once for each request. */
   hasTurned?: boolean;
-/** The phase whose failure an operator has resumed, until its step has answered. */
-resumedIn?: Phase | null;
+  /** The phase whose failure an operator has resumed, until its step has answered. */
+  resumedIn?: Phase | null;
   /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
   suspended?: { readonly rollback: Decision; readonly problem: Problem };
   /** Why it rolls back, according to the record. The machine may have decided before a request. */

@@ -36,16 +36,19 @@ export function ifStillAbsent(stop: StepBody): StepBody {
  * a repair, the probe alone would fail for ever. `start` makes all checks of its own step.
  */
 export function startingAgain(start: StepBody, probe: StepBody): StepBody {
-return async (step) => {
-const { context, request, guard, phase } = step;
-if (request.startsAgain !== true || guard.migration.mode === 'live') return probe(step);
-const { absence } = await readMember(context, request);
-if (absence !== 'no-process') return probe(step);
-const isIntact = phase === 'probe-back' || guard.migration.direction === 'back' || (await signOfRepair(inspect(step))) === null;
-if (!isIntact) return probe(step);
-const started = await start({ ...step, phase: phase === 'probe' ? 'start' : 'start-back' });
-return started.outcome === 'done' ? probe(step) : started;
-};
+  return async (step) => {
+    const { context, request, guard, phase } = step;
+    if (request.startsAgain !== true || guard.migration.mode === 'live') return probe(step);
+    const { absence } = await readMember(context, request);
+    if (absence !== 'no-process') return probe(step);
+    const isIntact =
+      phase === 'probe-back' ||
+      guard.migration.direction === 'back' ||
+      (await signOfRepair(inspect(step))) === null;
+    if (!isIntact) return probe(step);
+    const started = await start({ ...step, phase: phase === 'probe' ? 'start' : 'start-back' });
+    return started.outcome === 'done' ? probe(step) : started;
+  };
 }
 
 /** @throws `replica.changed-by-hand` while an operator's recovery of the primary is pending */

@@ -61,7 +61,7 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   const failed = members.filter(({ stage }) => stage === 'failed');
   const ofMembers = failed.flatMap(({ member, reason, report }) => [
     // A reason may quote the failure that has led to the rollback.
-`${member} failed: ${reworded(reason ?? '').replace(`${member} failed: `, '')}`,
+    `${member} failed: ${reworded(reason ?? '').replace(`${member} failed: `, '')}`,
     ...(report?.waiting?.kind === 'failed' || report?.waiting?.kind === 'held'
       ? adviceLines(report.waiting)
       : []),
