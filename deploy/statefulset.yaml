@@ -50,7 +50,8 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: configure
-          image: quorumshift
+          image: quorumshift:0.6.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           command:
             - sh
             - -c
@@ -60,7 +61,8 @@ spec:
             - { name: run, mountPath: /run/quorumshift }
         # A sidecar starts before the node, and stops after it.
         - name: storage-host
-          image: quorumshift
+          image: quorumshift:0.6.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           restartPolicy: Always
           args: [host, --config, /run/quorumshift/host.json]
           ports: [{ name: host-metrics, containerPort: 9464 }]
@@ -73,7 +75,8 @@ spec:
             - { name: run, mountPath: /run/quorumshift }
         # It waits for Temporal and has no readiness probe, so the service does not depend on it.
         - name: agent
-          image: quorumshift
+          image: quorumshift:0.6.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           restartPolicy: Always
           args: [agent, --config, /run/quorumshift/agent.json, --wait, --listen, '0.0.0.0:9465']
           envFrom: [{ secretRef: { name: temporal } }]
@@ -87,7 +90,8 @@ spec:
             - { name: run, mountPath: /run/quorumshift }
       containers:
         - name: kv
-          image: your-raft-service
+          image: your-raft-service:1.0
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: run, mountPath: /run/quorumshift }
       volumes:

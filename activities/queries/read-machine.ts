@@ -1,6 +1,5 @@
 /** Reports the state of the machine, and the replicas that its records name. */
 import { readFile, stat } from 'node:fs/promises';
-import { userInfo } from 'node:os';
 
 import { fail, hasCode } from '../../core/errors.ts';
 import { contractVersion, replicaText } from '../../core/ids.ts';
@@ -93,7 +92,8 @@ async function ownerOnly(check: string, path: string): Promise<Finding | null> {
   });
   if (found === null) return null;
   const mode = found.mode & 0o777;
-  const { uid } = userInfo();
+  // In a container, the user may have no entry in passwd.
+  const uid = process.geteuid?.();
   const ok = (mode & 0o022) === 0 && (found.uid === uid || uid === 0);
   return {
     check: `permissions of the ${check}`,

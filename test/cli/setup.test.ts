@@ -142,3 +142,14 @@ test("the StatefulSet's configuration is valid", async () => {
   expect(agentConfigSchema.parse(JSON.parse(data['agent.json'] ?? '')).host).toBe('kv-0');
   expect(hostConfigSchema.parse(JSON.parse(data['host.json'] ?? '')).replicas).toHaveLength(1);
 });
+
+test("the StatefulSet's containers meet Pod Security's `restricted`, and name their images' tags", async () => {
+  const [, set] = parseAllDocuments(await readFile('deploy/statefulset.yaml', 'utf8'));
+  const pod: Record<'initContainers' | 'containers', object[]> = set?.toJS().spec.template.spec;
+  for (const container of [...pod.initContainers, ...pod.containers]) {
+    expect(container).toMatchObject({
+      image: expect.stringMatching(/:\d/),
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+    });
+  }
+});
