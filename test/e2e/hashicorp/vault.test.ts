@@ -3,6 +3,7 @@ import { stat, writeFile } from 'node:fs/promises';
 
 import { describe, expect, test } from 'vitest';
 
+import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
@@ -41,23 +42,28 @@ async function untilOnWal(environment: ServerEnvironment): Promise<void> {
 }
 
 describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('Vault', () => {
-  test('goes to WAL and back, and loses no write', { timeout: 600_000 }, async () => {
-    const environment = await ServerEnvironment.start('vault');
-    const { servers } = environment;
-    expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
+  // In the gate, e2e/machines/migrate makes this journey, and the next test unseals by hand.
+  test.runIf(isExhaustive)(
+    'goes to WAL and back, and loses no write',
+    { timeout: 600_000 },
+    async () => {
+      const environment = await ServerEnvironment.start('vault');
+      const { servers } = environment;
+      expect(await environment.planWithToken(wrongToken)).toMatch(/denies .* to the token in/);
 
-    await environment.command('start');
-    await environment.killAgentOnTheWay();
-    await untilOnWal(environment);
+      await environment.command('start');
+      await environment.killAgentOnTheWay();
+      await untilOnWal(environment);
 
-    await environment.command('rollback');
-    await unsealInTurn(environment, { count: 2, doneStage: 'rolled-back' });
-    await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
-    await servers.unseal();
-    expect(await servers.openStores()).toEqual(onAll('raft.db'));
-    await environment.untilMoreWrites();
-    await environment.expectNothingLost(wrongToken);
-  });
+      await environment.command('rollback');
+      await unsealInTurn(environment, { count: 2, doneStage: 'rolled-back' });
+      await environment.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
+      await servers.unseal();
+      expect(await servers.openStores()).toEqual(onAll('raft.db'));
+      await environment.untilMoreWrites();
+      await environment.expectNothingLost(wrongToken);
+    },
+  );
 
   test('gets the free space of vault.db back [CUT-17]', { timeout: 600_000 }, async () => {
     const environment = await ServerEnvironment.start('vault');

@@ -13,6 +13,7 @@ import { OwnStorageProcess } from '../../host/support/own-storage-process.ts';
 import { SteadyWriter } from '../../host/support/steady-writer.ts';
 import { isLong } from '../../setup/long.ts';
 import { startTestServer, unhurried } from '../../setup/test-server.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { holdPhase } from '../../soak/hold-phase.ts';
 import { livePhases } from '../../soak/walk-phases.ts';
@@ -277,7 +278,8 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     expect((await store.read())?.primary.uris.log).toBe(environment.uri('local', 'a/log'));
   });
 
-  test.each(['agent', 'storage host', 'control'] as const)(
+  // e2e/failures/kill has the control worker in every phase.
+  test.each(['agent', 'storage host', ...(isExhaustive ? ['control' as const] : [])] as const)(
     'kill -9 of the %s in its phases, to the soak and back: it ends as without [OPS-1] [CUT-5] [I1] [I13]',
     { timeout: 180_000 },
     async (who) => {
