@@ -140,6 +140,21 @@ describe('discovery', () => {
     expect(listeners('nomad', 'bind_addr = "d"')).toEqual([{ host: 'd', port: 4646 }]);
   });
 
+  test('takes the port from an address template', () => {
+    const text = String.raw`listener "tcp" { address = "{{ \"127.0.0.2\" }}:23061", tls_disable = true }`;
+    expect(listeners('vault', text)).toMatchObject([{ port: 23_061 }]);
+  });
+
+  test.for(['storage', 'backend', 'ha_storage'])(
+    'finds the id of Vault in the block %s',
+    (block) => {
+      const settings = new Map(blocksOf(`${block} "raft" { node_id = "east" }`).flat());
+      expect(serverProcesses.vault.ownId?.settings.map((name) => settings.get(name))).toContain(
+        'east',
+      );
+    },
+  );
+
   test('takes only units of the system', () => {
     expect(unitOf('0::/system.slice/system-kv.slice/kv@1.service\n')).toBe('kv@1');
     expect(unitOf('2:cpu:/\n1:name=systemd:/system.slice/vault.service\n')).toBe('vault');
