@@ -154,6 +154,8 @@ export interface MachineCalls {
   keepJob(job: Job): Promise<void>;
   records(rollout: ClusterRollout): Promise<MemberRecord[]>;
   serverOutput(question: OutputQuestion): Promise<string[]>;
+  /** Why its member's finalize would be refused now (SITE-7). */
+  finalizeObstacles(): Promise<string[]>;
   /** Removes everything but the records. It is refused while the job has an open migration. */
   uninstall(): Promise<void>;
 }

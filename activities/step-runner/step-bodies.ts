@@ -74,7 +74,7 @@ const probeBack = startingAgain(
 
 export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   stop: unlessRecovering(
-    ifStillAbsent(notingDependents(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
+    notingDependents(ifStillAbsent(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
   ),
   fence: unlessRecovering(afterFencingVaultDb(fence)),
   'stop-again': stop,
@@ -96,7 +96,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'soak-validate': validateInSoak,
   finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
   'rollback-stop': unlessRecovering(
-    afterLooking(ifStillAbsent(notingDependents(hookStep('stop', 'target')))),
+    afterLooking(notingDependents(ifStillAbsent(hookStep('stop', 'target')))),
   ),
   'rollback-fence': unlessRecovering(fenceTarget),
   'rollback-stop-again': hookStep('stop', 'target'),

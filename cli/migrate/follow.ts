@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
-import { hasCode } from '../../core/errors.ts';
+import { hasCode, messageOf } from '../../core/errors.ts';
 import { allowing } from '../../core/migration/overrides.ts';
 import type { Job } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
@@ -17,6 +17,7 @@ import {
   type Sight,
   type Wish,
 } from './next-move.ts';
+import { reworded } from './text/advice.ts';
 import type { Display } from './text/display.ts';
 import { progressEvents, progressTable } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -54,6 +55,8 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
     try {
       let seen = await look(run);
       if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
+      if (nextMove(seen, wish).do === 'finalize')
+        seen = { ...seen, blocksFinalize: await blocksFinalize(run) };
       const move = nextMove(seen, wish);
       show(run, seen);
       await showUnitLogs(run, seen, shownLogs);
@@ -65,6 +68,9 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         wish = answer;
       } else {
         await request(run, move);
+        // A new rollout would otherwise move forward until the next look.
+        if (move.do === 'start' && wish.decision === 'rollback')
+          await request(run, { do: 'rollback' });
         wish = wishAfter(move, seen, wish);
       }
     } catch (error) {
@@ -98,6 +104,14 @@ async function look({ client, job, watch }: Followed): Promise<Look> {
     migrations,
     isProbed,
   };
+}
+
+async function blocksFinalize({ machines, display }: Followed): Promise<boolean> {
+  const found = await machines.each((link) =>
+    link.call('finalizeObstacles').catch((error: unknown) => [messageOf(error)]),
+  );
+  for (const obstacle of found.flat()) display.say(`cannot finalize: ${reworded(obstacle)}`);
+  return found.flat().length > 0;
 }
 
 function show({ display, job, page }: Followed, seen: Look): void {

@@ -24,6 +24,8 @@ export interface Sight {
   readonly unreachable: readonly string[];
   /** The probes of the soak roll a server back that stays down. */
   readonly isProbed: boolean;
+  /** A machine would refuse to finalize, or cannot be asked. */
+  readonly blocksFinalize?: boolean;
 }
 
 export interface Wish {
@@ -64,8 +66,11 @@ export function nextMove(sight: Sight, wish: Wish): Move {
   const needsToken =
     waitsFor === 'health' || sight.migrations.some((one) => one.waitsFor === 'lease');
   if (needsToken && isLockedOut(sight)) return stuck;
+  const lacksMachine = waitsFor === 'health' && sight.unreachable.length > 0;
+  if (standing.isRollingBack && lacksMachine && !isRecovering(sight)) return stuck;
   if (!mayFinalize || (waitsFor !== 'soak' && waitsFor !== 'finalize')) return wait;
-  if (wish.decision === 'finalize') return { do: 'finalize' };
+  if (wish.decision === 'finalize')
+    return sight.blocksFinalize === true ? stuck : { do: 'finalize' };
   const isWell = !records.some(
     ({ member, condition }) =>
       (condition.kind === 'sealed' && !sight.unreachable.includes(member)) ||
@@ -79,7 +84,7 @@ export function wishAfter(move: Move, sight: Sight, wish: Wish): Wish {
   const { retry } = wish;
   const isUsed =
     ['resume', 'rollback', 'finalize'].includes(move.do) ||
-    (move.do === 'start' && sight.run !== null);
+    (move.do === 'start' && (sight.run !== null || wish.decision === 'rollback'));
   const isPast = ['soak', 'finalize', 'health'].includes(sight.standing?.waitsFor ?? '');
   const hasNewAttempt = attemptsOf(sight).some((attempt) => retry?.includes(attempt) !== true);
   return isUsed || isPast || hasNewAttempt ? { ...wish, retry: null } : wish;
@@ -106,8 +111,10 @@ function withoutRun({ run, records, unreachable }: Sight, { decision, retry }: W
 /** A rollout that has stopped may still be bringing a member back, unless a machine is missing. */
 function isRecovering(sight: Sight): boolean {
   const { migrations, unreachable } = sight;
+  // Such a member may hold the group's lock, or be the voter that the others wait for.
+  const isBlocked = migrations.some(({ waitsFor }) => waitsFor === 'failed' || waitsFor === 'held');
   return migrations.some(({ member, waitsFor }) => {
-    if (waitsFor === 'lease') return unreachable.length === 0 && !isLockedOut(sight);
+    if (waitsFor === 'lease') return !isBlocked && unreachable.length === 0 && !isLockedOut(sight);
     if (waitsFor === 'soak' || waitsFor === 'finalize') return failsProbes(sight, member);
     return (waitsFor === null || waitsFor === 'host-unreachable') && !unreachable.includes(member);
   });

@@ -22,6 +22,7 @@ import {
 } from '../contract.ts';
 import { Peer, silenceMs } from '../peer.ts';
 import { discover } from './discover.ts';
+import { finalizeObstacles } from './finalize-obstacles.ts';
 import { configure, keepJob, readJob, startAgent, uninstall } from './installation.ts';
 import { memberRecords } from './member-records.ts';
 import { noteOutages } from './outages.ts';
@@ -104,6 +105,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   acceptsSecrets: inTurn(acceptsSecrets),
   records: inTurn(async (rollout: ClusterRollout) => noteOutages(await memberRecords(rollout))),
   serverOutput,
+  finalizeObstacles,
   uninstall: inTurn(async () => {
     if (held.lock === undefined) return;
     await uninstall();

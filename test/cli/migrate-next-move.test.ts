@@ -116,6 +116,27 @@ test.for<readonly [string, string, Sight, Wish]>([
     { ...stopped, ...member('soak'), ...server('down'), isProbed: false },
     none,
   ],
+  [
+    'a rollback that waits for a failed member',
+    'resume',
+    {
+      ...stopped,
+      migrations: [...member('lease').migrations, { member: 'n2', waitsFor: 'failed' }],
+    },
+    again,
+  ],
+  [
+    'a rollback without a machine',
+    'stuck',
+    { ...waiting('health', { isRollingBack: true }), unreachable: ['n2'] },
+    rollback,
+  ],
+  [
+    'finalize, which one server would refuse',
+    'stuck',
+    { ...waiting('soak'), blocksFinalize: true },
+    finalize,
+  ],
   ['a rescue', 'resume', { ...stopped, ...recorded(rescue) }, none],
   ['a third rescue', 'stuck', { ...stopped, ...recorded({ ...rescue, rescues: 3 }) }, none],
   [

@@ -145,7 +145,9 @@ test("the StatefulSet's configuration is valid", async () => {
 
 test("the StatefulSet's containers meet Pod Security's `restricted`, and name their images' tags", async () => {
   const [, set] = parseAllDocuments(await readFile('deploy/statefulset.yaml', 'utf8'));
-  const pod: Record<'initContainers' | 'containers', object[]> = set?.toJS().spec.template.spec;
+  type Pod = Record<'initContainers' | 'containers', object[]>;
+  const { spec }: { spec: { template: { spec: Pod } } } = set?.toJS() ?? {};
+  const pod = spec.template.spec;
   for (const container of [...pod.initContainers, ...pod.containers]) {
     expect(container).toMatchObject({
       image: expect.stringMatching(/:\d/),

@@ -1,6 +1,7 @@
 /** Rollouts of one or two members, and leaders that keep coming back. */
 import { describe, expect, test } from 'vitest';
 
+import { errorRegistry } from '../../core/error-registry.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { hasFailedToStart } from '../../workflows/cluster/members.ts';
@@ -61,6 +62,13 @@ test('a failed start is undone once', () => {
   expect(hasFailedToStart(member)).toBe(true);
   member.isOrderedBack = true;
   expect(hasFailedToStart(member)).toBe(false);
+});
+
+test('a dependent unit that stays down is no failed start', () => {
+  const failure = { ...waiting('failed'), remedy: errorRegistry['site.dependent-down'].remedy };
+  expect(hasFailedToStart(reports(cluster(), 'n2', { phase: 'probe', waiting: failure }))).toBe(
+    false,
+  );
 });
 
 describe('a leader that comes back [AVAIL-7]', () => {

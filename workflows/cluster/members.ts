@@ -1,4 +1,5 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
+import { errorRegistry } from '../../core/error-registry.ts';
 import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
@@ -113,7 +114,9 @@ export function isGoingBack(member: Member): boolean {
 /** Only once, because a rollback that fails leads to the same start again. */
 export function hasFailedToStart({ report, isOrderedBack }: Member): boolean {
   const isStarting = report?.phase === 'start' || report?.phase === 'probe';
-  return isStarting && report.waiting?.kind === 'failed' && isOrderedBack !== true;
+  if (!isStarting || report.waiting?.kind !== 'failed' || isOrderedBack === true) return false;
+  // The node itself serves then, and a rollback would stop it and its dependents again.
+  return !report.waiting.remedy.startsWith(errorRegistry['site.dependent-down'].remedy);
 }
 
 /** It is tried again as soon as it has rolled back, and needs no operator for that. */
