@@ -72,7 +72,9 @@ export async function fencePath(
     await makeDirectories(files, dirname(path));
     return standAt(files, place, { ...owner, parked, holds: 'nothing' });
   }
-  if (found.path.kind !== 'directory' || !isFree(found, 'directory')) throw unexpected(found);
+  // The path may have been missing when it was fenced before.
+  const isVacant = isFree(found, 'directory') || isFree(found, 'nothing');
+  if (found.path.kind !== 'directory' || !isVacant) throw unexpected(found);
   await requireFenceable(files, path);
   // One that was prepared may not be durable under its name yet.
   if (isPrepared(found, owner)) await files.syncDirectory(dirname(path));
