@@ -355,6 +355,20 @@ export interface PeekedState extends Pick<Instance, 'warnings' | 'hazards' | 'ex
   readonly state: DurableState;
 }
 
+/** How a Raft process comes to open a database of Quorumshift's by itself (FAM-13). */
+export interface InProcessFormat {
+  /** What the process must announce, such as `quorumshift-rocksdb/7`. */
+  readonly format: string;
+  /** Makes the next opening quick, while the instance is open and being written. */
+  flush(instance: Instance): Promise<void>;
+  /**
+   * Converts a closed instance, unless it has the format. After a crash or a failure it has the
+   * same state, in either format.
+   * @throws as {@link Family.open}; `limit.exceeded` or `snapshot.*` if its snapshot does not fit
+   */
+  convert(uris: InstanceUris, context: OpenContext): Promise<void>;
+}
+
 /** One way to keep durable Raft state. Added by one module and one registration (FAM-6). */
 export interface Family {
   readonly name: string;
@@ -465,6 +479,7 @@ export interface Family {
   /** The file outside the instance in which a program may keep its snapshot. */
   externalSnapshot?(uris: InstanceUris): string;
   readonly externalDatabase?: ExternalDatabase;
+  readonly inProcess?: InProcessFormat;
   /**
    * At least the bytes that the instance would take if it were written anew. Takes no lock, and
    * may fail if the files change meanwhile. Absent if its files hold little unused space.

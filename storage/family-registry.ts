@@ -82,5 +82,6 @@ export class FamilyRegistry {
 
 /** Whether the family's files are those of a Raft library, which opens them without Quorumshift. */
 export function hasForeignFormat(family: Family): boolean {
+  if (family.inProcess !== undefined) return false;
   return family.logRange !== undefined || family.programLock !== undefined;
 }

@@ -11,6 +11,7 @@ import { chunkOf, cutChunks, parseChunk } from './chunk-cutting.ts';
 import type { ChunkStore, StoredChunk, StoreWrite } from './chunk-store.ts';
 import { encodeMeta, encodeRange, encodeSnapshot, type EngineState } from './engine-records.ts';
 import { PieceJoiner } from './large-entries.ts';
+import { isAppendAlone } from './numbered-chunks.ts';
 import type { VoteFile } from './vote-file.ts';
 
 /** How much is read from the database at a time. Four copies of it are in memory on the way. */
@@ -29,6 +30,8 @@ export interface ChunkEngineOptions {
    * The records written instead, and with the snapshot, while that has unlisted or absent files.
    */
   readonly listingFormat?: ReadonlyMap<string, Buffer>;
+  /** Whether appends leave the range out (numbered-chunks.ts). */
+  readonly isNumbered?: boolean;
   readonly state: EngineState;
   /** For messages. */
   readonly instance: string;
@@ -197,8 +200,10 @@ export class ChunkEngine implements StoreEngine {
     const { first, last } = this.#state.range;
     const moved = next.range.first !== first || next.range.last !== last;
     if (!moved && !cut.remove && chunks.length === 0 && records.size === 0) return null;
+    const write = { ...cut, chunks, records, durable: true };
+    if (this.#options.isNumbered && isAppendAlone(write)) return { ...write, number: next.write };
     records.set('range', encodeRange(next));
-    return { ...cut, chunks, records, durable: true };
+    return write;
   }
 
   /** What a reset or truncation removes, and the chunk that a suffix truncation cuts through. */
@@ -239,7 +244,7 @@ export class ChunkEngine implements StoreEngine {
   }
 }
 
-/** Whether only metadata changes, apart from the range, which every write has. */
+/** Whether only metadata changes, apart from the range. */
 function isMetaAlone({ remove, chunks, records }: StoreWrite): boolean {
   return remove === undefined && chunks.length === 0 && records.size === 2 && records.has('meta');
 }

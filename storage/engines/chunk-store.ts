@@ -31,6 +31,8 @@ export interface StoreWrite {
   readonly records: ReadonlyMap<string, Uint8Array | null>;
   /** Whether it, and every write before it, must be durable when the promise resolves. */
   readonly durable: boolean;
+  /** For a store with `lastChunk`: the number of a durable append, to be kept in its chunks. */
+  readonly number?: number;
 }
 
 /** Every method that finds damage throws `data.corrupt`. Reads may run during a write. */
@@ -52,6 +54,10 @@ export interface ChunkStore {
    * Pieces that belong to no chunk may be among them.
    */
   chunks(range: { first: bigint; to: bigint; maxBytes: number }): AsyncIterable<StoredChunk[]>;
+  /** The chunk with the greatest first index, and its {@link StoreWrite.number} if it has one. */
+  readonly lastChunk?: () => Promise<(StoredChunk & { readonly number: number | null }) | null>;
+  /** Moves what only its log holds into its main files, so that the next opening is quick. */
+  readonly flush?: () => Promise<void>;
   /** Releases the files. Called once, also after a failure. Durability must not depend on it. */
   close(): Promise<void>;
 }

@@ -2,7 +2,7 @@
  * Makes a storage family of an embedded database. One directory is one instance:
  *
  *     <directory>/db/                         the database's own files, and vote-file.ts's
- *     <directory>/snapshots/<id>/tree/        snapshots (snapshot-tree.ts)
+ *     <directory>/snapshots/<id>/tree/        snapshots (snapshot-tree.ts; or process-layout.ts)
  *     <directory>/quorumshift-family-<name>   for a module's family (family-marker.ts)
  *     <directory>/quorumshift-staging.json    while an import has not ended (staging-marker.ts)
  *     <directory>/quorumshift-checkpoint.json its last checkpoint (engine-staging.ts)
@@ -25,7 +25,6 @@ import type {
 import { makeDirectories, readWhole, removeTree } from '../files/durable-files.ts';
 import { markFamily } from '../files/family-marker.ts';
 import type { FileLayer } from '../files/file-layer.ts';
-import { refuseNewerFormat } from '../files/format-name.ts';
 import { InstanceDirectory, occupiedDirectory } from '../files/instance-directory.ts';
 import { manageInstance } from '../managed-instance.ts';
 import { initialMeta } from '../meta-rules.ts';
@@ -36,28 +35,24 @@ import { ChunkEngine, durableState, endOfIndexes } from './chunk-engine.ts';
 import type { ChunkStore, StoreOpenOptions } from './chunk-store.ts';
 import { encodeState, type EngineState, type StagingCheckpoint } from './engine-records.ts';
 import { checkpointName, EngineStaging } from './engine-staging.ts';
+import {
+  formatName,
+  formatRecord,
+  upgradeOf,
+  versionIn,
+  writingOf,
+  type FormatVersions,
+} from './format-versions.ts';
+import { withAppends } from './numbered-chunks.ts';
+import {
+  withLibrarySnapshots,
+  type LibrarySnapshots,
+  type ProcessLayout,
+  type SnapshotsPlace,
+} from './process-layout.ts';
 import { VoteFile } from './vote-file.ts';
 
-export interface EngineDefinition {
-  /** Name and URI scheme. */
-  readonly name: string;
-  readonly formatVersion: string;
-  /**
-   * Formats that can also be opened. The first opening for writing upgrades them to the current
-   * one.
-   */
-  readonly earlierVersions?: readonly string[];
-  /**
-   * The version of a database that has had a large entry, in pieces (large-entries.ts). Defaults to
-   * the normal version.
-   */
-  readonly piecesVersion?: string;
-  /**
-   * The version of a database whose snapshot has had unlisted or absent files. It is the highest
-   * version. Defaults to the version for pieces, which suits a family whose readers have always
-   * known such snapshots.
-   */
-  readonly listingVersion?: string;
+export interface EngineDefinition extends FormatVersions {
   /** Every process has such a family, so its directories need no marker that names it. */
   readonly isBuiltIn?: boolean;
   readonly limits: FamilyLimits;
@@ -85,12 +80,14 @@ const emptyState: EngineState = {
   snapshot: null,
 };
 
+const openStores = new WeakMap<Instance, ChunkStore>();
+
 export function engineFamily(definition: EngineDefinition): Family {
-  const { name, formatVersion, limits } = definition;
+  const { name, formatVersion, limits, processLayout } = definition;
   return {
     name,
     schemes: [name],
-    formatVersion,
+    formatVersion: definition.numberedVersion ?? formatVersion,
     limits: { ...limits, keepsListing: true },
     ownNames: ['db', 'snapshots'],
     expand: (uri) => ({ log: uri, meta: uri, snapshot: uri }),
@@ -102,6 +99,15 @@ export function engineFamily(definition: EngineDefinition): Family {
     open: (uris, mode, context) => new EnginePlace(definition, uris, context).open(mode),
     stage: (uris, context) => new EnginePlace(definition, uris, context).stage(),
     occupied: (uris, { files }) => occupiedDirectory(files, directoryOf(uris)),
+    ...(processLayout && {
+      logRange: (uris, context) => new EnginePlace(definition, uris, context).logRange(),
+      inProcess: {
+        format: formatName(definition, processLayout.version),
+        flush: async (instance) => openStores.get(instance)?.flush?.(),
+        convert: (uris, context) =>
+          new EnginePlace(definition, uris, context).convert(processLayout),
+      },
+    }),
   };
 }
 
@@ -122,6 +128,8 @@ function closingOnce(store: ChunkStore): ChunkStore {
     write: (write) => store.write(write),
     chunkAt: (index) => store.chunkAt(index),
     chunks: (range) => store.chunks(range),
+    lastChunk: async () => (await store.lastChunk?.()) ?? null,
+    flush: async () => store.flush?.(),
     // Only the first caller gets a failure.
     close: () => closed?.catch(() => {}) ?? (closed = store.close()),
   };
@@ -136,6 +144,9 @@ class EnginePlace {
   readonly #database: string;
   readonly #trees: SnapshotTrees;
   readonly #held: InstanceDirectory;
+  readonly #snapshots: SnapshotsPlace;
+  /** That of a new database, until an existing one has been read. */
+  #version: string;
 
   constructor(definition: EngineDefinition, uris: InstanceUris, context: OpenContext) {
     this.#definition = definition;
@@ -145,10 +156,46 @@ class EnginePlace {
     this.#database = join(this.#directory, 'db');
     const named = { instance: uris.log, family: definition.name };
     this.#held = new InstanceDirectory({ files: context.files, path: this.#directory, ...named });
-    this.#trees = new SnapshotTrees({
-      files: context.files,
-      directory: join(this.#directory, 'snapshots'),
-      instance: uris.log,
+    this.#snapshots = { files: context.files, directory: join(this.#directory, 'snapshots') };
+    this.#trees = new SnapshotTrees({ ...this.#snapshots, instance: uris.log });
+    this.#version = definition.numberedVersion ?? definition.formatVersion;
+  }
+
+  /** Takes no lock. */
+  async logRange() {
+    try {
+      const { range } = await this.#state(await this.#openDatabase('read-only'));
+      return { firstIndex: range.first, lastIndex: range.last };
+    } finally {
+      await this.#held.letGo();
+    }
+  }
+
+  /** The steps of process-layout.ts. */
+  async convert(layout: ProcessLayout): Promise<void> {
+    await this.#held.lettingGoOnFailure(async () => {
+      const { store, state } = await this.#load('read-write');
+      if (this.#version !== layout.version) {
+        if (state.snapshot !== null) await layout.describe(this.#snapshots, state.snapshot);
+        this.#version = layout.version;
+        const remove = { from: state.range.last + 1n, to: endOfIndexes };
+        await store.write({ remove, chunks: [], records: this.#recordsOf(state), durable: true });
+      }
+      await this.#moveSnapshot(layout, { store, state });
+    });
+    await this.#held.letGo();
+  }
+
+  async #moveSnapshot(
+    layout: ProcessLayout,
+    { store, state }: { store: ChunkStore; state: EngineState },
+  ) {
+    if (state.snapshot === null) return;
+    await layout.move(this.#snapshots, state.snapshot);
+    await store.write({
+      chunks: [],
+      records: encodeState({ ...state, snapshot: null }),
+      durable: true,
     });
   }
 
@@ -175,8 +222,7 @@ class EnginePlace {
         trees: this.#trees,
         progress: checkpoint?.state.progress ?? null,
         state: { ...emptyState, ...checkpoint?.state },
-        piecesFormat: this.#piecesFormat,
-        listingFormat: this.#listingFormat,
+        ...writingOf(this.#definition, this.#version),
         release: () => this.#held.letGo(),
       });
     });
@@ -195,53 +241,80 @@ class EnginePlace {
   }
 
   async #openPresent(mode: 'read-only' | 'read-write'): Promise<Instance> {
-    const instance = this.#uris.log;
+    const { store, state, votes } = await this.#load(mode);
+    const layout = this.#definition.processLayout;
+    if (layout?.version !== this.#version) return this.#manage(store, { state, votes });
+    const readOnly = votes === null;
+    if (!readOnly) await this.#moveSnapshot(layout, { store, state });
+    const snapshots = await layout.open(this.#snapshots, { readOnly, moving: state.snapshot });
+    return this.#manage(store, { state: { ...state, snapshot: null }, votes, snapshots });
+  }
+
+  /** For writing, it also repairs what a crash has left. */
+  async #load(mode: 'read-only' | 'read-write') {
     await this.#held.holdPresent(mode);
-    if ((await this.#files.stat(this.#database)) === null) {
-      throw fail('instance.missing', { instance, actual: 'the directory holds no database' });
-    }
-    const store = await this.#openStore({ mode, bulk: false });
-    const { decodeState } = await import('./decode-records.ts');
-    const records = await this.#records(store);
-    const found = decodeState(this.#database, records);
+    const store = await this.#openDatabase(mode);
+    const found = await this.#state(store);
     const votes = new VoteFile(this.#files, this.#database);
     await votes.load();
     const state = { ...found, ...votes.newest(found) };
-    if (mode === 'read-only') return this.#manage(store, { state, votes: null });
+    if (mode === 'read-only') return { store, state, votes: null };
     await removeTree(this.#files, join(this.#directory, checkpointName));
-    await this.#trees.recover(state.snapshot);
+    const hasTrees = this.#version !== this.#definition.processLayout?.version;
+    if (hasTrees) await this.#trees.recover(state.snapshot);
     if (state.write !== found.write) {
-      const present = new Map([...encodeState(state), ...this.#formatAfter(records)]);
-      await store.write({ chunks: [], records: present, durable: true });
+      const records = new Map([
+        ...encodeState(state),
+        ...upgradeOf(this.#definition, this.#version),
+      ]);
+      await store.write({ chunks: [], records, durable: true });
     }
     await votes.save(state);
-    return this.#manage(store, { state, votes });
+    return { store, state, votes };
+  }
+
+  async #openDatabase(mode: 'read-only' | 'read-write'): Promise<ChunkStore> {
+    if ((await this.#files.stat(this.#database)) !== null)
+      return this.#openStore({ mode, bulk: false });
+    throw fail('instance.missing', {
+      instance: this.#uris.log,
+      actual: 'the directory holds no database',
+    });
+  }
+
+  async #state(store: ChunkStore) {
+    const { decodeState } = await import('./decode-records.ts');
+    const recorded = decodeState(this.#database, await this.#records(store));
+    const { isNumbered } = writingOf(this.#definition, this.#version);
+    return isNumbered ? withAppends(recorded, { store, file: this.#database }) : recorded;
   }
 
   /** @param options.votes null for read-only access */
   #manage(
     store: ChunkStore,
-    { state, votes }: { state: EngineState; votes: VoteFile | null },
+    options: { state: EngineState; votes: VoteFile | null; snapshots?: LibrarySnapshots },
   ): Instance {
+    const { state, votes, snapshots } = options;
     const { name, limits } = this.#definition;
     const engine = new ChunkEngine({
       store,
       trees: this.#trees,
       votes,
       state,
-      piecesFormat: this.#piecesFormat,
-      listingFormat: this.#listingFormat,
+      ...writingOf(this.#definition, this.#version),
       instance: this.#uris.log,
       file: this.#database,
       close: () => this.#held.letGo(),
     });
-    return manageInstance(engine, {
+    const instance = manageInstance(snapshots ? withLibrarySnapshots(engine, snapshots) : engine, {
       uris: this.#uris,
       family: name,
       limits,
       readOnly: votes === null,
-      state: durableState(state),
+      state: { ...durableState(state), ...(snapshots && { snapshot: snapshots.currentMeta }) },
     });
+    openStores.set(instance, store);
+    return instance;
   }
 
   /** A new database in place of whatever an interrupted beginning left. */
@@ -266,7 +339,8 @@ class EnginePlace {
     const { decodeCheckpoint } = await import('./decode-records.ts');
     const state = decodeCheckpoint(path, bytes);
     const store = await this.#openStore({ mode: 'read-write', bulk: true });
-    const records = this.#formatAfter(await this.#records(store));
+    await this.#records(store);
+    const records = upgradeOf(this.#definition, this.#version);
     const remove = { from: state.range.last + 1n, to: endOfIndexes };
     await store.write({ remove, chunks: [], records, durable: true });
     return { store, state };
@@ -280,28 +354,14 @@ class EnginePlace {
     return store;
   }
 
+  /** Also notes their version. */
   async #records(store: ChunkStore): Promise<ReadonlyMap<string, Buffer>> {
     const records = await store.records();
-    const format = this.#formatOf(records);
-    const { earlierVersions = [] } = this.#definition;
-    const piecesVersion = this.#piecesVersion;
-    const { listingVersion = piecesVersion } = this.#definition;
-    refuseNewerFormat(this.#database, { format }, this.#formatNamed(listingVersion));
-    const known = [
-      ...earlierVersions,
-      this.#definition.formatVersion,
-      piecesVersion,
-      listingVersion,
-    ];
-    if (!known.some((version) => format === this.#formatNamed(version))) {
-      const [, other] = /^quorumshift-([a-z][a-z0-9+.-]*)\/\w+$/.exec(format) ?? [];
-      if (other !== undefined && other !== this.#definition.name) {
-        const actual = `${other}://${this.#directory}`;
-        throw fail('instance.misnamed', { instance: this.#uris.log, actual });
-      }
-      const reason = `its format is ${format} instead of ${this.#format}`;
-      throw fail('data.corrupt', { file: this.#database, offset: 0, reason });
-    }
+    this.#version = versionIn(this.#definition, {
+      records,
+      file: this.#database,
+      instance: this.#uris.log,
+    });
     return records;
   }
 
@@ -309,41 +369,7 @@ class EnginePlace {
     return new Map([...this.#formatRecord, ...encodeState(state)]);
   }
 
-  #formatOf(records: ReadonlyMap<string, Buffer>): string {
-    return records.get('format')?.toString('utf8') ?? 'none';
-  }
-
   get #formatRecord(): ReadonlyMap<string, Buffer> {
-    return new Map([['format', Buffer.from(this.#format)]]);
-  }
-
-  get #piecesFormat(): ReadonlyMap<string, Buffer> {
-    return new Map([['format', Buffer.from(this.#formatNamed(this.#piecesVersion))]]);
-  }
-
-  get #piecesVersion(): string {
-    return this.#definition.piecesVersion ?? this.#definition.formatVersion;
-  }
-
-  get #listingFormat(): ReadonlyMap<string, Buffer> {
-    const { listingVersion } = this.#definition;
-    if (listingVersion === undefined) return this.#piecesFormat;
-    return new Map([['format', Buffer.from(this.#formatNamed(listingVersion))]]);
-  }
-
-  /** The records that replace an earlier version's format; empty if the format is current. */
-  #formatAfter(records: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer> {
-    const { earlierVersions = [] } = this.#definition;
-    const format = this.#formatOf(records);
-    const isEarlier = earlierVersions.some((version) => format === this.#formatNamed(version));
-    return isEarlier ? this.#formatRecord : new Map();
-  }
-
-  get #format(): string {
-    return this.#formatNamed(this.#definition.formatVersion);
-  }
-
-  #formatNamed(version: string): string {
-    return `quorumshift-${this.#definition.name}/${version}`;
+    return formatRecord(this.#definition, this.#version);
   }
 }

@@ -20,7 +20,9 @@
  * three records and the progress. (A record that is rewritten repeatedly among millions of new
  * chunks would make RocksDB sort all of them again.)
  *
- * decode-records.ts reads them.
+ * A numbered format leaves `range` out of appends (numbered-chunks.ts).
+ *
+ * decode-records.ts reads them. So does integrations/cpp, which relies on the order of members.
  */
 import type { RaftMeta, SnapshotMeta, StagingProgress } from '../contracts.ts';
 import { hasListing } from '../snapshots/snapshot-listing.ts';

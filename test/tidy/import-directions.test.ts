@@ -139,6 +139,8 @@ describe('imports', () => {
     const wrong = violations(product, (file, { own, target }) => {
       const imported = own ? familyOf(target) : undefined;
       if (imported === undefined) return true;
+      // braft writes the snapshots beside a RocksDB that it opens itself (FAM-13).
+      if (familyOf(file.path) === 'rocksdb' && target.includes('/local/snapshots/')) return true;
       const registration = /^storage\/families\/[^/]+\.ts$/.test(file.path);
       return registration || familyOf(file.path) === imported;
     });

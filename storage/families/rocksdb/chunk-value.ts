@@ -1,7 +1,8 @@
 /**
  * Values of chunks: a kind byte, the CRC-32C of the content, little-endian, and the content:
  * canonical entries back to back, or the same in LZ4. Until format 2 the checksum was left out, and
- * such values are still read.
+ * such values are still read. From format 6, an append's content begins with the number of its
+ * write, u64 little-endian (engines/numbered-chunks.ts).
  *
  * RocksDB has checksums of its own, but ignores a wrong one in a scan, because its binding fixes
  * `verify_checksums=false` for iterators.
@@ -16,9 +17,10 @@ import { bulkCrc32c } from '../../bulk/crc32c.ts';
 import { doneWith, isCompressible, pack, unpack } from '../../bulk/lz4.ts';
 import type { NewChunk } from '../../engines/chunk-store.ts';
 
-const ValueKind = { PLAIN: 2, LZ4: 3, PLAIN_UNSEALED: 0, LZ4_UNSEALED: 1 } as const;
+const ValueKind = { PLAIN: 2, LZ4: 3, NUMBERED: 4, PLAIN_UNSEALED: 0, LZ4_UNSEALED: 1 } as const;
 
 const headBytes = 5;
+const numberBytes = 8;
 
 /** Larger chunks, of one entry each, stay as they are: compressing takes as much memory again. */
 const maxPackedBytes = 1024 * 1024;
@@ -40,12 +42,27 @@ export function contentOf(value: Buffer): Buffer {
   const kind = value[0];
   if (kind === ValueKind.PLAIN_UNSEALED) return value.subarray(1);
   if (kind === ValueKind.LZ4_UNSEALED) return unpack(value.subarray(1), maxPackedBytes);
-  if (kind !== ValueKind.PLAIN && kind !== ValueKind.LZ4) throw new Error(`it is of kind ${kind}`);
+  if (kind === undefined || kind > ValueKind.NUMBERED) throw new Error(`it is of kind ${kind}`);
   const content = value.subarray(headBytes);
   if (value.length < headBytes || bulkCrc32c(content) !== value.readUInt32LE(1)) {
     throw new Error('it does not match its checksum');
   }
+  if (kind === ValueKind.NUMBERED) return content.subarray(numberBytes);
   return kind === ValueKind.PLAIN ? content : unpack(content, maxPackedBytes);
+}
+
+/** Of a value that {@link contentOf} has accepted. */
+export function numberOf(value: Buffer): number | null {
+  return value[0] === ValueKind.NUMBERED ? Number(value.readBigUInt64LE(headBytes)) : null;
+}
+
+export function numberedValue({ firstIndex, piece, bytes }: NewChunk, number: number): ChunkValue {
+  const value = Buffer.allocUnsafeSlow(headBytes + numberBytes + bytes.length);
+  buffersSpent(value.length);
+  value.writeUInt8(ValueKind.NUMBERED, 0);
+  value.writeBigUInt64LE(BigInt(number), headBytes);
+  bytes.copy(value, headBytes + numberBytes);
+  return { firstIndex, piece, value: sealed(value) };
 }
 
 /** In memory of its own. */

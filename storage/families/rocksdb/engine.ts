@@ -1,5 +1,5 @@
 /**
- * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that calls the
+ * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that loads the
  * package. It runs on every Node since 20 and reads Snappy, in which the tables of live replicas
  * are compressed. The newer bindings that run on Node 20 cannot read it.
  *
@@ -7,8 +7,9 @@
  *     "e" <first index, u64 big-endian>   chunk (chunk-value.ts)
  *     the same and <u32 big-endian>       piece of a large entry, after its chunk
  *
- * Records sort before chunks and are not written during an import. Each new table file then begins
- * after the previous one, and RocksDB moves files down its levels instead of merging them.
+ * Records sort before chunks and are not written by imports or appends. Each new table file then
+ * begins after the previous one, and RocksDB moves files down its levels instead of merging them.
+ * integrations/cpp/src/rocksdb reads and writes the same rows.
  *
  * A write is one WriteBatch. Durable means `sync`, which also makes every earlier batch durable,
  * because they precede it in the same write-ahead log. A new log begins once 8 MiB are in memory.
@@ -30,6 +31,7 @@ import { fail, messageOf } from '../../../core/errors.ts';
 import { withTimeLimit } from '../../../core/time/time-limit.ts';
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { prefetch } from '../../bulk/prefetch.ts';
+import { parseChunk } from '../../engines/chunk-cutting.ts';
 import type {
   ChunkStore,
   StoredChunk,
@@ -37,11 +39,21 @@ import type {
   StoreWrite,
 } from '../../engines/chunk-store.ts';
 import { recordNames } from '../../engines/engine-records.ts';
+import { lastIndexOf } from '../../entry-batch.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { shareNativeHeaps } from '../../os/malloc-limit.ts';
-import { BulkValues, contentOf, plainValue, type ChunkValue } from './chunk-value.ts';
+import {
+  BulkValues,
+  contentOf,
+  numberedValue,
+  numberOf,
+  plainValue,
+  type ChunkValue,
+} from './chunk-value.ts';
 import { offerFastChecksum } from './fast-checksum.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
+import { refuseNewerTables } from './newer-tables.ts';
+import { SpaceReclaimer } from './reclaim-space.ts';
 import { withoutFailedEdit } from './torn-manifest-edit.ts';
 import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
 
@@ -79,6 +91,7 @@ const recoveryMs = 1000;
 const maxCloseMs = 30_000;
 
 const chunkKeyBytes = 9;
+const beyondIndexes = 2n ** 63n;
 
 function chunkKey(index: bigint, piece = 0): Buffer {
   const key = Buffer.alloc(piece === 0 ? chunkKeyBytes : chunkKeyBytes + 4);
@@ -106,6 +119,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
+  if (!create) await refuseNewerTables(options.path);
   if (present) await restoreManifest(options.path);
   // An import may have holes, because only what its checkpoint made durable counts.
   if (!create && !options.bulk) await requireIntactLogs(options.path);
@@ -171,6 +185,7 @@ class RocksDbStore implements ChunkStore {
   #bulk: Promise<void> = Promise.resolve();
   /** The {@link versionProperty} at which the names in its directory were durable. */
   #namedVersion = '';
+  readonly #space: SpaceReclaimer;
   readonly #values = new BulkValues();
   #closed: Promise<void> | null = null;
   #foundFull = false;
@@ -180,22 +195,23 @@ class RocksDbStore implements ChunkStore {
   constructor(db: RocksDb, { path, release }: { path: string; release: () => Promise<void> }) {
     this.#release = release;
     this.#db = db;
+    this.#space = new SpaceReclaimer(db);
     this.#path = path;
   }
 
   async records(): Promise<ReadonlyMap<string, Buffer>> {
     const records = new Map<string, Buffer>();
     for (const name of recordNames) {
-      const value = await this.#record(name);
+      const value = await this.#get(recordKey(name));
       if (value !== null) records.set(name, value);
     }
     return records;
   }
 
   /** Unlike a scan, this checks RocksDB's checksums, so it never returns a stale value. */
-  #record(name: string): Promise<Buffer | null> {
+  #get(key: Buffer): Promise<Buffer | null> {
     return new Promise((resolve, reject) => {
-      this.#db.get(recordKey(name), { asBuffer: true }, (error, value) => {
+      this.#db.get(key, { asBuffer: true }, (error, value) => {
         if (!error) resolve(value);
         else if (error.message.startsWith('NotFound')) resolve(null);
         else reject(storeError(error, 'read', this.#path));
@@ -227,6 +243,25 @@ class RocksDbStore implements ChunkStore {
     operations.push(...given);
     await this.#commit(operations, { sync: write.durable });
     if (write.durable) await this.#nameLog();
+    if (write.remove?.from !== 0n || write.remove.to < 0n) return;
+    const { to } = write.remove;
+    this.#space.request({ removed: chunkRange(0n, to), kept: chunkRange(to + 1n, beyondIndexes) });
+  }
+
+  async flush(): Promise<void> {
+    const last = await this.chunkAt(beyondIndexes);
+    if (last !== null) await this.#space.flush(chunkRange(last, beyondIndexes));
+  }
+
+  /** A scan could miss a damaged row, so lookups confirm the chunk, and that none follows it. */
+  async lastChunk() {
+    const first = await this.chunkAt(beyondIndexes);
+    if (first === null) return null;
+    const value = (await this.#get(chunkKey(first))) ?? Buffer.of();
+    const chunk = this.#chunkOf([chunkKey(first), value]);
+    const batch = parseChunk(chunk);
+    await this.#get(chunkKey((batch === null ? first : lastIndexOf(batch)) + 1n));
+    return { ...chunk, number: numberOf(value) };
   }
 
   /** Runs after a sync, which counts only if a later opening can find the synced log. */
@@ -239,7 +274,7 @@ class RocksDbStore implements ChunkStore {
 
   /** A batch must hold something to be synced: the last chunk as it is, or the format record. */
   async #lastAgain(): Promise<BatchOperation[]> {
-    const lastChunk = { ...chunkRange(0n, 2n ** 63n), reverse: true, limit: 1 };
+    const lastChunk = { ...chunkRange(0n, beyondIndexes), reverse: true, limit: 1 };
     for (const range of [lastChunk, recordRange]) {
       const found: BatchOperation[] = [];
       for await (const [key, value] of this.#scan(range)) found.push({ type: 'put', key, value });
@@ -324,20 +359,24 @@ class RocksDbStore implements ChunkStore {
 
   async #closeNow(): Promise<void> {
     if (this.#foundFull) await setTimeout(recoveryMs);
-    this.#hasEndedIterators = true;
-    const closed = new Promise<void>((resolve, reject) => {
-      this.#db.close((error) =>
-        error ? reject(storeError(error, 'close', this.#path)) : resolve(),
-      );
-    });
     try {
-      await withTimeLimit(closed, maxCloseMs, () => {
+      await withTimeLimit(this.#closeDatabase(), maxCloseMs, () => {
         const cause = new Error('RocksDB does not shut down, so stop this process');
         throw storeError(cause, 'close', this.#path);
       });
     } finally {
       await this.#release();
     }
+  }
+
+  async #closeDatabase(): Promise<void> {
+    await this.#space.stop();
+    this.#hasEndedIterators = true;
+    await new Promise<void>((resolve, reject) => {
+      this.#db.close((error) =>
+        error ? reject(storeError(error, 'close', this.#path)) : resolve(),
+      );
+    });
   }
 
   /** Deletions of the keys present: the batch stays as small as what it removes. */
@@ -382,8 +421,10 @@ function putOf({ firstIndex, piece, value }: ChunkValue): BatchOperation {
   return { type: 'put', key: chunkKey(firstIndex, piece), value };
 }
 
-function operationsOf({ chunks, records }: Pick<StoreWrite, 'chunks' | 'records'>) {
-  const operations = chunks.map((chunk) => putOf(plainValue(chunk)));
+function operationsOf({ chunks, records, number }: StoreWrite) {
+  const operations = chunks.map((chunk) =>
+    putOf(number === undefined ? plainValue(chunk) : numberedValue(chunk, number)),
+  );
   for (const [name, value] of records) {
     const key = recordKey(name);
     operations.push(value === null ? { type: 'del', key } : { type: 'put', key, value });

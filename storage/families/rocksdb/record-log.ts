@@ -33,8 +33,9 @@ const first = 2;
 const middle = 3;
 const last = 4;
 const wholeOrFirst = new Set([whole, first]);
+const setCompression = 9;
 /** These records describe the log itself: compression, timestamp sizes, the previous log. */
-const aboutLog = new Set([9, 10, 130]);
+const aboutLog = new Set([setCompression, 10, 130]);
 /** In a recycled log types have numbers of their own. */
 const recycledTypes = new Map([
   [5, 1],
@@ -70,7 +71,7 @@ const maxHeadBytes = 1024;
 /**
  * Reads the log through, a block at a time.
  * @param seen is given the beginning of each record
- * @throws `data.corrupt` for damage that no crash leaves
+ * @throws `data.corrupt` for damage that no crash leaves, `format.newer`
  */
 export async function walkLog(
   path: string,
@@ -161,6 +162,11 @@ class LogWalk {
   }
 
   #take({ type, payload, bytes }: LogRecord, position: number): void {
+    if (type === setCompression) {
+      // RocksDB 6.17 would drop all its records without an error.
+      const [found, known] = ['"wal_compression" of RocksDB', 'uncompressed write-ahead logs'];
+      throw fail('format.newer', { file: this.#path, found, known });
+    }
     if (aboutLog.has(type)) return;
     const begins = wholeOrFirst.has(type);
     // Cut off where a fragment ends.

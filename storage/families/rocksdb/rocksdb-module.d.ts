@@ -52,6 +52,10 @@ declare module '@salto-io/rocksdb' {
     get(key: Buffer, options: { readonly asBuffer: true }, callback: Callback<Buffer>): void;
     /** Reads a property of an open database; empty for a name that RocksDB does not know. */
     getProperty(name: string): string;
+    /** The bytes of these keys in tables, including deleted ones. */
+    approximateSize(start: Buffer, end: Buffer, callback: Callback<number>): void;
+    /** Flushes first if memory holds one of these keys. It reports no failure. */
+    compactRange(start: Buffer, end: Buffer, callback: Callback): void;
     iterator(options: IteratorOptions): RocksDbIterator;
   }
 

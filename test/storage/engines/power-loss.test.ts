@@ -1,7 +1,9 @@
-import { deepStrictEqual, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, match, strictEqual } from 'node:assert/strict';
 
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 
+import { rocksdbFamily } from '../../../storage/families/rocksdb/family.ts';
+import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { emptyModel } from '../../../storage/testing/state-model.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { toldIn } from './operation-trace.ts';
@@ -98,3 +100,30 @@ describe.skipIf(missing('cc')).each(['rocksdb', 'sqlite'])('a life under %s', (s
     }
   });
 });
+
+test.skipIf(missing('cc'))(
+  'a conversion for the process, ended by a power loss: the state is unchanged, and it can be repeated [FAM-13]',
+  async () => {
+    const run = await processes.runOne({ scheme: 'rocksdb', workload: 'conversion', seed });
+    const last = lifeModels(lifeMutations(seed)).slice(-1);
+    const begin = run.records.findIndex((record) => toldIn([record]).includes('closed'));
+    const disk = new TracedDisk(run.root);
+    disk.play(run.records.slice(0, begin));
+    const total = run.records.length - begin;
+    let played = begin;
+    // The first half only opens the database.
+    const dense = spread(total, total).slice(total / 2);
+    await atPlaces({ total, places: 6, dense }, async (k) => {
+      disk.play(run.records.slice(played, begin + k));
+      played = begin + k;
+      await processes.withPlace('rocksdb', async ({ root, uri }) => {
+        disk.losePower(seed + k, root);
+        expectOneOf(await openedAt(uri, 'read-only'), last);
+        if (k % 2 === 0) expectOneOf(await openedAt(uri), last);
+        await rocksdbFamily.inProcess?.convert(rocksdbFamily.expand(uri), { files });
+        expectOneOf(await openedAt(uri), last);
+        match(String(await files.list(`${root}/instance/snapshots`)), /^snapshot_\d+$/);
+      });
+    });
+  },
+);

@@ -13,6 +13,7 @@ import { applyToInstance } from '../../../storage/testing/state-model.ts';
 import { loadedShim } from './fault-shim.ts';
 import { allEnded, type ToldFailure, type TracedCase } from './traced-case.ts';
 import {
+  convert,
   growthMutations,
   importOnce,
   lifeMutations,
@@ -66,6 +67,7 @@ async function run(given: TracedCase, subject: Subject): Promise<void> {
   try {
     if (given.workload === 'import') await importOnce(subject);
     else if (given.workload === 'reopen') await reopen(subject);
+    else if (given.workload === 'conversion') await convert(subject);
     else if (given.workload === 'growth') await live(subject, growthMutations(given.seed), handle);
     else await live(subject, lifeMutations(given.seed, given.largeBytes), handle);
   } catch (error) {

@@ -138,6 +138,12 @@ export async function live(
   tell('closed');
 }
 
+/** Converts the database for its process, after a life that has told "closed". */
+export async function convert(subject: Subject): Promise<void> {
+  await live(subject, lifeMutations(subject.seed));
+  await subject.family.inProcess?.convert(subject.uris, context);
+}
+
 /** Opens what is there, tells "opened <state>", and ends without closing. */
 export async function reopen({ family, uris, tell }: Subject): Promise<void> {
   const instance = await family.open(uris, 'read-write', context);

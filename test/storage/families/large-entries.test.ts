@@ -159,23 +159,27 @@ describe.each(engines)('a large entry in $name', (engine) => {
     });
   });
 
-  test('only a database that has had one is of the format that earlier releases refuse', async () => {
-    const path = freshPath();
-    const instance = await family.open(urisOf(path), 'create', context);
-    const list = [{ index: 1n, term: 1n, type: 2, payload: randomBytes(7 * mebibyte) }];
-    await applyToInstance(instance, { entries: { after: 0n, list } });
-    await instance.close();
-    const usual = `quorumshift-${family.name}/${family.formatVersion}`;
-    strictEqual(await formatOf(engine, path), usual);
-    const again = await family.open(urisOf(path), 'read-write', context);
-    await applyToInstance(again, { entries: { after: 1n, list: [large(2n)] } });
-    await again.close();
-    for (let opened = 0; opened < 2; opened += 1) {
-      const newer = `quorumshift-${family.name}/${Number(family.formatVersion) + 1}`;
-      strictEqual(await formatOf(engine, path), newer);
-      await (await family.open(urisOf(path), 'read-write', context)).close();
-    }
-  });
+  // New RocksDB databases have a format that includes pieces.
+  test.runIf(family === sqliteFamily)(
+    'only a database that has had one is of the format that earlier releases refuse',
+    async () => {
+      const path = freshPath();
+      const instance = await family.open(urisOf(path), 'create', context);
+      const list = [{ index: 1n, term: 1n, type: 2, payload: randomBytes(7 * mebibyte) }];
+      await applyToInstance(instance, { entries: { after: 0n, list } });
+      await instance.close();
+      const usual = `quorumshift-${family.name}/${family.formatVersion}`;
+      strictEqual(await formatOf(engine, path), usual);
+      const again = await family.open(urisOf(path), 'read-write', context);
+      await applyToInstance(again, { entries: { after: 1n, list: [large(2n)] } });
+      await again.close();
+      for (let opened = 0; opened < 2; opened += 1) {
+        const newer = `quorumshift-${family.name}/${Number(family.formatVersion) + 1}`;
+        strictEqual(await formatOf(engine, path), newer);
+        await (await family.open(urisOf(path), 'read-write', context)).close();
+      }
+    },
+  );
 
   test('copied in and out: takes less memory than a copy in each layer would', async () => {
     const bytes = await memoryToCopy(`${family.name}://${freshPath()}`);

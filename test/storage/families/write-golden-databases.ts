@@ -2,7 +2,8 @@
  * Writes the golden databases that are missing, as archives, each with the digest of its state:
  * `node dist/test/storage/families/write-golden-databases.js`. Those that are there stay for ever:
  * they are what users have stored. A new format, or a new release of an engine, gets new ones
- * beside them.
+ * beside them. `rocksdb-format7-7.8` is `rocksdb-format6-tree` after its conversion, written on by
+ * the C++ store with RocksDB 7.8, which was then killed.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

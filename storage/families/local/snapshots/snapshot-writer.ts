@@ -50,15 +50,19 @@ export class LocalSnapshotWriter {
     bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     origin?: FileOrigin,
   ): Promise<void> {
-    const { path, userMeta } = file;
+    const { path } = file;
     this.#requireCurrent();
-    const reason = localPathProblem(path);
-    if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
-    requireFileMeta(path, userMeta);
+    requireFit(file);
     const mode = this.#paths.addFile(file) ? 'create' : 'create-exclusive';
     if (file.listing !== 'absent') await this.#directories.makeFor(path);
     if (!hasContent(file)) await requireNoBytes(path, bytes);
     else await this.#write(join(this.#options.path, path), mode, bytes, origin);
+    this.#written.push(nameOf(file));
+  }
+
+  /** Adds a file that is in the directory already, and durable. @throws as {@link file} */
+  adopt(file: SnapshotFileName): void {
+    requireFit(file);
     this.#written.push(nameOf(file));
   }
 
@@ -111,8 +115,10 @@ export class LocalSnapshotWriter {
   }
 }
 
-/** braft keeps a LocalFileMeta for each file, and could not load other bytes. */
-function requireFileMeta(path: string, userMeta: Uint8Array | null): void {
+function requireFit({ path, userMeta }: SnapshotFileName): void {
+  const reason = localPathProblem(path);
+  if (reason !== null) throw fail('snapshot.invalid-path', { path, reason });
+  // braft keeps a LocalFileMeta for each file, and could not load other bytes.
   if (userMeta === null || decodeFileMeta(userMeta) !== null) return;
   throw fail('limit.exceeded', {
     family: 'local',
