@@ -31,6 +31,7 @@ import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
 import { checkHooks, checkSchemes, hooksOfMode, runHookChecks } from './hook-checks.ts';
+import { ownerAfterwards, snapshotsChangeDisk } from './owner-afterwards.ts';
 import { checkPrimary, checkRecord, type PreflightRequest } from './record-checks.ts';
 import { checkReplacement } from './replacement-checks.ts';
 import { checkLockedState, checkLogEnd } from './running-checks.ts';
@@ -127,6 +128,11 @@ export async function preflight(
     if (serves) {
       await check('snapshots in the host', 'every snapshot that its log depends on', () =>
         requireHostedSnapshots(context, input),
+      );
+      await check('after the migration', 'its process can open the target', async () =>
+        ownerAfterwards(await requireServed(context, input), families.familyOf(input.target), {
+          changesDisk: await snapshotsChangeDisk(context, input),
+        }),
       );
     }
     const bytes = serves ? await fileBytes(files, stored) : 0;

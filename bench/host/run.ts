@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
 import { machineText } from '../measure.ts';
-import { measureBraftStorage } from './braft-storage.ts';
+import { measureBraftStorage, ownStorages } from './braft-storage.ts';
 import { measureDisk } from './disk.ts';
 import { measureDualWrite } from './dual-write.ts';
 import { figureTable, type Figure } from './figures.ts';
@@ -24,6 +24,7 @@ import { measureIdleReplicas } from './idle-replicas.ts';
 import { measureLiveMigration } from './live-migration.ts';
 import { buildLoad } from './load-process.ts';
 import type { Setting } from './setting.ts';
+import { measureWrittenBytes } from './written-bytes.ts';
 
 const { values } = parseArgs({
   options: {
@@ -43,6 +44,8 @@ const sections: Readonly<Record<string, (setting: Setting) => Promise<readonly F
   'Storage host (local) relative to in-process stores': measureGoStores,
   'Dual write (local and rocksdb) relative to the slower family': measureDualWrite,
   'Writes to a braft cluster of three nodes': measureBraftStorage,
+  'RocksDB inside the braft process': (setting) => measureBraftStorage(setting, ownStorages),
+  'Bytes that RocksDB writes': measureWrittenBytes,
   'Idle replicas (local)': measureIdleReplicas,
   'The disk alone': measureDisk,
 };

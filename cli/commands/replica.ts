@@ -123,7 +123,7 @@ export async function release(name: string, { socket, output }: ReplicaOptions):
   const where =
     uris === undefined || hasForeignFormat(controlPlaneFamilies.familyOf(uris))
       ? 'Its process can open it at'
-      : 'Plain braft cannot open this family, so it is served again when its node registers. It is at';
+      : 'Plain braft cannot open this family, so its node still needs the plug-in. It is at';
   print(output, { replica: name, uris }, () =>
     [
       `The storage host no longer serves ${name}. ${where}`,
@@ -247,6 +247,7 @@ function textOf(status: ReplicaStatus): string {
     row('epoch', String(status.epoch)),
     row('generation', String(status.generation)),
     row('session', status.hasSession ? 'a client has it open' : 'none'),
+    ...(status.process?.obstacle ? [row('hand-back', `delayed: ${status.process.obstacle}`)] : []),
     row('appended', `${status.appendedEntries} entries since the host started`),
     row('append', `p50 ${ms(status.appendP50Ms)}, p99 ${ms(status.appendP99Ms)} (last minute)`),
     ...(second === undefined

@@ -96,7 +96,7 @@ export const hostErrors = {
     ...refused,
     message: 'Cannot open {replica} at {given}: it is registered at {known}, and {actual}',
     remedy:
-      'Start the node with the registered location. To move it, stop the node, run "quorumshift replica release <replica>" while the data is still at the registered location, and then move the directory. If the node cannot name that family, as braft cannot name rocksdb, migrate the replica to the new path instead. For a new node, choose another name, or delete the old replica with "quorumshift replica delete <replica> --reason …".',
+      'If the registered location is the right one, start the node with it. To move it, stop the node, run "quorumshift replica release <replica>" while the data is still at the registered location, and then move the directory. If the node cannot name that family, as braft cannot name rocksdb, migrate the replica to the new path instead. For a new node, choose another name, or delete the old replica with "quorumshift replica delete <replica> --reason …".',
   },
   'replica.uri-changed': {
     ...refused,
@@ -106,9 +106,9 @@ export const hostErrors = {
   },
   'replica.in-use': {
     ...refused,
-    message: 'Cannot delete {replica} while it is in use: {actual}',
+    message: '{replica} is in use: {actual}',
     remedy:
-      'Stop its Raft process, end its migration, and remove its mirror with "quorumshift replica drop". Then delete it.',
+      'Stop its Raft process, end its migration, and remove its mirror with "quorumshift replica drop". Then repeat the command.',
   },
   'session.invalid-request': {
     ...invalid,

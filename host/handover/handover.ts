@@ -20,7 +20,7 @@ import {
 import { missingStorage, missingVote } from '../../storage/binding/locations/missing-storage.ts';
 import { heldTag, readHolder, writeHolder } from '../../storage/binding/record/holder-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
+import type { Family, InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { removeDurably } from '../../storage/files/durable-files.ts';
 
@@ -133,6 +133,14 @@ export async function completeWrites({ store, families }: Hands): Promise<void> 
   await (await families.open(uris, 'read-write', { files: store.files })).close();
 }
 
+/** Converts a database, which must be closed, to the format that its process opens (FAM-13). */
+export async function convertForProcess({ store, families }: Hands): Promise<void> {
+  const record = await store.read();
+  if (record === null) return;
+  const uris = urisNow(families, record.primary);
+  await families.familyOf(uris).inProcess?.convert(uris, { files: store.files });
+}
+
 /**
  * Hands the replica over to its process. The storage is closed, and the caller holds the replica's
  * lock.
@@ -189,13 +197,23 @@ export function whyKept(
   return whyInUse(record) ?? whyUnopenable(families, record.primary.uris, schemes);
 }
 
-/** Why a process that knows these schemes cannot open the storage; null if it can. */
+/** Why a process that knows these schemes and formats cannot open the storage; null if it can. */
 export function whyUnopenable(
   families: FamilyRegistry,
   uris: InstanceUris,
   schemes: readonly string[],
 ): string | null {
   const family = families.familyOf(uris);
-  if (family.schemes.some((scheme) => schemes.includes(scheme))) return null;
+  if (canOpen(family, schemes)) return null;
   return `it is on ${family.name}, which its process cannot open`;
+}
+
+/** @param opens the schemes and the formats that a process has announced */
+export function canOpen(family: Family, opens: readonly string[]): boolean {
+  return family.schemes.some((scheme) => opens.includes(scheme)) || isConverted(family, opens);
+}
+
+/** Whether the process opens the family only in its format for processes. */
+export function isConverted({ inProcess }: Family, opens: readonly string[]): boolean {
+  return inProcess !== undefined && opens.includes(inProcess.format);
 }

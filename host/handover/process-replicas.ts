@@ -6,7 +6,7 @@
 import { setTimeout } from 'node:timers/promises';
 
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
-import { replicaText } from '../../core/ids.ts';
+import { parseReplica, replicaText } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { sameUris } from '../../storage/binding/fences/parking.ts';
@@ -14,6 +14,7 @@ import { missingStorage } from '../../storage/binding/locations/missing-storage.
 import { readHolder, writeHolder } from '../../storage/binding/record/holder-file.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import { findReplica } from '../replicas/find-replica.ts';
 import type { HostedReplicas, Taking } from '../replicas/hosted-replicas.ts';
 import { followLocation, knownLocation, type Locating } from '../replicas/registered-location.ts';
 import type { Registration } from '../replicas/registration.ts';
@@ -23,10 +24,13 @@ import {
   type OpenedSession,
   type SessionOpener,
 } from '../replicas/served-replica.ts';
+import { HandBacks, requireIntactSnapshot } from './hand-back.ts';
 import { AskedProcesses } from './handover-requests.ts';
 import {
   completeWrites,
+  convertForProcess,
   giveToProcess,
+  isConverted,
   leaveWithProcess,
   requireStorage,
   requireUnwritten,
@@ -56,6 +60,7 @@ const reconnectionMs = 50;
 const by = `storage host (pid ${process.pid})`;
 
 export class ProcessReplicas {
+  readonly handBacks: HandBacks;
   readonly #hosted: HostedReplicas;
   readonly #families: FamilyRegistry;
   readonly #log: Log;
@@ -78,6 +83,7 @@ export class ProcessReplicas {
     this.#hosted = hosted;
     this.#families = families;
     this.#log = log;
+    this.handBacks = new HandBacks(hosted, families);
   }
 
   /**
@@ -106,6 +112,7 @@ export class ProcessReplicas {
   /**
    * Called when a replica's process starts. Hands the replica over to it if possible. Ends all
    * earlier sessions.
+   * @param schemes those that it can open, and its formats
    * @throws `replica.storage-lost`, `pair.below-watermark`
    */
   keep(registration: Registration, schemes: readonly string[]): Promise<Kept> {
@@ -145,8 +152,52 @@ export class ProcessReplicas {
       if (hasCode(served, 'replica.opening')) throw served;
       await requireStorage(hands, record.primary.uris);
       await requireNotBehind(served);
-      return given(await this.#give(name, served));
+      if (!isConverted(this.#families.familyOf(record.primary.uris), schemes)) {
+        return given(await this.#give(name, served));
+      }
+      // Its session reports what is wrong with the storage, or works without the conversion.
+      if (!(served instanceof ServedReplica)) return { served: messageOf(served) };
+      return requireIntactSnapshot(served)
+        .then(() => this.#giveOrServe(name, { served, opens: schemes }))
+        .then(given, (error: unknown) => ({ served: messageOf(error) }));
     });
+  }
+
+  /**
+   * Gives the replica to the process that has its latest session, and no call in progress.
+   * @throws `session.fenced`, `replica.in-use`; why the storage could not be given
+   */
+  handBack(
+    name: string,
+    { epoch, opens }: { epoch: bigint; opens: readonly string[] },
+  ): Promise<void> {
+    return this.#hosted.inTurn(name, async () => {
+      const served = findReplica(this.#hosted.all, parseReplica(name));
+      const actual = await this.handBacks.whyKept(name, { served, opens });
+      if (actual !== null) throw fail('replica.in-use', { replica: name, actual });
+      const { epoch: current } = await served.status();
+      if (epoch !== current) throw fail('session.fenced', { replica: name, epoch, current });
+      const refusal = await served.lookAtDisk();
+      if (refusal !== null) throw refusal;
+      await this.#giveOrServe(name, { served, opens });
+      this.#log(`${name} was handed back to its process`, { replica: name });
+    });
+  }
+
+  /** After a failure the replica is served again, unless the holder file names its process. */
+  async #giveOrServe(
+    name: string,
+    { served, opens }: { served: ServedReplica; opens: readonly string[] },
+  ): Promise<InstanceUris> {
+    const converts = isConverted(this.#families.familyOf(served.mirror.sides.primary.uris), opens);
+    try {
+      return await this.#give(name, served, { converts });
+    } catch (error) {
+      const line = `${name} could not be handed to its process: ${messageOf(error)}`;
+      this.#log(line, { replica: name }, 'warn');
+      await this.#hosted.reopen(name);
+      throw error;
+    }
   }
 
   /** Permanently false once the storage has been seen. */
@@ -275,22 +326,23 @@ export class ProcessReplicas {
    * just started. A running process holds the lock.
    */
   async #isConnected(name: string, signal: AbortSignal): Promise<boolean> {
-    while (!this.#processes.isConnected(name) && (await this.#isLocked(name))) {
+    while (
+      !this.#processes.isConnected(name) &&
+      (await this.#hosted.inTurn(name, () => this.#isLocked(name)))
+    ) {
       await setTimeout(reconnectionMs, undefined, { signal });
     }
     return this.#processes.isConnected(name);
   }
 
-  #isLocked(name: string): Promise<boolean> {
-    return this.#hosted.inTurn(name, async () => {
-      if (!this.#isWithProcess(name)) return false;
-      try {
-        return await underReplicaLock(this.#handsOf(name).store, async () => false);
-      } catch (error) {
-        if (hasCode(error, 'instance.locked')) return true;
-        throw error;
-      }
-    });
+  async #isLocked(name: string): Promise<boolean> {
+    if (!this.#isWithProcess(name)) return false;
+    try {
+      return await underReplicaLock(this.#handsOf(name).store, async () => false);
+    } catch (error) {
+      if (hasCode(error, 'instance.locked')) return true;
+      throw error;
+    }
   }
 
   async #requireCarriedSnapshot(name: string): Promise<void> {
@@ -326,13 +378,14 @@ export class ProcessReplicas {
       const { store } = this.#handsOf(name);
       const record = await store.read();
       const served = this.#hosted.all.get(name);
-      const isOpen = served instanceof ServedReplica && served.hasSession;
+      const isOpen =
+        served instanceof ServedReplica ? served.hasSession : await this.#isLocked(name);
       const actual = (record && whyInUse(record)) ?? (isOpen ? 'a client has it open' : null);
       if (actual !== null) throw fail('replica.in-use', { replica: name, actual });
       if (served instanceof ServedReplica) await served.lookAtDisk();
       const holder = await readHolder(store.files, store.directory.holder);
       const uris =
-        holder?.by === 'process' ? holder.uris : await this.#give(name, served, operator);
+        holder?.by === 'process' ? holder.uris : await this.#give(name, served, { operator });
       await this.#hosted.leave(name);
       return uris;
     });
@@ -361,11 +414,12 @@ export class ProcessReplicas {
   async #give(
     name: string,
     served: ServedReplica | Error | undefined,
-    operator?: string,
+    { operator, converts = false }: { operator?: string; converts?: boolean } = {},
   ): Promise<InstanceUris> {
     const hands = { ...this.#handsOf(name), ...(operator !== undefined && { by: operator }) };
     let uris: InstanceUris | null = null;
     const give = async () => {
+      if (converts) await convertForProcess(hands);
       uris = await giveToProcess(hands);
     };
     // A replica that was closed stays refused if it cannot be given.

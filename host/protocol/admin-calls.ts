@@ -40,29 +40,35 @@ export function storageHostAdminCalls({
   appendGuard,
 }: AdminOptions): wire.StorageHostAdminServer {
   const find = (replica: string) => findReplica(hosted.all, parseReplica(replica));
+  const beginMirror = async (call: Parameters<wire.StorageHostAdminServer['mirror']>[0]) => {
+    const { replica, uri, uris, bytesPerSecond } = call.request;
+    await processes.obtain(replicaText(parseReplica(replica)), signalOf(call));
+    const served = find(replica);
+    const { mirror } = served;
+    const caller = callerOf(call.request.caller);
+    const target = uris === undefined ? requestedUris(families, uri) : instanceUris(uris);
+    const byHand = bytesPerSecond === 0n ? null : Number(bytesPerSecond);
+    // A client that does not read this message misses it. The copy does not wait, and fails by
+    // itself.
+    const report = (progress: TransferProgress) =>
+      void send(call, progressMessage(progress)).catch(() => {});
+    await mirror.inTurn(() =>
+      asBulkWork(served, { call, caller, byHand, report, appendGuard }, async (options) => {
+        await mirror.begin(target, caller);
+        await mirror.bootstrap(options, caller);
+      }),
+    );
+  };
   return {
     list: answered(async () => ({
-      replicas: await replicaStatuses(hosted),
+      replicas: (await replicaStatuses(hosted)).map((status) =>
+        Object.assign(status, { process: processes.handBacks.processOf(status.replica) }),
+      ),
       host: hostStatus(activity, families.schemes),
     })),
-    mirror: streamed(async (call) => {
-      const { replica, uri, uris, bytesPerSecond } = call.request;
-      await processes.obtain(replicaText(parseReplica(replica)), signalOf(call));
-      const served = find(replica);
-      const { mirror } = served;
-      const caller = callerOf(call.request.caller);
-      const target = uris === undefined ? requestedUris(families, uri) : instanceUris(uris);
-      const byHand = bytesPerSecond === 0n ? null : Number(bytesPerSecond);
-      // A client that does not read this message misses it. The copy does not wait, and fails by
-      // itself.
-      const report = (progress: TransferProgress) =>
-        void send(call, progressMessage(progress)).catch(() => {});
-      await mirror.inTurn(() =>
-        asBulkWork(served, { call, caller, byHand, report, appendGuard }, async (options) => {
-          await mirror.begin(target, caller);
-          await mirror.bootstrap(options, caller);
-        }),
-      );
+    mirror: streamed((call) => {
+      const name = replicaText(parseReplica(call.request.replica));
+      return processes.handBacks.holding(name, () => beginMirror(call));
     }),
     prove: streamed(async (call) => {
       const { replica, readWithinSeconds = null } = call.request;

@@ -84,7 +84,7 @@ export class AdminClient {
     const replicas = await this.list();
     const found = replicas.find((status) => status.replica === replica);
     if (found !== undefined) return found;
-    const served = replicas.map((status) => status.replica).join(', ');
+    const served = replicas.map((status) => status.replica).join(', ') || 'none';
     throw fail('session.unknown-replica', { replica, served });
   }
 

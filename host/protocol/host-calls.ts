@@ -116,10 +116,12 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       }
     }),
     keep: streamed(async (call) => {
-      const { registration: given, schemes, wholeTree = false } = call.request;
+      const { registration: given, schemes, wholeTree = false, abilities } = call.request;
+      const { formats = [], takesBack = false } = abilities ?? {};
+      const opens = [...schemes, ...formats];
       if (given === undefined) throw invalidRequest('it must contain a registration');
       const registration = await registrationOf(given);
-      const kept = await processes.keep(registration, schemes);
+      const kept = await processes.keep(registration, opens);
       if ('served' in kept) {
         await send(call, { event: { $case: 'served', value: kept.served }, directory: '' });
         return;
@@ -129,9 +131,24 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       const ask = () => {
         void send(call, { event: { $case: 'give', value: {} }, directory: '' }).catch(() => {});
       };
-      const left = processes.connected(replicaText(registration.replica), ask, { wholeTree });
-      if (!call.cancelled) await once(call, 'cancelled');
+      const name = replicaText(registration.replica);
+      const left = processes.connected(name, ask, { wholeTree });
+      await processes.handBacks.announcing(name, { opens, takesBack }, async () => {
+        if (!call.cancelled) await once(call, 'cancelled');
+      });
       left();
+    }),
+    awaitHandBack: streamed(async (call) => {
+      const { replica, schemes, formats, ...retry } = call.request;
+      const name = replicaText(replicaOf(replica));
+      const directory = hosted.recordOf(name).directory.root;
+      const awaited = { ...retry, opens: [...schemes, ...formats], isGone: () => call.cancelled };
+      if (await processes.handBacks.offer(name, awaited)) await send(call, { directory });
+    }),
+    handBack: answered(async ({ replica, schemes, formats, epoch }) => {
+      const opens = [...schemes, ...formats];
+      await processes.handBack(replicaText(replicaOf(replica)), { epoch, opens });
+      return {};
     }),
     take: answered(async (request, call) => {
       const name = replicaText(replicaOf(request.replica));

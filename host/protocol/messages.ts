@@ -30,9 +30,10 @@ export const protocolMajor = 1;
  * 1: an opener names itself, and may resume. 2: bounded reads, configurations alone, registration,
  * the end of a session, deletion. 3: a process hands its storage over to the storage host, and
  * takes it back. 5: where the replicas' directories are. 6: write connections. 7: a process says
- * why it cannot hand over yet. 8: a snapshot's whole tree.
+ * why it cannot hand over yet. 8: a snapshot's whole tree. 9: a running process takes its
+ * storage back, and opens databases.
  */
-export const protocolMinor = 8;
+export const protocolMinor = 9;
 
 const maxIndex = 2n ** 63n - 2n;
 

@@ -306,6 +306,11 @@ export class HostedReplicas {
     return this.#all.get(name) ?? fail('session.unknown-replica', { replica: name, served: '' });
   }
 
+  /** Opens a replica again that was closed for a handover that has failed. */
+  reopen(name: string): Promise<void> {
+    return this.#start(name);
+  }
+
   /** Records why it is not served. */
   refuse(name: string, reason: Error): void {
     this.#all.set(name, reason);

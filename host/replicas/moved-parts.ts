@@ -38,9 +38,18 @@ export async function movedParts(where: Where, { from, to }: Move): Promise<Part
 export async function whyNotCurrent(where: Where, move: Move): Promise<string | null> {
   for (const part of await movedParts(where, move)) {
     const loss = await lossOf(where, move, part).catch(messageOf);
-    if (loss !== null) return `the new ${part} URI does not hold the current state (${loss})`;
+    if (loss === null) continue;
+    const hint = part === 'meta' ? mergedVoteHint(where, move) : '';
+    return `the new ${part} URI does not hold the current state (${loss})${hint}`;
   }
   return null;
+}
+
+/** The operator has never named this directory, because the braft plug-in derives it. */
+function mergedVoteHint(where: Where, { from, to }: Move): string {
+  if (to.meta !== `${to.log}.raft_meta`) return '';
+  const [source, target] = [from, to].map((uris) => pathsOf(where, uris, 'meta')[0]);
+  return `. With local-merged, the plug-in also keeps the vote beside the log, so move ${source} to ${target}`;
 }
 
 async function lossOf(where: Where, { from, to }: Move, part: Part): Promise<string | null> {

@@ -81,6 +81,10 @@ export async function followLocation(locating: Locating, given: InstanceUris): P
   return false;
 }
 
+/** Only the operator knows which is right, because the node may have voted at either. */
+const bothHaveState =
+  'both locations have state. If the registered one was a mistake, move its directories aside and start the node again, which gives up the votes and entries stored there';
+
 async function followLog(locating: Locating, change: Move, { hasState }: { hasState: boolean }) {
   const refusal = (actual: string) =>
     fail('replica.other-location', {
@@ -91,7 +95,7 @@ async function followLog(locating: Locating, change: Move, { hasState }: { hasSt
     });
   if (!hasState) throw refusal('the new location has no state');
   const isCopy = (await missingStorage(locating.places, change.from)) === null;
-  const actual = isCopy ? 'both locations have state' : await tryMove(locating, change);
+  const actual = isCopy ? bothHaveState : await tryMove(locating, change);
   if (actual !== null) throw refusal(actual);
 }
 

@@ -5,6 +5,9 @@
 # BRAFT_ROOT is where both are installed: it has include/braft, include/brpc, and their libraries.
 # A service that is built by CMake adds this directory, and links quorumshift::braft. Others compile
 # src/*.cc of both directories themselves.
+#
+# With -DQUORUMSHIFT_ROCKSDB=ON the service opens rocksdb storage itself. Without CMake, define that
+# macro, add ../cpp/src/rocksdb/*.cc, and link RocksDB and liblz4.
 cmake_minimum_required(VERSION 3.13)
 project(quorumshift_braft LANGUAGES CXX)
 
@@ -37,16 +40,17 @@ add_library(quorumshift_braft
   src/durable.cc
   src/existing_data.cc
   src/failure.cc
-  src/host_log.cc
-  src/host_meta.cc
   src/log_storage.cc
   src/meta_storage.cc
   src/removal.cc
   src/replica.cc
+  src/replica_handover.cc
   src/replica_uri.cc
   src/snapshot_cache.cc
   src/snapshot_files.cc
   src/snapshot_storage.cc
+  src/store_log.cc
+  src/store_meta.cc
   src/waiting.cc)
 add_library(quorumshift::braft ALIAS quorumshift_braft)
 target_compile_features(quorumshift_braft PUBLIC cxx_std_14)

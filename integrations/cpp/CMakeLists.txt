@@ -17,6 +17,7 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 option(QUORUMSHIFT_WERROR "Warnings are errors; for Quorumshift's own builds" OFF)
+option(QUORUMSHIFT_ROCKSDB "Open rocksdb storage in this process; needs RocksDB and liblz4" OFF)
 set(QUORUMSHIFT_PROTO_DIR ${CMAKE_CURRENT_SOURCE_DIR}/../../host/proto
     CACHE PATH "Where storage_host.proto is")
 
@@ -59,6 +60,7 @@ add_library(quorumshift
   src/unix_socket.cc
   src/votes.cc
   src/wait_limit.cc
+  src/without_rocksdb.cc
   src/write_connection.cc
   src/write_connections.cc
   ${generated}.cc)
@@ -71,6 +73,29 @@ target_include_directories(quorumshift
   PRIVATE src)
 target_include_directories(quorumshift SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(quorumshift PRIVATE protobuf::libprotobuf PkgConfig::NGHTTP2)
+if(QUORUMSHIFT_ROCKSDB)
+  # A service that has its own RocksDB sets the first two. The library may be a CMake target.
+  find_path(ROCKSDB_INCLUDE_DIR rocksdb/c.h)
+  find_library(ROCKSDB_LIBRARY rocksdb)
+  find_path(LZ4_INCLUDE_DIR lz4.h)
+  find_library(LZ4_LIBRARY lz4)
+  foreach(found ROCKSDB_INCLUDE_DIR ROCKSDB_LIBRARY LZ4_INCLUDE_DIR LZ4_LIBRARY)
+    if(NOT ${found})
+      message(FATAL_ERROR "${found} was not found: set it, or install librocksdb-dev and liblz4-dev")
+    endif()
+  endforeach()
+  target_sources(quorumshift PRIVATE
+    src/rocksdb/chunks.cc
+    src/rocksdb/crc32c.cc
+    src/rocksdb/database.cc
+    src/rocksdb/files.cc
+    src/rocksdb/record_log.cc
+    src/rocksdb/records.cc
+    src/rocksdb/rocksdb_store.cc)
+  target_compile_definitions(quorumshift PRIVATE QUORUMSHIFT_ROCKSDB)
+  target_include_directories(quorumshift SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR} ${LZ4_INCLUDE_DIR})
+  target_link_libraries(quorumshift PRIVATE ${ROCKSDB_LIBRARY} ${LZ4_LIBRARY} -pthread)
+endif()
 if(QUORUMSHIFT_WERROR)
   target_compile_options(quorumshift PRIVATE -Wall -Wextra -Wpedantic -Werror)
 endif()

@@ -85,11 +85,18 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
   return there(isOnPath(toolchain) ? toolchain : null);
 }
 
-/** What the C++ client needs: CMake, with protobuf and libnghttp2. */
+/** What the C++ client needs: CMake, with protobuf, libnghttp2, RocksDB and liblz4. */
 async function findCppTools(): Promise<string> {
   const programs = ['cmake', 'c++', 'protoc', 'pkg-config'].filter((name) => !isOnPath(name));
   if (programs.length > 0) throw new Error(`not on PATH: ${programs.join(', ')}`);
-  await promisify(execFile)('pkg-config', ['--exists', '--print-errors', 'protobuf', 'libnghttp2']);
+  await promisify(execFile)('pkg-config', [
+    '--exists',
+    '--print-errors',
+    'protobuf',
+    'libnghttp2',
+    'rocksdb',
+    'liblz4',
+  ]);
   return 'cmake';
 }
 

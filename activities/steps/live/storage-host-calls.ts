@@ -143,7 +143,7 @@ function lostEnding(): StepEnding {
 
 /**
  * Where the source's files are. After a handover they stay behind the storage host's fences until
- * the process restarts, also if that migration was rolled back.
+ * the process takes them back, also if that migration was rolled back.
  */
 export async function servedSource(
   context: AgentContext,

@@ -291,7 +291,50 @@ export interface KeepRequest {
    * Since minor version 8: the process sends and reads whole trees (SnapshotFile). Otherwise it is
    * not asked for a replica whose snapshot has anything but listed, regular files.
    */
-  wholeTree?: boolean | undefined;
+  wholeTree?:
+    | boolean
+    | undefined;
+  /** Since minor version 9. */
+  abilities?: ProcessAbilities | undefined;
+}
+
+export interface ProcessAbilities {
+  /**
+   * The database formats that the process can open, such as "quorumshift-rocksdb/7". Their schemes
+   * do not belong in `schemes`, because the storage host has to convert the database first.
+   */
+  formats: string[];
+  /** The process calls AwaitHandBack whenever it has a session. */
+  takesBack: boolean;
+}
+
+export interface AwaitHandBackRequest {
+  replica:
+    | ReplicaName
+    | undefined;
+  /** As in KeepRequest. */
+  schemes: string[];
+  formats: string[];
+  /** Why the last attempt failed, for operators; empty if none has. */
+  failure: string;
+  /** No offer comes before this time has passed, unless another migration has run meanwhile. */
+  delayMs: number;
+}
+
+export interface HandBackOffer {
+  /** As in KeepResponse. */
+  directory: string;
+}
+
+export interface HandBackRequest {
+  replica: ReplicaName | undefined;
+  schemes: string[];
+  formats: string[];
+  /** Of the process's session, which must be the replica's latest. */
+  epoch: bigint;
+}
+
+export interface HandBackResponse {
 }
 
 export interface KeepResponse {
@@ -2488,7 +2531,7 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
 };
 
 function createBaseKeepRequest(): KeepRequest {
-  return { registration: undefined, schemes: [], wholeTree: undefined };
+  return { registration: undefined, schemes: [], wholeTree: undefined, abilities: undefined };
 }
 
 export const KeepRequest: MessageFns<KeepRequest> = {
@@ -2501,6 +2544,9 @@ export const KeepRequest: MessageFns<KeepRequest> = {
     }
     if (message.wholeTree !== undefined) {
       writer.uint32(24).bool(message.wholeTree);
+    }
+    if (message.abilities !== undefined) {
+      ProcessAbilities.encode(message.abilities, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -2542,6 +2588,324 @@ export const KeepRequest: MessageFns<KeepRequest> = {
             message.wholeTree = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.abilities = ProcessAbilities.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseProcessAbilities(): ProcessAbilities {
+  return { formats: [], takesBack: false };
+}
+
+export const ProcessAbilities: MessageFns<ProcessAbilities> = {
+  encode(message: ProcessAbilities, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.formats) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.takesBack !== false) {
+      writer.uint32(16).bool(message.takesBack);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ProcessAbilities {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseProcessAbilities();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.formats.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.takesBack = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAwaitHandBackRequest(): AwaitHandBackRequest {
+  return { replica: undefined, schemes: [], formats: [], failure: "", delayMs: 0 };
+}
+
+export const AwaitHandBackRequest: MessageFns<AwaitHandBackRequest> = {
+  encode(message: AwaitHandBackRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replica !== undefined) {
+      ReplicaName.encode(message.replica, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.schemes) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.formats) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.failure !== "") {
+      writer.uint32(34).string(message.failure);
+    }
+    if (message.delayMs !== 0) {
+      writer.uint32(40).uint32(message.delayMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AwaitHandBackRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAwaitHandBackRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replica = ReplicaName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.schemes.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.formats.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.failure = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.delayMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHandBackOffer(): HandBackOffer {
+  return { directory: "" };
+}
+
+export const HandBackOffer: MessageFns<HandBackOffer> = {
+  encode(message: HandBackOffer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.directory !== "") {
+      writer.uint32(10).string(message.directory);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HandBackOffer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHandBackOffer();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.directory = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHandBackRequest(): HandBackRequest {
+  return { replica: undefined, schemes: [], formats: [], epoch: 0n };
+}
+
+export const HandBackRequest: MessageFns<HandBackRequest> = {
+  encode(message: HandBackRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replica !== undefined) {
+      ReplicaName.encode(message.replica, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.schemes) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.formats) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.epoch !== 0n) {
+      if (BigInt.asUintN(64, message.epoch) !== message.epoch) {
+        throw new globalThis.Error("value provided for field message.epoch of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HandBackRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHandBackRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replica = ReplicaName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.schemes.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.formats.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.epoch = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHandBackResponse(): HandBackResponse {
+  return {};
+}
+
+export const HandBackResponse: MessageFns<HandBackResponse> = {
+  encode(_: HandBackResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HandBackResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHandBackResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3456,6 +3820,29 @@ export const StorageHostService = {
     responseSerialize: (value: PostponeResponse): Buffer => Buffer.from(PostponeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PostponeResponse => PostponeResponse.decode(value),
   },
+  /** Responds once and ends, when no migration needs the replica and the process can open it. */
+  awaitHandBack: {
+    path: "/quorumshift.host.v1.StorageHost/AwaitHandBack" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: AwaitHandBackRequest): Buffer => Buffer.from(AwaitHandBackRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AwaitHandBackRequest => AwaitHandBackRequest.decode(value),
+    responseSerialize: (value: HandBackOffer): Buffer => Buffer.from(HandBackOffer.encode(value).finish()),
+    responseDeserialize: (value: Buffer): HandBackOffer => HandBackOffer.decode(value),
+  },
+  /**
+   * The process has no call in progress. The storage host closes the storage and gives it up.
+   * Whatever the response is, the holder file then names the owner.
+   */
+  handBack: {
+    path: "/quorumshift.host.v1.StorageHost/HandBack" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: HandBackRequest): Buffer => Buffer.from(HandBackRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): HandBackRequest => HandBackRequest.decode(value),
+    responseSerialize: (value: HandBackResponse): Buffer => Buffer.from(HandBackResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): HandBackResponse => HandBackResponse.decode(value),
+  },
 } as const;
 
 export interface StorageHostServer extends UntypedServiceImplementation {
@@ -3518,6 +3905,13 @@ export interface StorageHostServer extends UntypedServiceImplementation {
    * whoever waits for the replica is shown the reason.
    */
   postpone: handleUnaryCall<PostponeRequest, PostponeResponse>;
+  /** Responds once and ends, when no migration needs the replica and the process can open it. */
+  awaitHandBack: handleServerStreamingCall<AwaitHandBackRequest, HandBackOffer>;
+  /**
+   * The process has no call in progress. The storage host closes the storage and gives it up.
+   * Whatever the response is, the holder file then names the owner.
+   */
+  handBack: handleUnaryCall<HandBackRequest, HandBackResponse>;
 }
 
 export interface StorageHostClient extends Client {
@@ -3748,6 +4142,32 @@ export interface StorageHostClient extends Client {
     metadata: Metadata1,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PostponeResponse) => void,
+  ): ClientUnaryCall;
+  /** Responds once and ends, when no migration needs the replica and the process can open it. */
+  awaitHandBack(request: AwaitHandBackRequest, options?: Partial<CallOptions>): ClientReadableStream<HandBackOffer>;
+  awaitHandBack(
+    request: AwaitHandBackRequest,
+    metadata?: Metadata1,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<HandBackOffer>;
+  /**
+   * The process has no call in progress. The storage host closes the storage and gives it up.
+   * Whatever the response is, the holder file then names the owner.
+   */
+  handBack(
+    request: HandBackRequest,
+    callback: (error: ServiceError | null, response: HandBackResponse) => void,
+  ): ClientUnaryCall;
+  handBack(
+    request: HandBackRequest,
+    metadata: Metadata1,
+    callback: (error: ServiceError | null, response: HandBackResponse) => void,
+  ): ClientUnaryCall;
+  handBack(
+    request: HandBackRequest,
+    metadata: Metadata1,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: HandBackResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -123,6 +123,17 @@ export interface ReplicaStatus {
   alarms: string[];
   /** Its process has it, and gives it to the host for a migration. */
   withProcess: boolean;
+  /** Absent unless a process that can open storage itself is connected. */
+  process?: ProcessStatus | undefined;
+}
+
+export interface ProcessStatus {
+  /** The families that it can open. */
+  families: string[];
+  /** Whether it takes its storage back without a restart. */
+  takesBack: boolean;
+  /** Why it has not, although no migration needs the replica; otherwise empty. */
+  obstacle: string;
 }
 
 export interface InstanceStatus {
@@ -682,6 +693,7 @@ function createBaseReplicaStatus(): ReplicaStatus {
     next: [],
     alarms: [],
     withProcess: false,
+    process: undefined,
   };
 }
 
@@ -788,6 +800,9 @@ export const ReplicaStatus: MessageFns<ReplicaStatus> = {
     }
     if (message.withProcess !== false) {
       writer.uint32(264).bool(message.withProcess);
+    }
+    if (message.process !== undefined) {
+      ProcessStatus.encode(message.process, writer.uint32(274).fork()).join();
     }
     return writer;
   },
@@ -1019,6 +1034,82 @@ export const ReplicaStatus: MessageFns<ReplicaStatus> = {
             }
 
             message.withProcess = reader.bool();
+            continue;
+          }
+          case 34: {
+            if (tag !== 274) {
+              break;
+            }
+
+            message.process = ProcessStatus.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseProcessStatus(): ProcessStatus {
+  return { families: [], takesBack: false, obstacle: "" };
+}
+
+export const ProcessStatus: MessageFns<ProcessStatus> = {
+  encode(message: ProcessStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.families) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.takesBack !== false) {
+      writer.uint32(16).bool(message.takesBack);
+    }
+    if (message.obstacle !== "") {
+      writer.uint32(26).string(message.obstacle);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ProcessStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseProcessStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.families.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.takesBack = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.obstacle = reader.string();
             continue;
           }
         }

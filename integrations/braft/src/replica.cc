@@ -2,23 +2,20 @@
 
 #include <braft/configuration_manager.h>
 #include <butil/logging.h>
-#include <butil/time.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cstdlib>
-#include <cstring>
 #include <map>
 #include <mutex>
 #include <utility>
 #include <vector>
 
-#include "durable.h"
 #include "existing_data.h"
 #include "failure.h"
-#include "host_log.h"
-#include "host_meta.h"
 #include "snapshot_cache.h"
+#include "store_log.h"
+#include "store_meta.h"
 
 namespace quorumshift {
 namespace {
@@ -89,6 +86,7 @@ void Replica::close() {
   if (own_ != nullptr) own_->close();
   if (watcher_.joinable()) watcher_.join();
   if (store_ != nullptr) store_->close();
+  if (database_ != nullptr) database_->close();
 }
 
 bool Replica::has_failed() {
@@ -104,31 +102,62 @@ Status Replica::open() {
     if (!whole.ok()) return whole;
   }
   if (uri_.keeps_storage && make_directory(uri_.snapshots) == 0) {
-    const OwnStorage::Means means = {uri_.snapshots + "/replica", {"local"}};
+    const OwnStorage::Means means = {
+        uri_.snapshots + "/replica", {"local"}, RocksDbStore::formats(), true};
     const Status status = OwnStorage::begin(uri_.options, means, &own_);
     if (!status.ok()) return status;
   }
-  if (own_ != nullptr) {
-    is_opening_ = true;
-    gate_.pin();
-    watcher_ = std::thread([this] { own_->watch([this] { give_to_host(); }); });
-    return Status();
+  bool is_own = own_ != nullptr && own_->is_locked();
+  if (is_own) {
+    const Status opened = open_database(nullptr);
+    is_own = opened.ok();
+    LOG_IF(WARNING, !is_own) << name()
+                             << " leaves its storage to the storage host: " << opened.text();
   }
-  std::shared_ptr<Store> store;
-  const Status status = Store::open(uri_.options, &store);
-  if (status.ok()) use_host(std::move(store));
+  if (!is_own) {
+    std::shared_ptr<Store> store;
+    const Status status = own_ ? own_->use_host(&store) : Store::open(uri_.options, &store);
+    if (!status.ok()) return status;
+    use_host(std::move(store));
+  }
+  if (own_ == nullptr) return Status();
+  is_opening_ = true;
+  gate_.pin();
+  watcher_ = std::thread([this] { follow_host(); });
+  return Status();
+}
+
+Status Replica::open_database(const LeftStorage* known) {
+  const std::string& uri = own_->places().log;
+  if (uri.rfind("rocksdb://", 0) != 0) return Status();
+  RocksDbStore::Options options;
+  options.directory = path_of(uri);
+  options.is_locked = true;
+  options.known = known;
+  std::shared_ptr<RocksDbStore> opened;
+  const Status status = RocksDbStore::open(options, &opened);
+  if (!status.ok()) return status;
+  // The watcher reads it outside of the gate.
+  std::atomic_store(&database_, opened);
+  log_.reset(new StoreLog<RocksDbStore>(database_));
+  meta_.reset(new StoreMeta<RocksDbStore>(database_));
   return status;
 }
 
 void Replica::use_host(std::shared_ptr<Store> store) {
-  log_.reset(new HostLog(store));
-  meta_.reset(new HostMeta(store));
+  log_.reset(new StoreLog<Store>(store));
+  meta_.reset(new StoreMeta<Store>(store));
   store_ = std::move(store);
 }
 
 int Replica::open_log(braft::ConfigurationManager* configurations) {
   const Call call(this);
-  if (store_ == nullptr) {
+  if (database_ != nullptr && !database_->failure().ok()) {
+    // The node before this one has ended after a failed write (LOG-8).
+    database_->close();
+    if (const int failed = errno_of(open_database(nullptr), "open the log")) return failed;
+  }
+  if (store_ == nullptr && database_ == nullptr) {
     const Status whole = require_log_meta(path_of(own_->places().log));
     if (!whole.ok()) return errno_of(whole, "open the log");
     // A node that has ended may have left its own.
@@ -144,12 +173,19 @@ int Replica::open_log(braft::ConfigurationManager* configurations) {
 
 butil::Status Replica::open_meta() {
   const Call call(this);
-  if (store_ == nullptr) meta_.reset(braft::RaftMetaStorage::create(own_->places().meta));
+  if (store_ == nullptr && database_ == nullptr) {
+    meta_.reset(braft::RaftMetaStorage::create(own_->places().meta));
+  }
   return meta_ == nullptr ? butil::Status(EINVAL, "no such storage") : meta_->init();
 }
 
 std::string Replica::snapshots() const {
-  return store_ == nullptr ? path_of(own_->places().snapshot) : uri_.snapshots;
+  return store_ == nullptr ? own_snapshots() : uri_.snapshots;
+}
+
+std::string Replica::own_snapshots() const {
+  const auto database = std::atomic_load(&database_);
+  return database != nullptr ? database->snapshots() : path_of(own_->places().snapshot);
 }
 
 int64_t Replica::first_needed(int64_t wanted) const {
@@ -181,80 +217,6 @@ int64_t Replica::last_log_index() {
 int64_t Replica::term(int64_t index) {
   return answer([index](const LeftStorage& left) { return left.term_at(index); },
                 [index](braft::LogStorage* log) { return log->get_term(index); });
-}
-
-void Replica::give_to_host() {
-  const std::string snapshots = this->snapshots();
-  DurableDirectory log(path_of(own_->places().log));
-  const std::string name = uri_.options.cluster + "/" + uri_.options.member;
-  butil::Timer begun;
-  for (;;) {
-    int64_t copied = 0;
-    const butil::Status status = copy_latest_snapshot(snapshots, uri_.snapshots, &copied);
-    if (!status.ok()) return own_->postpone(status.error_str());
-    // braft syncs a segment that it closes only if it is told to, and no names of files.
-    if (const int failed = log.sync()) {
-      return own_->postpone(std::string("cannot sync the log (") + strerror(failed) + ")");
-    }
-    if (!gate_.begin_change()) return;
-    begun.start();
-    if (latest_snapshot(snapshots) == copied && log.sync() == 0) break;
-    gate_.end_change();
-  }
-  const LeftStorage left = describe_own();
-  gate_.hold(left);
-  log_.reset();
-  meta_.reset();
-  begun.stop();
-  const int64_t closed_us = begun.u_elapsed();
-  std::shared_ptr<Store> store;
-  const Status given = own_->give(left, &store);
-  if (own_->is_locked()) {
-    LOG(WARNING) << name << " keeps its storage: " << given.text();
-    reopen_own();
-  } else {
-    use_host(std::move(store));
-    point_snapshots(uri_.snapshots, uri_.snapshots);
-  }
-  gate_.end_change();
-  begun.stop();
-  if (given.ok()) {
-    LOG(INFO) << name << " has handed its storage over to the storage host, and writes waited "
-              << begun.u_elapsed() << " us, including " << closed_us << " us to close it";
-  }
-}
-
-void Replica::reopen_own() {
-  // braft has read the configurations before.
-  braft::ConfigurationManager known;
-  log_.reset(braft::LogStorage::create(own_->places().log));
-  meta_.reset(braft::RaftMetaStorage::create(own_->places().meta));
-  if (log_->init(&known) == 0 && meta_->init().ok()) return;
-  LOG(ERROR) << "Cannot open the storage again";
-}
-
-LeftStorage Replica::describe_own() {
-  LeftStorage left;
-  left.first_index = log_->first_log_index();
-  left.last_index = log_->last_log_index();
-  for (int64_t first = left.first_index; first <= left.last_index;) {
-    const int64_t term = left.terms[first] = log_->get_term(first);
-    // Terms never fall: the next one begins where a search finds it.
-    int64_t end = left.last_index + 1;
-    while (first + 1 < end) {
-      const int64_t middle = first + (end - first) / 2;
-      (log_->get_term(middle) == term ? first : end) = middle;
-    }
-    first = end;
-  }
-  int64_t term = 0;
-  braft::PeerId vote;
-  const std::string group = own_->places().group_id;
-  // A node that has saved none begins with term 1.
-  if (meta_ != nullptr && meta_->get_term_and_votedfor(&term, &vote, group).ok() && term > 1) {
-    left.saved_term = term;
-  }
-  return left;
 }
 
 }  // namespace quorumshift

@@ -10,14 +10,16 @@
 
 #include "change_gate.h"
 #include "quorumshift/own_storage.h"
+#include "quorumshift/rocksdb_store.h"
 #include "quorumshift/store.h"
 #include "replica_uri.h"
 
 namespace quorumshift {
 
-/// The storage of one node, which its log, metadata and snapshots share: braft's own files while
-/// this process has the replica, and the storage host otherwise. When the host asks for the
-/// replica, a thread gives it the files between two calls of braft.
+/// The storage of one node, which its log, metadata and snapshots share: braft's own files or a
+/// RocksDB while this process owns the replica, and the storage host otherwise. A thread hands the
+/// storage over for a migration and takes it back afterwards, between two calls of braft
+/// (replica_handover.cc).
 class Replica {
  public:
   /// The one that the process has open already, or a new one. It is closed when the last of its
@@ -40,6 +42,8 @@ class Replica {
     braft::RaftMetaStorage* meta() const { return replica_->meta_.get(); }
     /// Null while this process has the replica.
     Store* store() const { return replica_->store_.get(); }
+    /// Whether this process has the replica open in RocksDB.
+    bool has_database() const { return replica_->database_ != nullptr; }
 
    private:
     Replica* const replica_;
@@ -74,10 +78,19 @@ class Replica {
   /// While the storage changes hands, what it holds answers.
   template <typename OfLeft, typename OfLog>
   int64_t answer(OfLeft of_left, OfLog of_log);
-  /// On the watcher's thread.
+  /// Opens the storage if it is a database. braft's own files are opened with the node.
+  Status open_database(const LeftStorage* known);
+  std::string own_snapshots() const;
+  std::string name() const { return uri_.options.cluster + "/" + uri_.options.member; }
+
+  // On the watcher's thread.
+  void follow_host();
   void give_to_host();
-  LeftStorage describe_own();
-  void reopen_own();
+  void take_from_host();
+  LeftStorage describe();
+  /// Opens the storage of a node that runs, and checks that it holds what the node knows.
+  Status reopen_own(const LeftStorage& left);
+  void close_own();
 
   const ReplicaUri uri_;
   ChangeGate gate_;
@@ -86,7 +99,8 @@ class Replica {
   std::unique_ptr<braft::RaftMetaStorage> meta_;
   /// Null while this process has the replica.
   std::shared_ptr<Store> store_;
-  /// The log was not opened yet since the process has the replica.
+  std::shared_ptr<RocksDbStore> database_;
+  /// No handover may begin, because the node has not opened its log yet.
   bool is_opening_ = false;
   std::atomic<bool> has_snapshots_{false};
   std::thread watcher_;

@@ -1,11 +1,24 @@
 #include "snapshot_storage.h"
 
+#include "durable.h"
 #include "failure.h"
 #include "removal.h"
 #include "snapshot_files.h"
 #include "waiting.h"
 
 namespace quorumshift {
+namespace {
+
+/// A database syncs a truncation, so the snapshot that allows it must be durable first. 0 or EIO.
+int sync_latest(const std::string& directory) {
+  const int64_t index = latest_snapshot(directory);
+  const auto sync = [&] {
+    return sync_files(directory + "/" + snapshot_name(index)) == 0 && sync_path(directory) == 0;
+  };
+  return index == 0 || result_of(wait_yielding, sync) ? 0 : EIO;
+}
+
+}  // namespace
 
 /// braft's own copier, and then the host.
 class SnapshotStorage::Copier : public braft::SnapshotCopier {
@@ -19,8 +32,8 @@ class SnapshotStorage::Copier : public braft::SnapshotCopier {
     files_->join();
     if (!files_->ok()) {
       set_error(files_->error_code(), "%s", files_->error_cstr());
-    } else if (const int failed = storage_->give_to_host()) {
-      set_error(failed, "the storage host has not stored the snapshot");
+    } else if (const int failed = storage_->persist()) {
+      set_error(failed, "the snapshot could not be stored");
     }
   }
 
@@ -51,6 +64,8 @@ int SnapshotStorage::init() {
   if (call.store() != nullptr) {
     return result_of(wait_yielding, [&] { return init_cache(call.store()); });
   }
+  // The last process may have been killed before it synced the snapshot.
+  if (call.has_database() && sync_latest(directory) != 0) return EIO;
   keep_only_snapshot(uri_.snapshots, 0);
   return LocalSnapshotStorage::init();
 }
@@ -73,9 +88,14 @@ braft::SnapshotWriter* SnapshotStorage::create() {
 }
 
 int SnapshotStorage::close(braft::SnapshotWriter* writer) {
+  // braft deletes the previous snapshot as soon as it has renamed this one.
+  if (writer->ok() && Replica::Call(replica_.get()).has_database() &&
+      result_of(wait_yielding, [&] { return sync_files(writer->get_path()); }) != 0) {
+    writer->set_error(EIO, "the snapshot could not be synced");
+  }
   const bool is_whole = writer->ok();
   int failed = LocalSnapshotStorage::close(writer);
-  if (!failed && is_whole && give_to_host() == EIO) failed = EIO;
+  if (!failed && is_whole && persist() == EIO) failed = EIO;
   replica_->gate()->unpin();
   return failed;
 }
@@ -108,8 +128,9 @@ int SnapshotStorage::close(braft::SnapshotCopier* copier) {
   return 0;
 }
 
-int SnapshotStorage::give_to_host() {
+int SnapshotStorage::persist() {
   const Replica::Call call(replica_.get());
+  if (call.has_database()) return sync_latest(replica_->snapshots());
   if (call.store() == nullptr) return 0;
   return result_of(wait_yielding, [&] { return send(call.store()); });
 }

@@ -50,8 +50,9 @@ class SnapshotStorage : public braft::LocalSnapshotStorage {
   /// Fills it from the host.
   int fetch(const SnapshotMetadata& held, Store* store);
   /// Sends the snapshot that braft's own storage has just taken to the storage host, if that has
-  /// the replica. Returns 0, EIO if the node cannot continue, or EINVAL if only this one failed.
-  int give_to_host();
+  /// the replica, or syncs it beside a database. Returns 0, EIO if the node cannot continue, or
+  /// EINVAL if only this one failed.
+  int persist();
   int send(Store* store);
 
   ReplicaUri uri_;

@@ -1,6 +1,7 @@
 #include "quorumshift/own_storage.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,6 +33,12 @@ const char kNeedsHost[] = "client.needs-host";
 // Between attempts to give the replica.
 const std::chrono::milliseconds kFirstPause{1000}, kLongestPause{10000};
 
+// Between attempts to take it back. Each pauses writes, so they soon become rare.
+const std::chrono::milliseconds kLongestDelay = std::chrono::hours(1);
+constexpr int kDelayFactor = 4;
+// A storage host that was killed may release its locks just after its connections.
+constexpr int kLockAttempts = 4;
+
 // Replaces it in one step, for a process that is killed meanwhile.
 Status point(const std::string& link, const std::string& directory) {
   const std::string draft = link + ".tmp";
@@ -62,8 +69,7 @@ bool has_files(const std::string& path) {
 }
 
 Status needs_host(const std::string& actual) {
-  return failed(kNeedsHost,
-                "Cannot open the storage without the storage host, because " + actual,
+  return failed(kNeedsHost, "Cannot open the storage without the storage host, because " + actual,
                 "Mount the disk, or start the storage host, which decides whether the node may "
                 "start there.");
 }
@@ -71,7 +77,7 @@ Status needs_host(const std::string& actual) {
 // One of the three URIs of a registration.
 struct Part {
   const char* name;
-  std::string Registration::*uri;
+  std::string Registration::* uri;
   // Of the link whose target is the URI that the host has accepted last. Earlier releases wrote
   // only the log's.
   const char* link_suffix;
@@ -103,6 +109,23 @@ int64_t LeftStorage::term_at(int64_t index) const {
   if (index < first_index || index > last_index) return 0;
   const auto after = terms.upper_bound(index);
   return after == terms.begin() ? 0 : std::prev(after)->second;
+}
+
+LeftStorage LeftStorage::of(int64_t first, int64_t last,
+                            const std::function<int64_t(int64_t)>& term_of) {
+  LeftStorage left;
+  left.first_index = first;
+  left.last_index = last;
+  while (first <= last) {
+    const int64_t term = left.terms[first] = term_of(first);
+    int64_t end = last + 1;
+    while (first + 1 < end) {
+      const int64_t middle = first + (end - first) / 2;
+      (term_of(middle) == term ? first : end) = middle;
+    }
+    first = end;
+  }
+  return left;
 }
 
 class OwnStorage::Impl {
@@ -143,14 +166,14 @@ class OwnStorage::Impl {
   }
 
   void watch(const std::function<void()>& asked) {
-    for (Pauses pauses; !has_ended_;) {
+    for (Pauses pauses; is_owner();) {
       const auto take = [&](const protocol::KeepResponse& event) {
         if (event.has_give()) offer(asked);
-        return !has_ended_;
+        return is_owner();
       };
       keep(session_.limit(), take);
       // While no host is there, the process needs none.
-      if (has_ended_ || session_.limit().pause(pauses.next()) == Waited::kEnded) return;
+      if (!is_owner() || session_.limit().pause(pauses.next()) == Waited::kEnded) return;
     }
   }
 
@@ -169,6 +192,60 @@ class OwnStorage::Impl {
     return taken;
   }
 
+  Status use_host(std::shared_ptr<Store>* store, const LeftStorage* left) {
+    locks_.release();
+    if (left != nullptr) return open_store(*left, false, store);
+    const Status status = Store::open(options_, store);
+    // The directory that excludes other processes may exist only now.
+    if (status.ok()) session_.meet(session_.limit(kHostPatience));
+    return status;
+  }
+
+  bool await_hand_back() {
+    auto request = hand_back_request<protocol::AwaitHandBackRequest>();
+    for (Pauses pauses; !has_ended_;) {
+      if (!postponed_.empty()) {
+        notices_.say(LogLevel::kWarning, "cannot take its storage back yet: " + postponed_);
+        delay_ = std::min(std::max(kFirstPause, kDelayFactor * delay_), kLongestDelay);
+        request.set_failure(std::exchange(postponed_, ""));
+        request.set_delay_ms(static_cast<uint32_t>(delay_.count()));
+      }
+      protocol::HandBackOffer offer;
+      const auto read = [&](const char* bytes, size_t size) {
+        return offer.ParseFromArray(bytes, static_cast<int>(size));
+      };
+      const WaitLimit limit = session_.limit();
+      const Answer answer = session_.client().streamed("AwaitHandBack", request, read, limit);
+      if (offer.directory().empty()) {
+        // A storage host of an earlier release may be upgraded.
+        limit.pause(answer.outcome == Outcome::kRefused ? kLongestPause : pauses.next());
+        continue;
+      }
+      Status status = remember(offer.directory());
+      if (status.ok() && holder().by == By::kUnknown) status = unreadable_holder();
+      if (status.ok()) return true;
+      postponed_ = status.text();
+    }
+    return false;
+  }
+
+  Status take_back(const LeftStorage& left, const std::function<Status()>& open,
+                   std::shared_ptr<Store>* store) {
+    Status status = request_storage(**store);
+    if (status.ok()) status = open();
+    if (status.ok()) {
+      delay_ = {};
+      store->reset();
+      return status;
+    }
+    locks_.release();
+    postponed_ = status.text();
+    // A new session makes the storage host take the replica again. If it still has the replica,
+    // the old session resumes by itself.
+    if (holder().by != By::kHost && (*store)->failure().ok()) open_store(left, false, store);
+    return status;
+  }
+
   void close() {
     has_ended_ = true;
     session_.close();
@@ -180,13 +257,57 @@ class OwnStorage::Impl {
   bool is_locked() const { return locks_.are_held(); }
 
  private:
+  bool is_owner() const { return !has_ended_ && locks_.are_held(); }
+
+  template <typename Request>
+  Request hand_back_request() const {
+    Request request;
+    *request.mutable_replica() = session_.replica();
+    for (const std::string& scheme : means_.schemes) request.add_schemes(scheme);
+    for (const std::string& format : means_.formats) request.add_formats(format);
+    return request;
+  }
+
+  // Ok: the locks are held. The holder file decides, because the response may be lost.
+  Status request_storage(const Store& store) {
+    Status status = store.failure();
+    if (!status.ok()) return status;
+    auto request = hand_back_request<protocol::HandBackRequest>();
+    request.set_epoch(store.epoch());
+    protocol::HandBackResponse response;
+    const Answer answer = session_.client().unary("HandBack", request, &response, session_.limit());
+    Pauses pauses;
+    for (int attempt = 0; attempt < kLockAttempts; ++attempt) {
+      if (session_.limit().pause(pauses.next()) == Waited::kEnded) return closed();
+      status = lock(false);
+      if (!status.is(kLocked)) break;
+    }
+    if (locks_.are_held() || !status.ok()) return status;
+    return answer.ok() ? failed("replica.in-use", "A migration needs it again", "") : answer.status;
+  }
+
+  Status unreadable_holder() const {
+    const std::string file = means_.link + "/holder";
+    return io_failed("read", file, access(file.c_str(), R_OK) != 0 ? errno : EIO);
+  }
+
+  // Notes what a start without the storage host needs.
+  Status remember(const std::string& directory) const {
+    Status status = point(means_.link, directory);
+    for (const Part& part : kParts) {
+      if (!status.ok()) break;
+      status = point(means_.link + part.link_suffix, part.of(*options_.registration));
+    }
+    return status;
+  }
+
   // Until the process has given the replica, or nobody waits for it any more.
   void offer(const std::function<void()>& asked) {
     for (auto pause = kFirstPause;; pause = std::min(2 * pause, kLongestPause)) {
       const auto begun = WaitLimit::Clock::now();
       postponed_.clear();
       asked();
-      if (postponed_.empty() || has_ended_) return;
+      if (postponed_.empty() || !is_owner()) return;
       notices_.repeat("cannot hand over its storage yet: " + postponed_);
       protocol::PostponeRequest request;
       *request.mutable_replica() = session_.replica();
@@ -197,8 +318,8 @@ class OwnStorage::Impl {
       // A host that is gone asks again when it is back. One of an earlier release cannot be told.
       if (told.ok() ? !response.asked() : !is_unimplemented(told.status)) return;
       // An attempt may have copied a lot: no more than half of the time is spent on them.
-      const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(
-          WaitLimit::Clock::now() - begun);
+      const auto took =
+          std::chrono::duration_cast<std::chrono::milliseconds>(WaitLimit::Clock::now() - begun);
       if (limit.pause(std::max(pause, took)) == Waited::kEnded) return;
     }
   }
@@ -214,8 +335,7 @@ class OwnStorage::Impl {
     const Status status = (*store)->open_left(takes);
     std::lock_guard<std::mutex> lock(mutex_);
     opening_ = nullptr;
-    if (status.ok()) has_ended_ = true;
-    else (*store)->close();
+    if (!status.ok()) (*store)->close();
     return status;
   }
 
@@ -225,10 +345,7 @@ class OwnStorage::Impl {
   // `is_confirmed`: the host has just compared the registration with the storage.
   Status lock(bool is_confirmed) {
     const Holder before = holder();
-    if (before.by == By::kUnknown) {
-      const std::string file = means_.link + "/holder";
-      return io_failed("read", file, access(file.c_str(), R_OK) != 0 ? errno : EIO);
-    }
+    if (before.by == By::kUnknown) return unreadable_holder();
     if (before.by != By::kProcess) return Status();
     Status status = require_own_scheme(before.places.log);
     if (status.ok() && !is_confirmed) status = require_as_before(before.places);
@@ -238,6 +355,10 @@ class OwnStorage::Impl {
     const Holder holder = this->holder();
     if (holder.by == By::kProcess && holder.places.log == before.places.log) {
       places_ = holder.places;
+      // A storage host that was killed may not have synced the file, and a power loss would then
+      // bring back its ownership with an outdated watermark.
+      const FileDescriptor directory(open(means_.link.c_str(), O_RDONLY | O_CLOEXEC));
+      if (directory.is_open()) fsync(directory.get());
     } else {
       locks_.release();
     }
@@ -263,6 +384,10 @@ class OwnStorage::Impl {
     for (const std::string& scheme : means_.schemes) {
       if (uri.rfind(scheme + "://", 0) == 0) return Status();
     }
+    const std::string family = "quorumshift-" + uri.substr(0, uri.find(':')) + "/";
+    for (const std::string& format : means_.formats) {
+      if (format.rfind(family, 0) == 0) return Status();
+    }
     return failed(kNeedsHost, "Only the storage host can open " + uri, "Start the storage host.");
   }
 
@@ -283,12 +408,7 @@ class OwnStorage::Impl {
     const auto take = [&](const protocol::KeepResponse& event) {
       // A host of an earlier release does not say where its files are.
       *is_with_host = event.has_served() || event.directory().empty();
-      if (*is_with_host) return false;
-      noted = point(means_.link, event.directory());
-      for (const Part& part : kParts) {
-        if (!noted.ok()) break;
-        noted = point(means_.link + part.link_suffix, part.of(*options_.registration));
-      }
+      if (!*is_with_host) noted = remember(event.directory());
       return false;
     };
     const Answer answer = keep(limit, take);
@@ -300,6 +420,9 @@ class OwnStorage::Impl {
     protocol::KeepRequest request;
     *request.mutable_registration() = session_.registration_request();
     request.set_whole_tree(options_.whole_tree);
+    protocol::ProcessAbilities& abilities = *request.mutable_abilities();
+    abilities.set_takes_back(means_.takes_back);
+    for (const std::string& format : means_.formats) abilities.add_formats(format);
     for (const std::string& scheme : means_.schemes) request.add_schemes(scheme);
     const auto read = [&](const char* bytes, size_t size) {
       protocol::KeepResponse event;
@@ -332,9 +455,10 @@ class OwnStorage::Impl {
   ReplicaLocks locks_;
   Registration places_;
   std::atomic<bool> has_ended_{false};
-  // Why the process has not given the replica when it was asked last; empty: it has, or has not
-  // said.
+  // Why the last handover in either direction did not happen; otherwise empty.
   std::string postponed_;
+  // Before the next attempt to take the replica back.
+  std::chrono::milliseconds delay_{0};
   std::mutex mutex_;
   // While the host takes the replica.
   std::shared_ptr<Store> opening_;
@@ -350,7 +474,8 @@ Status OwnStorage::begin(const Options& options, const Means& means,
   }
   std::unique_ptr<Impl> impl(new Impl(options, means));
   const Status status = impl->begin();
-  own->reset(status.ok() && impl->is_locked() ? new OwnStorage(std::move(impl)) : nullptr);
+  const bool is_needed = status.ok() && (impl->is_locked() || means.takes_back);
+  own->reset(is_needed ? new OwnStorage(std::move(impl)) : nullptr);
   return status;
 }
 
@@ -365,6 +490,16 @@ void OwnStorage::postpone(const std::string& reason) {
 }
 Status OwnStorage::give(const LeftStorage& left, std::shared_ptr<Store>* store) {
   return impl_->give(left, store);
+}
+Status OwnStorage::use_host(std::shared_ptr<Store>* store, const LeftStorage* left) {
+  return impl_->use_host(store, left);
+}
+bool OwnStorage::await_hand_back() {
+  return impl_->await_hand_back();
+}
+Status OwnStorage::take_back(const LeftStorage& left, const std::function<Status()>& open,
+                             std::shared_ptr<Store>* store) {
+  return impl_->take_back(left, open, store);
 }
 bool OwnStorage::is_locked() const {
   return impl_->is_locked();

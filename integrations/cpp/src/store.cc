@@ -87,6 +87,10 @@ Status Store::open_left(bool takes) {
   return answer.ok() ? impl_->log.open(limit) : answer.status;
 }
 
+uint64_t Store::epoch() const {
+  return impl_->session.epoch();
+}
+
 void Store::close() {
   impl_->session.close();
 }

@@ -100,7 +100,10 @@ std::string open_node(const Words& words) {
     std::lock_guard<std::mutex> lock(mutex);
     nodes[words[1]] = node;
   }
-  const Status status = node->open(options, words[5]);
+  quorumshift::OwnStorage::Means means = {words[5], {"local"}};
+  means.takes_back = words[0] == "open-capable-node";
+  if (means.takes_back) means.formats = quorumshift::RocksDbStore::formats();
+  const Status status = node->open(options, means);
   return answer(status, status.ok() ? node->state() : "");
 }
 
@@ -204,6 +207,8 @@ const std::map<std::string, Command>& commands() {
       {"open", open},
       {"delete", remove},
       {"open-node", open_node},
+      {"open-capable-node", open_node},
+      {"database", run_database_command},
       {"append-to-node", append_to_node},
       {"node", [](const Words& w) { return "ok " + node_of(w[1])->state(); }},
       {"read", read},

@@ -11,6 +11,9 @@ using Words = std::vector<std::string>;
 // text.
 std::string run_command(const Words& words);
 
+// Those that begin with "database", for the one RocksDbStore of this process. One at a time.
+std::string run_database_command(const Words& words);
+
 // Ends calls that still wait.
 void close_stores();
 

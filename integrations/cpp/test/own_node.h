@@ -3,6 +3,7 @@
 #define QUORUMSHIFT_TEST_OWN_NODE_H_
 
 #include <quorumshift/own_storage.h>
+#include <quorumshift/rocksdb_store.h>
 
 #include <memory>
 #include <mutex>
@@ -14,8 +15,9 @@
 class OwnNode {
  public:
   // Waits until it is known who has the replica. The node does not give it while there is a file
-  // "<link>.busy".
-  quorumshift::Status open(const quorumshift::Options& options, const std::string& link);
+  // "<link>.busy", and cannot open its storage while there is a file "<link>.broken".
+  quorumshift::Status open(const quorumshift::Options& options,
+                           const quorumshift::OwnStorage::Means& means);
   ~OwnNode() { close(); }
   void close();
 
@@ -26,11 +28,16 @@ class OwnNode {
 
  private:
   void give();
+  void take_back();
+  quorumshift::Status open_own();
+  int64_t last_index() const;
+  quorumshift::LeftStorage describe() const;
 
-  std::string busy_;
+  std::string link_;
   // Held for each call, and for the change of hands.
   std::mutex mutex_;
   SegmentLog log_;
+  std::shared_ptr<quorumshift::RocksDbStore> database_;
   std::shared_ptr<quorumshift::Store> store_;
   std::unique_ptr<quorumshift::OwnStorage> own_;
   std::thread watcher_;

@@ -1702,7 +1702,9 @@ type KeepRequest struct {
 	Schemes []string `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`
 	// Since minor version 8: the process sends and reads whole trees (SnapshotFile). Otherwise it is
 	// not asked for a replica whose snapshot has anything but listed, regular files.
-	WholeTree     *bool `protobuf:"varint,3,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
+	WholeTree *bool `protobuf:"varint,3,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
+	// Since minor version 9.
+	Abilities     *ProcessAbilities `protobuf:"bytes,4,opt,name=abilities,proto3,oneof" json:"abilities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1758,6 +1760,297 @@ func (x *KeepRequest) GetWholeTree() bool {
 	return false
 }
 
+func (x *KeepRequest) GetAbilities() *ProcessAbilities {
+	if x != nil {
+		return x.Abilities
+	}
+	return nil
+}
+
+type ProcessAbilities struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The database formats that the process can open, such as "quorumshift-rocksdb/7". Their schemes
+	// do not belong in `schemes`, because the storage host has to convert the database first.
+	Formats []string `protobuf:"bytes,1,rep,name=formats,proto3" json:"formats,omitempty"`
+	// The process calls AwaitHandBack whenever it has a session.
+	TakesBack     bool `protobuf:"varint,2,opt,name=takes_back,json=takesBack,proto3" json:"takes_back,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProcessAbilities) Reset() {
+	*x = ProcessAbilities{}
+	mi := &file_storage_host_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProcessAbilities) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProcessAbilities) ProtoMessage() {}
+
+func (x *ProcessAbilities) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_host_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProcessAbilities.ProtoReflect.Descriptor instead.
+func (*ProcessAbilities) Descriptor() ([]byte, []int) {
+	return file_storage_host_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ProcessAbilities) GetFormats() []string {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
+func (x *ProcessAbilities) GetTakesBack() bool {
+	if x != nil {
+		return x.TakesBack
+	}
+	return false
+}
+
+type AwaitHandBackRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Replica *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	// As in KeepRequest.
+	Schemes []string `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`
+	Formats []string `protobuf:"bytes,3,rep,name=formats,proto3" json:"formats,omitempty"`
+	// Why the last attempt failed, for operators; empty if none has.
+	Failure string `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`
+	// No offer comes before this time has passed, unless another migration has run meanwhile.
+	DelayMs       uint32 `protobuf:"varint,5,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitHandBackRequest) Reset() {
+	*x = AwaitHandBackRequest{}
+	mi := &file_storage_host_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitHandBackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitHandBackRequest) ProtoMessage() {}
+
+func (x *AwaitHandBackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_host_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitHandBackRequest.ProtoReflect.Descriptor instead.
+func (*AwaitHandBackRequest) Descriptor() ([]byte, []int) {
+	return file_storage_host_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *AwaitHandBackRequest) GetReplica() *ReplicaName {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+func (x *AwaitHandBackRequest) GetSchemes() []string {
+	if x != nil {
+		return x.Schemes
+	}
+	return nil
+}
+
+func (x *AwaitHandBackRequest) GetFormats() []string {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
+func (x *AwaitHandBackRequest) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *AwaitHandBackRequest) GetDelayMs() uint32 {
+	if x != nil {
+		return x.DelayMs
+	}
+	return 0
+}
+
+type HandBackOffer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in KeepResponse.
+	Directory     string `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandBackOffer) Reset() {
+	*x = HandBackOffer{}
+	mi := &file_storage_host_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandBackOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandBackOffer) ProtoMessage() {}
+
+func (x *HandBackOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_host_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandBackOffer.ProtoReflect.Descriptor instead.
+func (*HandBackOffer) Descriptor() ([]byte, []int) {
+	return file_storage_host_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *HandBackOffer) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+type HandBackRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Replica *ReplicaName           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Schemes []string               `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`
+	Formats []string               `protobuf:"bytes,3,rep,name=formats,proto3" json:"formats,omitempty"`
+	// Of the process's session, which must be the replica's latest.
+	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandBackRequest) Reset() {
+	*x = HandBackRequest{}
+	mi := &file_storage_host_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandBackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandBackRequest) ProtoMessage() {}
+
+func (x *HandBackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_host_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandBackRequest.ProtoReflect.Descriptor instead.
+func (*HandBackRequest) Descriptor() ([]byte, []int) {
+	return file_storage_host_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *HandBackRequest) GetReplica() *ReplicaName {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+func (x *HandBackRequest) GetSchemes() []string {
+	if x != nil {
+		return x.Schemes
+	}
+	return nil
+}
+
+func (x *HandBackRequest) GetFormats() []string {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
+func (x *HandBackRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+type HandBackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandBackResponse) Reset() {
+	*x = HandBackResponse{}
+	mi := &file_storage_host_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandBackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandBackResponse) ProtoMessage() {}
+
+func (x *HandBackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_host_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandBackResponse.ProtoReflect.Descriptor instead.
+func (*HandBackResponse) Descriptor() ([]byte, []int) {
+	return file_storage_host_proto_rawDescGZIP(), []int{32}
+}
+
 type KeepResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Event:
@@ -1775,7 +2068,7 @@ type KeepResponse struct {
 
 func (x *KeepResponse) Reset() {
 	*x = KeepResponse{}
-	mi := &file_storage_host_proto_msgTypes[28]
+	mi := &file_storage_host_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +2080,7 @@ func (x *KeepResponse) String() string {
 func (*KeepResponse) ProtoMessage() {}
 
 func (x *KeepResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[28]
+	mi := &file_storage_host_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +2093,7 @@ func (x *KeepResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepResponse.ProtoReflect.Descriptor instead.
 func (*KeepResponse) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{28}
+	return file_storage_host_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeepResponse) GetEvent() isKeepResponse_Event {
@@ -1878,7 +2171,7 @@ type GiveRequest struct {
 
 func (x *GiveRequest) Reset() {
 	*x = GiveRequest{}
-	mi := &file_storage_host_proto_msgTypes[29]
+	mi := &file_storage_host_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2183,7 @@ func (x *GiveRequest) String() string {
 func (*GiveRequest) ProtoMessage() {}
 
 func (x *GiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[29]
+	mi := &file_storage_host_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2196,7 @@ func (x *GiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveRequest.ProtoReflect.Descriptor instead.
 func (*GiveRequest) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{29}
+	return file_storage_host_proto_rawDescGZIP(), []int{34}
 }
 
 type PostponeRequest struct {
@@ -1916,7 +2209,7 @@ type PostponeRequest struct {
 
 func (x *PostponeRequest) Reset() {
 	*x = PostponeRequest{}
-	mi := &file_storage_host_proto_msgTypes[30]
+	mi := &file_storage_host_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2221,7 @@ func (x *PostponeRequest) String() string {
 func (*PostponeRequest) ProtoMessage() {}
 
 func (x *PostponeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[30]
+	mi := &file_storage_host_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2234,7 @@ func (x *PostponeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PostponeRequest.ProtoReflect.Descriptor instead.
 func (*PostponeRequest) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{30}
+	return file_storage_host_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PostponeRequest) GetReplica() *ReplicaName {
@@ -1968,7 +2261,7 @@ type PostponeResponse struct {
 
 func (x *PostponeResponse) Reset() {
 	*x = PostponeResponse{}
-	mi := &file_storage_host_proto_msgTypes[31]
+	mi := &file_storage_host_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2273,7 @@ func (x *PostponeResponse) String() string {
 func (*PostponeResponse) ProtoMessage() {}
 
 func (x *PostponeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[31]
+	mi := &file_storage_host_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2286,7 @@ func (x *PostponeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PostponeResponse.ProtoReflect.Descriptor instead.
 func (*PostponeResponse) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{31}
+	return file_storage_host_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PostponeResponse) GetAsked() bool {
@@ -2012,7 +2305,7 @@ type GetStateRequest struct {
 
 func (x *GetStateRequest) Reset() {
 	*x = GetStateRequest{}
-	mi := &file_storage_host_proto_msgTypes[32]
+	mi := &file_storage_host_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2317,7 @@ func (x *GetStateRequest) String() string {
 func (*GetStateRequest) ProtoMessage() {}
 
 func (x *GetStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[32]
+	mi := &file_storage_host_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2330,7 @@ func (x *GetStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateRequest.ProtoReflect.Descriptor instead.
 func (*GetStateRequest) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{32}
+	return file_storage_host_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetStateRequest) GetReplica() *ReplicaName {
@@ -2062,7 +2355,7 @@ type WriteSnapshotRequest struct {
 
 func (x *WriteSnapshotRequest) Reset() {
 	*x = WriteSnapshotRequest{}
-	mi := &file_storage_host_proto_msgTypes[33]
+	mi := &file_storage_host_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2367,7 @@ func (x *WriteSnapshotRequest) String() string {
 func (*WriteSnapshotRequest) ProtoMessage() {}
 
 func (x *WriteSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[33]
+	mi := &file_storage_host_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2380,7 @@ func (x *WriteSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*WriteSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{33}
+	return file_storage_host_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WriteSnapshotRequest) GetPart() isWriteSnapshotRequest_Part {
@@ -2175,7 +2468,7 @@ type SnapshotBegin struct {
 
 func (x *SnapshotBegin) Reset() {
 	*x = SnapshotBegin{}
-	mi := &file_storage_host_proto_msgTypes[34]
+	mi := &file_storage_host_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2480,7 @@ func (x *SnapshotBegin) String() string {
 func (*SnapshotBegin) ProtoMessage() {}
 
 func (x *SnapshotBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[34]
+	mi := &file_storage_host_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2493,7 @@ func (x *SnapshotBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotBegin.ProtoReflect.Descriptor instead.
 func (*SnapshotBegin) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{34}
+	return file_storage_host_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SnapshotBegin) GetReplica() *ReplicaName {
@@ -2258,7 +2551,7 @@ type SnapshotFile struct {
 
 func (x *SnapshotFile) Reset() {
 	*x = SnapshotFile{}
-	mi := &file_storage_host_proto_msgTypes[35]
+	mi := &file_storage_host_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2563,7 @@ func (x *SnapshotFile) String() string {
 func (*SnapshotFile) ProtoMessage() {}
 
 func (x *SnapshotFile) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[35]
+	mi := &file_storage_host_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2576,7 @@ func (x *SnapshotFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFile.ProtoReflect.Descriptor instead.
 func (*SnapshotFile) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{35}
+	return file_storage_host_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SnapshotFile) GetPath() string {
@@ -2332,7 +2625,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_storage_host_proto_msgTypes[36]
+	mi := &file_storage_host_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2637,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[36]
+	mi := &file_storage_host_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2650,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{36}
+	return file_storage_host_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SnapshotEnd) GetSequence() uint64 {
@@ -2386,7 +2679,7 @@ type ReadSnapshotRequest struct {
 
 func (x *ReadSnapshotRequest) Reset() {
 	*x = ReadSnapshotRequest{}
-	mi := &file_storage_host_proto_msgTypes[37]
+	mi := &file_storage_host_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2691,7 @@ func (x *ReadSnapshotRequest) String() string {
 func (*ReadSnapshotRequest) ProtoMessage() {}
 
 func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[37]
+	mi := &file_storage_host_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2704,7 @@ func (x *ReadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{37}
+	return file_storage_host_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReadSnapshotRequest) GetReplica() *ReplicaName {
@@ -2442,7 +2735,7 @@ type ReadSnapshotResponse struct {
 
 func (x *ReadSnapshotResponse) Reset() {
 	*x = ReadSnapshotResponse{}
-	mi := &file_storage_host_proto_msgTypes[38]
+	mi := &file_storage_host_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2747,7 @@ func (x *ReadSnapshotResponse) String() string {
 func (*ReadSnapshotResponse) ProtoMessage() {}
 
 func (x *ReadSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_host_proto_msgTypes[38]
+	mi := &file_storage_host_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2760,7 @@ func (x *ReadSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*ReadSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_storage_host_proto_rawDescGZIP(), []int{38}
+	return file_storage_host_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReadSnapshotResponse) GetPart() isReadSnapshotResponse_Part {
@@ -2655,13 +2948,34 @@ const file_storage_host_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eDeleteResponse\"\xa4\x01\n" +
+	"\x0eDeleteResponse\"\xfc\x01\n" +
 	"\vKeepRequest\x12H\n" +
 	"\fregistration\x18\x01 \x01(\v2$.quorumshift.host.v1.RegisterRequestR\fregistration\x12\x18\n" +
 	"\aschemes\x18\x02 \x03(\tR\aschemes\x12\"\n" +
 	"\n" +
-	"whole_tree\x18\x03 \x01(\bH\x00R\twholeTree\x88\x01\x01B\r\n" +
-	"\v_whole_tree\"\xbf\x01\n" +
+	"whole_tree\x18\x03 \x01(\bH\x00R\twholeTree\x88\x01\x01\x12H\n" +
+	"\tabilities\x18\x04 \x01(\v2%.quorumshift.host.v1.ProcessAbilitiesH\x01R\tabilities\x88\x01\x01B\r\n" +
+	"\v_whole_treeB\f\n" +
+	"\n" +
+	"_abilities\"K\n" +
+	"\x10ProcessAbilities\x12\x18\n" +
+	"\aformats\x18\x01 \x03(\tR\aformats\x12\x1d\n" +
+	"\n" +
+	"takes_back\x18\x02 \x01(\bR\ttakesBack\"\xbb\x01\n" +
+	"\x14AwaitHandBackRequest\x12:\n" +
+	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x18\n" +
+	"\aschemes\x18\x02 \x03(\tR\aschemes\x12\x18\n" +
+	"\aformats\x18\x03 \x03(\tR\aformats\x12\x18\n" +
+	"\afailure\x18\x04 \x01(\tR\afailure\x12\x19\n" +
+	"\bdelay_ms\x18\x05 \x01(\rR\adelayMs\"-\n" +
+	"\rHandBackOffer\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\"\x97\x01\n" +
+	"\x0fHandBackRequest\x12:\n" +
+	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x18\n" +
+	"\aschemes\x18\x02 \x03(\tR\aschemes\x12\x18\n" +
+	"\aformats\x18\x03 \x03(\tR\aformats\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\x12\n" +
+	"\x10HandBackResponse\"\xbf\x01\n" +
 	"\fKeepResponse\x126\n" +
 	"\x04open\x18\x01 \x01(\v2 .quorumshift.host.v1.StorageUrisH\x00R\x04open\x12\x18\n" +
 	"\x06served\x18\x02 \x01(\tH\x00R\x06served\x126\n" +
@@ -2710,7 +3024,7 @@ const file_storage_host_proto_rawDesc = "" +
 	"\bmetadata\x18\x01 \x01(\v2%.quorumshift.host.v1.SnapshotMetadataH\x00R\bmetadata\x127\n" +
 	"\x04file\x18\x02 \x01(\v2!.quorumshift.host.v1.SnapshotFileH\x00R\x04file\x12\x16\n" +
 	"\x05bytes\x18\x03 \x01(\fH\x00R\x05bytesB\x06\n" +
-	"\x04part2\x8f\v\n" +
+	"\x04part2\xca\f\n" +
 	"\vStorageHost\x12W\n" +
 	"\bDescribe\x12$.quorumshift.host.v1.DescribeRequest\x1a%.quorumshift.host.v1.DescribeResponse\x12K\n" +
 	"\x04Open\x12 .quorumshift.host.v1.OpenRequest\x1a!.quorumshift.host.v1.OpenResponse\x12R\n" +
@@ -2727,7 +3041,9 @@ const file_storage_host_proto_rawDesc = "" +
 	"\x06Delete\x12\".quorumshift.host.v1.DeleteRequest\x1a#.quorumshift.host.v1.DeleteResponse\x12M\n" +
 	"\x04Keep\x12 .quorumshift.host.v1.KeepRequest\x1a!.quorumshift.host.v1.KeepResponse0\x01\x12K\n" +
 	"\x04Take\x12 .quorumshift.host.v1.OpenRequest\x1a!.quorumshift.host.v1.OpenResponse\x12W\n" +
-	"\bPostpone\x12$.quorumshift.host.v1.PostponeRequest\x1a%.quorumshift.host.v1.PostponeResponseB(Z&quorumshift.dev/integrations/go/hostpbb\x06proto3"
+	"\bPostpone\x12$.quorumshift.host.v1.PostponeRequest\x1a%.quorumshift.host.v1.PostponeResponse\x12`\n" +
+	"\rAwaitHandBack\x12).quorumshift.host.v1.AwaitHandBackRequest\x1a\".quorumshift.host.v1.HandBackOffer0\x01\x12W\n" +
+	"\bHandBack\x12$.quorumshift.host.v1.HandBackRequest\x1a%.quorumshift.host.v1.HandBackResponseB(Z&quorumshift.dev/integrations/go/hostpbb\x06proto3"
 
 var (
 	file_storage_host_proto_rawDescOnce sync.Once
@@ -2741,7 +3057,7 @@ func file_storage_host_proto_rawDescGZIP() []byte {
 	return file_storage_host_proto_rawDescData
 }
 
-var file_storage_host_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_storage_host_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_storage_host_proto_goTypes = []any{
 	(*ReplicaName)(nil),                // 0: quorumshift.host.v1.ReplicaName
 	(*DescribeRequest)(nil),            // 1: quorumshift.host.v1.DescribeRequest
@@ -2771,20 +3087,25 @@ var file_storage_host_proto_goTypes = []any{
 	(*DeleteRequest)(nil),              // 25: quorumshift.host.v1.DeleteRequest
 	(*DeleteResponse)(nil),             // 26: quorumshift.host.v1.DeleteResponse
 	(*KeepRequest)(nil),                // 27: quorumshift.host.v1.KeepRequest
-	(*KeepResponse)(nil),               // 28: quorumshift.host.v1.KeepResponse
-	(*GiveRequest)(nil),                // 29: quorumshift.host.v1.GiveRequest
-	(*PostponeRequest)(nil),            // 30: quorumshift.host.v1.PostponeRequest
-	(*PostponeResponse)(nil),           // 31: quorumshift.host.v1.PostponeResponse
-	(*GetStateRequest)(nil),            // 32: quorumshift.host.v1.GetStateRequest
-	(*WriteSnapshotRequest)(nil),       // 33: quorumshift.host.v1.WriteSnapshotRequest
-	(*SnapshotBegin)(nil),              // 34: quorumshift.host.v1.SnapshotBegin
-	(*SnapshotFile)(nil),               // 35: quorumshift.host.v1.SnapshotFile
-	(*SnapshotEnd)(nil),                // 36: quorumshift.host.v1.SnapshotEnd
-	(*ReadSnapshotRequest)(nil),        // 37: quorumshift.host.v1.ReadSnapshotRequest
-	(*ReadSnapshotResponse)(nil),       // 38: quorumshift.host.v1.ReadSnapshotResponse
-	nil,                                // 39: quorumshift.host.v1.Metadata.AuxiliaryEntry
-	nil,                                // 40: quorumshift.host.v1.SnapshotMetadata.AuxiliaryEntry
-	nil,                                // 41: quorumshift.host.v1.MetadataUpdate.SetAuxiliaryEntry
+	(*ProcessAbilities)(nil),           // 28: quorumshift.host.v1.ProcessAbilities
+	(*AwaitHandBackRequest)(nil),       // 29: quorumshift.host.v1.AwaitHandBackRequest
+	(*HandBackOffer)(nil),              // 30: quorumshift.host.v1.HandBackOffer
+	(*HandBackRequest)(nil),            // 31: quorumshift.host.v1.HandBackRequest
+	(*HandBackResponse)(nil),           // 32: quorumshift.host.v1.HandBackResponse
+	(*KeepResponse)(nil),               // 33: quorumshift.host.v1.KeepResponse
+	(*GiveRequest)(nil),                // 34: quorumshift.host.v1.GiveRequest
+	(*PostponeRequest)(nil),            // 35: quorumshift.host.v1.PostponeRequest
+	(*PostponeResponse)(nil),           // 36: quorumshift.host.v1.PostponeResponse
+	(*GetStateRequest)(nil),            // 37: quorumshift.host.v1.GetStateRequest
+	(*WriteSnapshotRequest)(nil),       // 38: quorumshift.host.v1.WriteSnapshotRequest
+	(*SnapshotBegin)(nil),              // 39: quorumshift.host.v1.SnapshotBegin
+	(*SnapshotFile)(nil),               // 40: quorumshift.host.v1.SnapshotFile
+	(*SnapshotEnd)(nil),                // 41: quorumshift.host.v1.SnapshotEnd
+	(*ReadSnapshotRequest)(nil),        // 42: quorumshift.host.v1.ReadSnapshotRequest
+	(*ReadSnapshotResponse)(nil),       // 43: quorumshift.host.v1.ReadSnapshotResponse
+	nil,                                // 44: quorumshift.host.v1.Metadata.AuxiliaryEntry
+	nil,                                // 45: quorumshift.host.v1.SnapshotMetadata.AuxiliaryEntry
+	nil,                                // 46: quorumshift.host.v1.MetadataUpdate.SetAuxiliaryEntry
 }
 var file_storage_host_proto_depIdxs = []int32{
 	0,  // 0: quorumshift.host.v1.DescribeResponse.replicas:type_name -> quorumshift.host.v1.ReplicaName
@@ -2792,13 +3113,13 @@ var file_storage_host_proto_depIdxs = []int32{
 	5,  // 2: quorumshift.host.v1.OpenResponse.state:type_name -> quorumshift.host.v1.ReplicaState
 	6,  // 3: quorumshift.host.v1.ReplicaState.metadata:type_name -> quorumshift.host.v1.Metadata
 	7,  // 4: quorumshift.host.v1.ReplicaState.snapshot:type_name -> quorumshift.host.v1.SnapshotMetadata
-	39, // 5: quorumshift.host.v1.Metadata.auxiliary:type_name -> quorumshift.host.v1.Metadata.AuxiliaryEntry
-	40, // 6: quorumshift.host.v1.SnapshotMetadata.auxiliary:type_name -> quorumshift.host.v1.SnapshotMetadata.AuxiliaryEntry
+	44, // 5: quorumshift.host.v1.Metadata.auxiliary:type_name -> quorumshift.host.v1.Metadata.AuxiliaryEntry
+	45, // 6: quorumshift.host.v1.SnapshotMetadata.auxiliary:type_name -> quorumshift.host.v1.SnapshotMetadata.AuxiliaryEntry
 	0,  // 7: quorumshift.host.v1.WriteRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
 	9,  // 8: quorumshift.host.v1.WriteRequest.mutation:type_name -> quorumshift.host.v1.Mutation
 	10, // 9: quorumshift.host.v1.Mutation.entries:type_name -> quorumshift.host.v1.Entries
 	11, // 10: quorumshift.host.v1.Mutation.metadata:type_name -> quorumshift.host.v1.MetadataUpdate
-	41, // 11: quorumshift.host.v1.MetadataUpdate.set_auxiliary:type_name -> quorumshift.host.v1.MetadataUpdate.SetAuxiliaryEntry
+	46, // 11: quorumshift.host.v1.MetadataUpdate.set_auxiliary:type_name -> quorumshift.host.v1.MetadataUpdate.SetAuxiliaryEntry
 	14, // 12: quorumshift.host.v1.WriteAnswer.failure:type_name -> quorumshift.host.v1.WriteFailure
 	0,  // 13: quorumshift.host.v1.ReadRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
 	0,  // 14: quorumshift.host.v1.ReadBatchRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
@@ -2809,56 +3130,63 @@ var file_storage_host_proto_depIdxs = []int32{
 	0,  // 19: quorumshift.host.v1.CloseSessionRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
 	0,  // 20: quorumshift.host.v1.DeleteRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
 	20, // 21: quorumshift.host.v1.KeepRequest.registration:type_name -> quorumshift.host.v1.RegisterRequest
-	21, // 22: quorumshift.host.v1.KeepResponse.open:type_name -> quorumshift.host.v1.StorageUris
-	29, // 23: quorumshift.host.v1.KeepResponse.give:type_name -> quorumshift.host.v1.GiveRequest
-	0,  // 24: quorumshift.host.v1.PostponeRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
-	0,  // 25: quorumshift.host.v1.GetStateRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
-	34, // 26: quorumshift.host.v1.WriteSnapshotRequest.begin:type_name -> quorumshift.host.v1.SnapshotBegin
-	35, // 27: quorumshift.host.v1.WriteSnapshotRequest.file:type_name -> quorumshift.host.v1.SnapshotFile
-	36, // 28: quorumshift.host.v1.WriteSnapshotRequest.end:type_name -> quorumshift.host.v1.SnapshotEnd
-	0,  // 29: quorumshift.host.v1.SnapshotBegin.replica:type_name -> quorumshift.host.v1.ReplicaName
-	7,  // 30: quorumshift.host.v1.SnapshotBegin.metadata:type_name -> quorumshift.host.v1.SnapshotMetadata
-	9,  // 31: quorumshift.host.v1.SnapshotEnd.mutation:type_name -> quorumshift.host.v1.Mutation
-	0,  // 32: quorumshift.host.v1.ReadSnapshotRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
-	7,  // 33: quorumshift.host.v1.ReadSnapshotResponse.metadata:type_name -> quorumshift.host.v1.SnapshotMetadata
-	35, // 34: quorumshift.host.v1.ReadSnapshotResponse.file:type_name -> quorumshift.host.v1.SnapshotFile
-	1,  // 35: quorumshift.host.v1.StorageHost.Describe:input_type -> quorumshift.host.v1.DescribeRequest
-	3,  // 36: quorumshift.host.v1.StorageHost.Open:input_type -> quorumshift.host.v1.OpenRequest
-	8,  // 37: quorumshift.host.v1.StorageHost.Write:input_type -> quorumshift.host.v1.WriteRequest
-	8,  // 38: quorumshift.host.v1.StorageHost.WriteOne:input_type -> quorumshift.host.v1.WriteRequest
-	15, // 39: quorumshift.host.v1.StorageHost.Read:input_type -> quorumshift.host.v1.ReadRequest
-	32, // 40: quorumshift.host.v1.StorageHost.GetState:input_type -> quorumshift.host.v1.GetStateRequest
-	33, // 41: quorumshift.host.v1.StorageHost.WriteSnapshot:input_type -> quorumshift.host.v1.WriteSnapshotRequest
-	37, // 42: quorumshift.host.v1.StorageHost.ReadSnapshot:input_type -> quorumshift.host.v1.ReadSnapshotRequest
-	17, // 43: quorumshift.host.v1.StorageHost.ReadBatch:input_type -> quorumshift.host.v1.ReadBatchRequest
-	15, // 44: quorumshift.host.v1.StorageHost.ReadConfigurations:input_type -> quorumshift.host.v1.ReadRequest
-	20, // 45: quorumshift.host.v1.StorageHost.Register:input_type -> quorumshift.host.v1.RegisterRequest
-	23, // 46: quorumshift.host.v1.StorageHost.CloseSession:input_type -> quorumshift.host.v1.CloseSessionRequest
-	25, // 47: quorumshift.host.v1.StorageHost.Delete:input_type -> quorumshift.host.v1.DeleteRequest
-	27, // 48: quorumshift.host.v1.StorageHost.Keep:input_type -> quorumshift.host.v1.KeepRequest
-	3,  // 49: quorumshift.host.v1.StorageHost.Take:input_type -> quorumshift.host.v1.OpenRequest
-	30, // 50: quorumshift.host.v1.StorageHost.Postpone:input_type -> quorumshift.host.v1.PostponeRequest
-	2,  // 51: quorumshift.host.v1.StorageHost.Describe:output_type -> quorumshift.host.v1.DescribeResponse
-	4,  // 52: quorumshift.host.v1.StorageHost.Open:output_type -> quorumshift.host.v1.OpenResponse
-	12, // 53: quorumshift.host.v1.StorageHost.Write:output_type -> quorumshift.host.v1.WriteResponse
-	12, // 54: quorumshift.host.v1.StorageHost.WriteOne:output_type -> quorumshift.host.v1.WriteResponse
-	16, // 55: quorumshift.host.v1.StorageHost.Read:output_type -> quorumshift.host.v1.ReadResponse
-	5,  // 56: quorumshift.host.v1.StorageHost.GetState:output_type -> quorumshift.host.v1.ReplicaState
-	12, // 57: quorumshift.host.v1.StorageHost.WriteSnapshot:output_type -> quorumshift.host.v1.WriteResponse
-	38, // 58: quorumshift.host.v1.StorageHost.ReadSnapshot:output_type -> quorumshift.host.v1.ReadSnapshotResponse
-	16, // 59: quorumshift.host.v1.StorageHost.ReadBatch:output_type -> quorumshift.host.v1.ReadResponse
-	18, // 60: quorumshift.host.v1.StorageHost.ReadConfigurations:output_type -> quorumshift.host.v1.ReadConfigurationsResponse
-	22, // 61: quorumshift.host.v1.StorageHost.Register:output_type -> quorumshift.host.v1.RegisterResponse
-	24, // 62: quorumshift.host.v1.StorageHost.CloseSession:output_type -> quorumshift.host.v1.CloseSessionResponse
-	26, // 63: quorumshift.host.v1.StorageHost.Delete:output_type -> quorumshift.host.v1.DeleteResponse
-	28, // 64: quorumshift.host.v1.StorageHost.Keep:output_type -> quorumshift.host.v1.KeepResponse
-	4,  // 65: quorumshift.host.v1.StorageHost.Take:output_type -> quorumshift.host.v1.OpenResponse
-	31, // 66: quorumshift.host.v1.StorageHost.Postpone:output_type -> quorumshift.host.v1.PostponeResponse
-	51, // [51:67] is the sub-list for method output_type
-	35, // [35:51] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	28, // 22: quorumshift.host.v1.KeepRequest.abilities:type_name -> quorumshift.host.v1.ProcessAbilities
+	0,  // 23: quorumshift.host.v1.AwaitHandBackRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
+	0,  // 24: quorumshift.host.v1.HandBackRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
+	21, // 25: quorumshift.host.v1.KeepResponse.open:type_name -> quorumshift.host.v1.StorageUris
+	34, // 26: quorumshift.host.v1.KeepResponse.give:type_name -> quorumshift.host.v1.GiveRequest
+	0,  // 27: quorumshift.host.v1.PostponeRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
+	0,  // 28: quorumshift.host.v1.GetStateRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
+	39, // 29: quorumshift.host.v1.WriteSnapshotRequest.begin:type_name -> quorumshift.host.v1.SnapshotBegin
+	40, // 30: quorumshift.host.v1.WriteSnapshotRequest.file:type_name -> quorumshift.host.v1.SnapshotFile
+	41, // 31: quorumshift.host.v1.WriteSnapshotRequest.end:type_name -> quorumshift.host.v1.SnapshotEnd
+	0,  // 32: quorumshift.host.v1.SnapshotBegin.replica:type_name -> quorumshift.host.v1.ReplicaName
+	7,  // 33: quorumshift.host.v1.SnapshotBegin.metadata:type_name -> quorumshift.host.v1.SnapshotMetadata
+	9,  // 34: quorumshift.host.v1.SnapshotEnd.mutation:type_name -> quorumshift.host.v1.Mutation
+	0,  // 35: quorumshift.host.v1.ReadSnapshotRequest.replica:type_name -> quorumshift.host.v1.ReplicaName
+	7,  // 36: quorumshift.host.v1.ReadSnapshotResponse.metadata:type_name -> quorumshift.host.v1.SnapshotMetadata
+	40, // 37: quorumshift.host.v1.ReadSnapshotResponse.file:type_name -> quorumshift.host.v1.SnapshotFile
+	1,  // 38: quorumshift.host.v1.StorageHost.Describe:input_type -> quorumshift.host.v1.DescribeRequest
+	3,  // 39: quorumshift.host.v1.StorageHost.Open:input_type -> quorumshift.host.v1.OpenRequest
+	8,  // 40: quorumshift.host.v1.StorageHost.Write:input_type -> quorumshift.host.v1.WriteRequest
+	8,  // 41: quorumshift.host.v1.StorageHost.WriteOne:input_type -> quorumshift.host.v1.WriteRequest
+	15, // 42: quorumshift.host.v1.StorageHost.Read:input_type -> quorumshift.host.v1.ReadRequest
+	37, // 43: quorumshift.host.v1.StorageHost.GetState:input_type -> quorumshift.host.v1.GetStateRequest
+	38, // 44: quorumshift.host.v1.StorageHost.WriteSnapshot:input_type -> quorumshift.host.v1.WriteSnapshotRequest
+	42, // 45: quorumshift.host.v1.StorageHost.ReadSnapshot:input_type -> quorumshift.host.v1.ReadSnapshotRequest
+	17, // 46: quorumshift.host.v1.StorageHost.ReadBatch:input_type -> quorumshift.host.v1.ReadBatchRequest
+	15, // 47: quorumshift.host.v1.StorageHost.ReadConfigurations:input_type -> quorumshift.host.v1.ReadRequest
+	20, // 48: quorumshift.host.v1.StorageHost.Register:input_type -> quorumshift.host.v1.RegisterRequest
+	23, // 49: quorumshift.host.v1.StorageHost.CloseSession:input_type -> quorumshift.host.v1.CloseSessionRequest
+	25, // 50: quorumshift.host.v1.StorageHost.Delete:input_type -> quorumshift.host.v1.DeleteRequest
+	27, // 51: quorumshift.host.v1.StorageHost.Keep:input_type -> quorumshift.host.v1.KeepRequest
+	3,  // 52: quorumshift.host.v1.StorageHost.Take:input_type -> quorumshift.host.v1.OpenRequest
+	35, // 53: quorumshift.host.v1.StorageHost.Postpone:input_type -> quorumshift.host.v1.PostponeRequest
+	29, // 54: quorumshift.host.v1.StorageHost.AwaitHandBack:input_type -> quorumshift.host.v1.AwaitHandBackRequest
+	31, // 55: quorumshift.host.v1.StorageHost.HandBack:input_type -> quorumshift.host.v1.HandBackRequest
+	2,  // 56: quorumshift.host.v1.StorageHost.Describe:output_type -> quorumshift.host.v1.DescribeResponse
+	4,  // 57: quorumshift.host.v1.StorageHost.Open:output_type -> quorumshift.host.v1.OpenResponse
+	12, // 58: quorumshift.host.v1.StorageHost.Write:output_type -> quorumshift.host.v1.WriteResponse
+	12, // 59: quorumshift.host.v1.StorageHost.WriteOne:output_type -> quorumshift.host.v1.WriteResponse
+	16, // 60: quorumshift.host.v1.StorageHost.Read:output_type -> quorumshift.host.v1.ReadResponse
+	5,  // 61: quorumshift.host.v1.StorageHost.GetState:output_type -> quorumshift.host.v1.ReplicaState
+	12, // 62: quorumshift.host.v1.StorageHost.WriteSnapshot:output_type -> quorumshift.host.v1.WriteResponse
+	43, // 63: quorumshift.host.v1.StorageHost.ReadSnapshot:output_type -> quorumshift.host.v1.ReadSnapshotResponse
+	16, // 64: quorumshift.host.v1.StorageHost.ReadBatch:output_type -> quorumshift.host.v1.ReadResponse
+	18, // 65: quorumshift.host.v1.StorageHost.ReadConfigurations:output_type -> quorumshift.host.v1.ReadConfigurationsResponse
+	22, // 66: quorumshift.host.v1.StorageHost.Register:output_type -> quorumshift.host.v1.RegisterResponse
+	24, // 67: quorumshift.host.v1.StorageHost.CloseSession:output_type -> quorumshift.host.v1.CloseSessionResponse
+	26, // 68: quorumshift.host.v1.StorageHost.Delete:output_type -> quorumshift.host.v1.DeleteResponse
+	33, // 69: quorumshift.host.v1.StorageHost.Keep:output_type -> quorumshift.host.v1.KeepResponse
+	4,  // 70: quorumshift.host.v1.StorageHost.Take:output_type -> quorumshift.host.v1.OpenResponse
+	36, // 71: quorumshift.host.v1.StorageHost.Postpone:output_type -> quorumshift.host.v1.PostponeResponse
+	30, // 72: quorumshift.host.v1.StorageHost.AwaitHandBack:output_type -> quorumshift.host.v1.HandBackOffer
+	32, // 73: quorumshift.host.v1.StorageHost.HandBack:output_type -> quorumshift.host.v1.HandBackResponse
+	56, // [56:74] is the sub-list for method output_type
+	38, // [38:56] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_storage_host_proto_init() }
@@ -2873,21 +3201,21 @@ func file_storage_host_proto_init() {
 	}
 	file_storage_host_proto_msgTypes[11].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[27].OneofWrappers = []any{}
-	file_storage_host_proto_msgTypes[28].OneofWrappers = []any{
+	file_storage_host_proto_msgTypes[33].OneofWrappers = []any{
 		(*KeepResponse_Open)(nil),
 		(*KeepResponse_Served)(nil),
 		(*KeepResponse_Give)(nil),
 	}
-	file_storage_host_proto_msgTypes[33].OneofWrappers = []any{
+	file_storage_host_proto_msgTypes[38].OneofWrappers = []any{
 		(*WriteSnapshotRequest_Begin)(nil),
 		(*WriteSnapshotRequest_File)(nil),
 		(*WriteSnapshotRequest_Bytes)(nil),
 		(*WriteSnapshotRequest_End)(nil),
 	}
-	file_storage_host_proto_msgTypes[34].OneofWrappers = []any{}
-	file_storage_host_proto_msgTypes[35].OneofWrappers = []any{}
-	file_storage_host_proto_msgTypes[37].OneofWrappers = []any{}
-	file_storage_host_proto_msgTypes[38].OneofWrappers = []any{
+	file_storage_host_proto_msgTypes[39].OneofWrappers = []any{}
+	file_storage_host_proto_msgTypes[40].OneofWrappers = []any{}
+	file_storage_host_proto_msgTypes[42].OneofWrappers = []any{}
+	file_storage_host_proto_msgTypes[43].OneofWrappers = []any{
 		(*ReadSnapshotResponse_Metadata)(nil),
 		(*ReadSnapshotResponse_File)(nil),
 		(*ReadSnapshotResponse_Bytes)(nil),
@@ -2898,7 +3226,7 @@ func file_storage_host_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_host_proto_rawDesc), len(file_storage_host_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

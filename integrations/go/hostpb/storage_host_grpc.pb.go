@@ -40,6 +40,8 @@ const (
 	StorageHost_Keep_FullMethodName               = "/quorumshift.host.v1.StorageHost/Keep"
 	StorageHost_Take_FullMethodName               = "/quorumshift.host.v1.StorageHost/Take"
 	StorageHost_Postpone_FullMethodName           = "/quorumshift.host.v1.StorageHost/Postpone"
+	StorageHost_AwaitHandBack_FullMethodName      = "/quorumshift.host.v1.StorageHost/AwaitHandBack"
+	StorageHost_HandBack_FullMethodName           = "/quorumshift.host.v1.StorageHost/HandBack"
 )
 
 // StorageHostClient is the client API for StorageHost service.
@@ -89,6 +91,11 @@ type StorageHostClient interface {
 	// The process was asked for the replica, and cannot give it yet. It tries again by itself;
 	// whoever waits for the replica is shown the reason.
 	Postpone(ctx context.Context, in *PostponeRequest, opts ...grpc.CallOption) (*PostponeResponse, error)
+	// Responds once and ends, when no migration needs the replica and the process can open it.
+	AwaitHandBack(ctx context.Context, in *AwaitHandBackRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[HandBackOffer], error)
+	// The process has no call in progress. The storage host closes the storage and gives it up.
+	// Whatever the response is, the holder file then names the owner.
+	HandBack(ctx context.Context, in *HandBackRequest, opts ...grpc.CallOption) (*HandBackResponse, error)
 }
 
 type storageHostClient struct {
@@ -301,6 +308,35 @@ func (c *storageHostClient) Postpone(ctx context.Context, in *PostponeRequest, o
 	return out, nil
 }
 
+func (c *storageHostClient) AwaitHandBack(ctx context.Context, in *AwaitHandBackRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[HandBackOffer], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StorageHost_ServiceDesc.Streams[6], StorageHost_AwaitHandBack_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[AwaitHandBackRequest, HandBackOffer]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StorageHost_AwaitHandBackClient = grpc.ServerStreamingClient[HandBackOffer]
+
+func (c *storageHostClient) HandBack(ctx context.Context, in *HandBackRequest, opts ...grpc.CallOption) (*HandBackResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HandBackResponse)
+	err := c.cc.Invoke(ctx, StorageHost_HandBack_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // StorageHostServer is the server API for StorageHost service.
 // All implementations must embed UnimplementedStorageHostServer
 // for forward compatibility.
@@ -348,6 +384,11 @@ type StorageHostServer interface {
 	// The process was asked for the replica, and cannot give it yet. It tries again by itself;
 	// whoever waits for the replica is shown the reason.
 	Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error)
+	// Responds once and ends, when no migration needs the replica and the process can open it.
+	AwaitHandBack(*AwaitHandBackRequest, grpc.ServerStreamingServer[HandBackOffer]) error
+	// The process has no call in progress. The storage host closes the storage and gives it up.
+	// Whatever the response is, the holder file then names the owner.
+	HandBack(context.Context, *HandBackRequest) (*HandBackResponse, error)
 	mustEmbedUnimplementedStorageHostServer()
 }
 
@@ -405,6 +446,12 @@ func (UnimplementedStorageHostServer) Take(context.Context, *OpenRequest) (*Open
 }
 func (UnimplementedStorageHostServer) Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Postpone not implemented")
+}
+func (UnimplementedStorageHostServer) AwaitHandBack(*AwaitHandBackRequest, grpc.ServerStreamingServer[HandBackOffer]) error {
+	return status.Error(codes.Unimplemented, "method AwaitHandBack not implemented")
+}
+func (UnimplementedStorageHostServer) HandBack(context.Context, *HandBackRequest) (*HandBackResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method HandBack not implemented")
 }
 func (UnimplementedStorageHostServer) mustEmbedUnimplementedStorageHostServer() {}
 func (UnimplementedStorageHostServer) testEmbeddedByValue()                     {}
@@ -665,6 +712,35 @@ func _StorageHost_Postpone_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StorageHost_AwaitHandBack_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(AwaitHandBackRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StorageHostServer).AwaitHandBack(m, &grpc.GenericServerStream[AwaitHandBackRequest, HandBackOffer]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StorageHost_AwaitHandBackServer = grpc.ServerStreamingServer[HandBackOffer]
+
+func _StorageHost_HandBack_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HandBackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageHostServer).HandBack(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageHost_HandBack_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageHostServer).HandBack(ctx, req.(*HandBackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // StorageHost_ServiceDesc is the grpc.ServiceDesc for StorageHost service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -712,6 +788,10 @@ var StorageHost_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Postpone",
 			Handler:    _StorageHost_Postpone_Handler,
 		},
+		{
+			MethodName: "HandBack",
+			Handler:    _StorageHost_HandBack_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -743,6 +823,11 @@ var StorageHost_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Keep",
 			Handler:       _StorageHost_Keep_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "AwaitHandBack",
+			Handler:       _StorageHost_AwaitHandBack_Handler,
 			ServerStreams: true,
 		},
 	},

@@ -152,6 +152,9 @@ describe('a process that opens its storage itself', () => {
     expect(instance.state().lastIndex).toBe(4n);
     await instance.close();
     expect(await new Operator(place).ask((admin) => admin.list())).toEqual([]);
+    await expect(new Operator(place).ask((admin) => admin.show('kv/n1'))).rejects.toThrow(
+      'serves none',
+    );
 
     // It runs, and takes no locks: no fence is put up under it.
     await raft.start();

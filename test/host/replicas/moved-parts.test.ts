@@ -87,6 +87,14 @@ describe('a changed meta or snapshot URI [CUT-14]', () => {
     await rename(at('n1/log'), at('log'));
     await expect(start({ log: uri('log'), ...partsIn('stale') })).rejects.toThrow('new meta URI');
     expect(await start({ log: uri('log'), ...moved })).toMatchObject({ log: uri('log') });
+
+    const merged = { ...moved, log: uri('wal'), meta: uri('wal.raft_meta') };
+    await rename(at('log'), at('wal'));
+    await expect(start(merged)).rejects.toThrow(
+      `move ${at('moved/raft_meta')} to ${at('wal.raft_meta')}`,
+    );
+    await rename(at('moved/raft_meta'), at('wal.raft_meta'));
+    expect(await start(merged)).toMatchObject(merged);
   });
 
   test('corrects a typo of the first start', async () => {

@@ -89,6 +89,14 @@ describe('a node that opens its storage itself [CUT-14]', () => {
     await expect(requireStorage(hands, uris)).rejects.toThrow(/votes\/n1 is missing/);
   });
 
+  test('returns from a mistyped directory as the error says', async () => {
+    const { run, at } = await afterFirstRun();
+    await cp(at('n1'), at('right'), { recursive: true });
+    await expect(run('right')).rejects.toThrow('was a mistake, move its directories aside');
+    await rename(at('n1'), at('aside'));
+    expect(await run('right')).toBe(5n);
+  });
+
   test('is refused at a copy, and outside of the roots', async () => {
     const { run, at } = await afterFirstRun();
     await cp(at('n1'), at('copy'), { recursive: true });

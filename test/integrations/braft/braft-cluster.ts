@@ -223,6 +223,14 @@ export class BraftCluster {
     }
   }
 
+  /** Waits until the node has taken its storage back so often. */
+  async handedBack(name: string, times = 1): Promise<void> {
+    await this.until(`${name} takes its storage back`, async () => {
+      const log = await readFile(join(this.directory(name), 'node.log'), 'utf8');
+      return log.split('has taken its storage back').length > times;
+    });
+  }
+
   /** The end of each process's log. */
   async logs(): Promise<string> {
     const tails = [...this.names].flatMap((name) =>

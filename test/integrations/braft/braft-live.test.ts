@@ -45,6 +45,63 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     expect(await braft.load({ seconds: 0, everyNode: true })).toMatchObject({ lost: 0 });
   }, 120_000);
 
+  test('three nodes move to rocksdb under load, run there without any storage host, and return to plain braft [CUT-10] [FAM-13]', async () => {
+    const braft = await BraftCluster.create(programs);
+    cluster = braft;
+    const onAll = (work: (name: string) => Promise<unknown>) => Promise.all(braft.names.map(work));
+    const expectAll = async () => {
+      await braft.leader();
+      const { lost, acknowledged } = await braft.load({ seconds: 1, writers: 1, everyNode: true });
+      expect({ lost, commits: acknowledged > 0 }).toEqual({ lost: 0, commits: true });
+    };
+    const moveAll = async (target: (directory: string) => string, times: number) => {
+      const stopWriting = repeatedly(async () => {
+        expect(await braft.load({ seconds: 2, writers: 1 })).toMatchObject({ lost: 0 });
+        await onAll((name) => braft.snapshot(name));
+      });
+      await onAll((name) => braft.migrate(name, target(braft.directory(name))));
+      await onAll((name) => braft.handedBack(name, times));
+      await stopWriting();
+    };
+    const snapshotsIn = async (name: string, path: string) =>
+      (await readdir(join(braft.directory(name), path))).filter((one) => /\d$/.test(one));
+    braft.startAll();
+    await expectAll();
+    await onAll((name) => braft.snapshot(name));
+    await moveAll((directory) => `rocksdb://${directory}/moved`, 1);
+    expect(await snapshotsIn('n1', 'storage/kv.snapshots')).toEqual([]);
+    expect(await snapshotsIn('n1', 'moved/snapshots')).toHaveLength(1);
+
+    await onAll((name) => braft.end(`${name} host`, 'SIGKILL'));
+    await expectAll();
+    await onAll((name) => braft.end(`${name} node`, 'SIGKILL'));
+    for (const name of ['n1', 'n2']) braft.startNode(name);
+    const leader = await braft.leader();
+    // The second one drops the entries that n3 needs.
+    for (let taken = 0; taken < 2; taken += 1) {
+      await braft.load({ seconds: 1, writers: 1 });
+      await braft.snapshot(leader);
+    }
+    braft.startNode('n3');
+    await expectAll();
+    expect(await snapshotsIn('n3', 'moved/snapshots')).toEqual(
+      await snapshotsIn(leader, 'moved/snapshots'),
+    );
+
+    for (const name of braft.names) braft.startHost(name);
+    await onAll((name) =>
+      braft.until(
+        'the storage host runs',
+        async () => (await braft.replica(name, ['show'])) !== '',
+      ),
+    );
+    await moveAll((directory) => `local://${directory}/storage/kv`, 2);
+    await onAll((name) => braft.end(`${name} node`, 'SIGTERM'));
+    await onAll((name) => braft.replica(name, ['release']));
+    for (const name of braft.names) braft.startNode(name, 'plain');
+    await expectAll();
+  }, 600_000);
+
   test('plain braft meets a fence while the host has the replica, and the process has it again when it starts next [CUT-7]', async () => {
     const braft = await BraftCluster.create(programs);
     cluster = braft;
@@ -124,7 +181,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     }
     expect(await startAlone('host')).toBe(first);
 
-    // The next election is saved through the storage host.
+    // The next election is saved in RocksDB.
     await braft.migrate('n1', `rocksdb://${braft.directory('n1')}/moved`);
     for (const name of ['n2', 'n3']) braft.startNode(name);
     await braft.leader();

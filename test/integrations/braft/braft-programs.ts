@@ -14,7 +14,7 @@ export async function braftPrograms(): Promise<BraftPrograms> {
   const build = resolve('.cache/braft');
   const root = process.env['BRAFT_ROOT'] ?? '';
   const configure = ['-S', 'examples/braft', '-B', build, `-DBRAFT_ROOT=${root}`];
-  await run('cmake', [...configure, '-DQUORUMSHIFT_WERROR=ON']);
+  await run('cmake', [...configure, '-DQUORUMSHIFT_WERROR=ON', '-DQUORUMSHIFT_ROCKSDB=ON']);
   await run('cmake', ['--build', build, '--parallel', '2']);
   return { node: join(build, 'kv_node'), load: join(build, 'kv_load') };
 }

@@ -9,7 +9,7 @@ built() {
   cmake -S "$1" -B "$directory/$2" -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS="$flags" \
     -DCMAKE_CXX_STANDARD=14 -DCMAKE_INSTALL_PREFIX="$directory/installed" \
     -DCMAKE_PREFIX_PATH="$directory/installed" -DQUORUMSHIFT_WERROR=ON -DEXAMPLE="$example" \
-    --no-warn-unused-cli
+    -DQUORUMSHIFT_ROCKSDB=ON --no-warn-unused-cli
   cmake --build "$directory/$2" --parallel 2
 }
 built integrations/cpp library

@@ -71,6 +71,18 @@ export class LiveFaults {
     }
   }
 
+  /** Replaces the armed faults by a kill or a power loss at one of the next changes. */
+  crashWithin(changes: number): void {
+    const kind = this.#world.pick(['host is killed', 'power is lost']);
+    const strike = () => (kind === 'power is lost' ? this.#losePower() : this.#killHost());
+    this.disarm();
+    this.#arm({ kind, disk: '', choice: this.#world.between(0, changes) }, strike);
+  }
+
+  disarm(): void {
+    this.#armed.clear();
+  }
+
   readonly #effects: Record<LiveFaultKind, (fault: LiveFault, task: ActivityTask) => unknown> = {
     'host is killed': (fault) => this.#arm(fault, () => this.#killHost()),
     'agent is killed': (fault) => this.#arm(fault, () => this.#parts.machine.agent.kill()),

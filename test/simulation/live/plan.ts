@@ -47,6 +47,8 @@ export const reachable = [
   ...kinds.map((kind) => `fault ${kind}`),
   ...['mirror', 'primary'].map((side) => `request promote ${side}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
+  'hand-back',
+  'hand-back interrupted',
 ];
 
 export function planOf(seed: number): LivePlan {

@@ -66,6 +66,17 @@ export class Session {
     };
   }
 
+  async handBack(): Promise<void> {
+    const request = { replica: this.#replica, epoch: this.#epoch, schemes: ['local'], formats: [] };
+    await asked<object>((answer) => this.#client.handBack(request, answer));
+  }
+
+  /** Makes the storage host take the replica from its process. */
+  async register(uri: string): Promise<void> {
+    const request = { replica: this.#replica, uri, uris: undefined, create: false, client: 'node' };
+    await asked<object>((answer) => this.#client.register(request, answer));
+  }
+
   async write(change: Partial<wire.Mutation>): Promise<void> {
     const request = { replica: this.#replica, epoch: this.#epoch, ...this.#next(change) };
     await asked<wire.WriteResponse>((answer) => this.#client.writeOne(request, answer));

@@ -5,6 +5,7 @@ import type { StepAnswer } from '../../../activities/contract.ts';
 import { InvariantError, messageOf } from '../../../core/errors.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import { isPhase } from '../../../core/phases.ts';
+import type { ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
 import { families } from '../machine/disks.ts';
 import { host } from '../machine/machine.ts';
@@ -14,6 +15,7 @@ import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { LiveFaults } from './faults.ts';
+import { handBackAndReturn } from './hand-back.ts';
 import { HostedNode } from './hosted-node.ts';
 import { LiveMachine, onlySite, replica, type LiveObserver } from './machine.ts';
 import { LiveModel } from './model.ts';
@@ -158,7 +160,15 @@ class LiveSimulation implements LiveObserver {
   async #checkEnd(outcome: string | null | undefined): Promise<void> {
     const shown = (await this.#node.restart()) ? await this.#operator.show() : null;
     if (shown === null) return;
+    await this.#checkOutcome(outcome, shown);
+    const [machine, node, model, faults] = [this.#machine, this.#node, this.#model, this.#faults];
+    faults.disarm();
+    if (!model.isDamaged && faults.isCalm)
+      await handBackAndReturn(this.#world, { machine, node, model, faults });
     this.#isOver = true;
+  }
+
+  async #checkOutcome(outcome: string | null | undefined, shown: ReplicaStatus): Promise<void> {
     const wrong = (text: string) => this.#world.violate('the outcome is wrong', text);
     if (shown.migrationId !== '') wrong(`${outcome}, but ${shown.migrationId} owns the replica`);
     if (this.#operator.hasPromoted) return;

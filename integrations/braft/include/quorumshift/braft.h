@@ -11,7 +11,8 @@ namespace quorumshift {
 
 /// Lets the storage of braft's nodes be migrated while they run. As long as nothing moves it, braft
 /// writes its own files as usual. For a migration, a thread of the node gives them to the machine's
-/// Quorumshift storage host, between two calls of braft.
+/// Quorumshift storage host, between two calls of braft. It takes the storage back afterwards if
+/// that is `local`, or `rocksdb` in a build with QUORUMSHIFT_ROCKSDB.
 ///
 /// Call it once, before the first braft::Node::init, and name the same URI for all three storages:
 ///

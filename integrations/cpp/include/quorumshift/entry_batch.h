@@ -37,6 +37,7 @@ class EntryBatch {
   bool empty() const { return next_ == first_; }
 
  private:
+  friend class RocksDbStore;
   friend class Store;
 
   /// What goes into one request: canonical entries back to back (docs/internals/image-format.md).

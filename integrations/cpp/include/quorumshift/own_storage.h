@@ -26,6 +26,9 @@ struct LeftStorage {
 
   /// The term of an entry of the log; 0 for any other index.
   int64_t term_at(int64_t index) const;
+  /// Describes the log first..last, by a binary search for the beginning of each term.
+  static LeftStorage of(int64_t first, int64_t last,
+                        const std::function<int64_t(int64_t)>& term_of);
 };
 
 /// Where the files of such a URI are: "/data/n1/log" of "local:///data/n1/log".
@@ -42,7 +45,7 @@ std::string path_of(const std::string& uri);
 /// As long as it is there, another process that begins for the same replica waits, whoever has the
 /// storage. For the store above, set Options::exclusive.
 ///
-/// `watch`, `postpone` and `give` belong to one thread. `close` may be called by any.
+/// Any thread may call `close`. The other functions belong to one thread at a time.
 class OwnStorage {
  public:
   struct Means {
@@ -52,6 +55,11 @@ class OwnStorage {
     std::string link;
     /// The schemes of the URIs that the process can open.
     std::vector<std::string> schemes;
+    /// The database formats that it can open: RocksDbStore::formats().
+    std::vector<std::string> formats = {};
+    /// Whether it takes its storage back while it runs. begin() then always returns an object, and
+    /// the process calls use_host() unless that is_locked().
+    bool takes_back = false;
   };
 
   /// Learns who has the replica, and waits for the host if it must answer that. `own` is then
@@ -78,7 +86,20 @@ class OwnStorage {
   Status give(const LeftStorage& left, std::shared_ptr<Store>* store);
   bool is_locked() const;
 
-  /// Ends watch(), and the waits of give().
+  /// If the storage host owns the replica or the process cannot open it: releases the locks and
+  /// begins a session, as Store::open does.
+  /// @param left null at a start. Otherwise `store` is set even after a failure, as by give()
+  Status use_host(std::shared_ptr<Store>* store, const LeftStorage* left = nullptr);
+  /// Blocks until the storage host offers the replica. The process then finishes its calls of the
+  /// store and calls take_back(), or else postpone(). False after close().
+  bool await_hand_back();
+  /// Takes the locks and calls `open`, which opens the storage at places() and compares it with
+  /// `left`, or fails and leaves it closed. Ok: `store` is null, and watch() comes next. Otherwise
+  /// the process continues with `store`, which may be a new one, and awaits the next offer.
+  Status take_back(const LeftStorage& left, const std::function<Status()>& open,
+                   std::shared_ptr<Store>* store);
+
+  /// Ends watch(), and the waits of the other functions.
   void close();
 
  private:

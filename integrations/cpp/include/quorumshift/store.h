@@ -135,6 +135,7 @@ class Store {
   // Of a storage that this process has closed. The host takes it, or has taken it.
   static std::shared_ptr<Store> of(const Options& options, const LeftStorage& left);
   Status open_left(bool takes);
+  uint64_t epoch() const;
   Status send(EntryBatch* batch, bool replaces);
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;

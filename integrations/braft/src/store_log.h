@@ -1,19 +1,21 @@
-#ifndef QUORUMSHIFT_BRAFT_HOST_LOG_H_
-#define QUORUMSHIFT_BRAFT_HOST_LOG_H_
+#ifndef QUORUMSHIFT_BRAFT_STORE_LOG_H_
+#define QUORUMSHIFT_BRAFT_STORE_LOG_H_
 
 #include <braft/storage.h>
 
 #include <memory>
 
+#include "quorumshift/rocksdb_store.h"
 #include "quorumshift/store.h"
 
 namespace quorumshift {
 
-/// braft's log in a storage host. braft puts its node into ERROR when a call fails, or acknowledges
-/// fewer entries than it was given.
-class HostLog : public braft::LogStorage {
+/// braft's log in a Store or a RocksDbStore. braft puts its node into ERROR when a call fails, or
+/// acknowledges fewer entries than it was given.
+template <typename AnyStore>
+class StoreLog : public braft::LogStorage {
  public:
-  explicit HostLog(std::shared_ptr<Store> store) : store_(std::move(store)) {}
+  explicit StoreLog(std::shared_ptr<AnyStore> store) : store_(std::move(store)) {}
 
   int init(braft::ConfigurationManager* configurations) override;
 
@@ -34,9 +36,9 @@ class HostLog : public braft::LogStorage {
   braft::LogStorage* new_instance(const std::string&) const override { return nullptr; }
 
  private:
-  const std::shared_ptr<Store> store_;
+  const std::shared_ptr<AnyStore> store_;
 };
 
 }  // namespace quorumshift
 
-#endif  // QUORUMSHIFT_BRAFT_HOST_LOG_H_
+#endif  // QUORUMSHIFT_BRAFT_STORE_LOG_H_

@@ -1,4 +1,4 @@
-#include "host_log.h"
+#include "store_log.h"
 
 #include <braft/configuration_manager.h>
 #include <braft/log_entry.h>
@@ -44,13 +44,29 @@ bool add(const braft::LogEntry& entry, EntryBatch* batch) {
 
 /// 0 or an errno.
 template <typename Change>
-int change(const char* action, Change make) {
+int change(const Store&, const char* action, Change make) {
   return errno_of(result_of(wait_yielding, make), action);
+}
+
+/// Blocks the worker as braft's own log does, which is faster than passing the work to a thread.
+template <typename Change>
+int change(const RocksDbStore&, const char* action, Change make) {
+  return errno_of(make(), action);
+}
+
+Status read_entry(Store* store, int64_t index, Entry* entry) {
+  if (store->cached_entry(index, entry)) return Status();
+  return result_of(wait_yielding, [&] { return store->entry(index, entry); });
+}
+
+Status read_entry(RocksDbStore* store, int64_t index, Entry* entry) {
+  return store->entry(index, entry);
 }
 
 }  // namespace
 
-int HostLog::init(braft::ConfigurationManager* configurations) {
+template <typename AnyStore>
+int StoreLog<AnyStore>::init(braft::ConfigurationManager* configurations) {
   bool is_damaged = false;
   const auto add_configuration = [&](const Entry& entry) {
     const scoped_refptr<braft::LogEntry> converted = to_braft(entry);
@@ -63,12 +79,10 @@ int HostLog::init(braft::ConfigurationManager* configurations) {
   return is_damaged ? EINVAL : errno_of(read, "read the configurations of the log");
 }
 
-braft::LogEntry* HostLog::get_entry(const int64_t index) {
+template <typename AnyStore>
+braft::LogEntry* StoreLog<AnyStore>::get_entry(const int64_t index) {
   Entry entry;
-  Status status;
-  if (!store_->cached_entry(index, &entry)) {
-    wait_yielding([&] { status = store_->entry(index, &entry); });
-  }
+  const Status status = read_entry(store_.get(), index, &entry);
   // braft asks for entries that a snapshot has replaced, to find out that it has.
   if (status.is(kOutOfRange)) return nullptr;
   if (errno_of(status, "read an entry")) return nullptr;
@@ -78,18 +92,21 @@ braft::LogEntry* HostLog::get_entry(const int64_t index) {
   return converted.get();
 }
 
-int64_t HostLog::get_term(const int64_t index) {
+template <typename AnyStore>
+int64_t StoreLog<AnyStore>::get_term(const int64_t index) {
   if (index < store_->first_index() || index > store_->last_index()) return 0;
   return store_->term(index);
 }
 
-int HostLog::append_entry(const braft::LogEntry* entry) {
+template <typename AnyStore>
+int StoreLog<AnyStore>::append_entry(const braft::LogEntry* entry) {
   const std::vector<braft::LogEntry*> one(1, const_cast<braft::LogEntry*>(entry));
   return append_entries(one, nullptr) == 1 ? 0 : EIO;
 }
 
-int HostLog::append_entries(const std::vector<braft::LogEntry*>& entries,
-                               braft::IOMetric* metric) {
+template <typename AnyStore>
+int StoreLog<AnyStore>::append_entries(const std::vector<braft::LogEntry*>& entries,
+                                       braft::IOMetric* metric) {
   if (entries.empty()) return 0;
   const int64_t begun = butil::cpuwide_time_us();
   const int64_t first = entries.front()->id.index;
@@ -97,25 +114,33 @@ int HostLog::append_entries(const std::vector<braft::LogEntry*>& entries,
   for (const braft::LogEntry* entry : entries) {
     if (!add(*entry, &batch)) return 0;
   }
-  const int failed = change("append to the log", [&] { return store_->append(std::move(batch)); });
+  const int failed =
+      change(*store_, "append to the log", [&] { return store_->append(std::move(batch)); });
   if (metric != nullptr) metric->append_entry_time_us += butil::cpuwide_time_us() - begun;
   if (!failed) return static_cast<int>(entries.size());
   return static_cast<int>(std::max<int64_t>(0, store_->last_index() - first + 1));
 }
 
-int HostLog::truncate_prefix(const int64_t first_index_kept) {
+template <typename AnyStore>
+int StoreLog<AnyStore>::truncate_prefix(const int64_t first_index_kept) {
   // braft asks for it again after a restart.
   if (first_index_kept <= store_->first_index()) return 0;
-  return change("truncate the log's beginning",
+  return change(*store_, "truncate the log's beginning",
                 [&] { return store_->truncate_prefix(first_index_kept); });
 }
 
-int HostLog::truncate_suffix(const int64_t last_index_kept) {
-  return change("truncate the log's end", [&] { return store_->truncate_suffix(last_index_kept); });
+template <typename AnyStore>
+int StoreLog<AnyStore>::truncate_suffix(const int64_t last_index_kept) {
+  return change(*store_, "truncate the log's end",
+                [&] { return store_->truncate_suffix(last_index_kept); });
 }
 
-int HostLog::reset(const int64_t next_log_index) {
-  return change("reset the log", [&] { return store_->reset(next_log_index); });
+template <typename AnyStore>
+int StoreLog<AnyStore>::reset(const int64_t next_log_index) {
+  return change(*store_, "reset the log", [&] { return store_->reset(next_log_index); });
 }
+
+template class StoreLog<Store>;
+template class StoreLog<RocksDbStore>;
 
 }  // namespace quorumshift

@@ -1,4 +1,4 @@
-#include "host_meta.h"
+#include "store_meta.h"
 
 #include "failure.h"
 #include "waiting.h"
@@ -11,15 +11,18 @@ const int64_t kFirstTerm = 1;
 
 }  // namespace
 
-butil::Status HostMeta::set_term_and_votedfor(const int64_t term, const braft::PeerId& peer,
-                                                 const braft::VersionedGroupId&) {
+template <typename AnyStore>
+butil::Status StoreMeta<AnyStore>::set_term_and_votedfor(const int64_t term,
+                                                         const braft::PeerId& peer,
+                                                         const braft::VersionedGroupId&) {
   const std::string vote = peer.is_empty() ? "" : peer.to_string();
   const Status saved = result_of(wait_under_lock, [&] { return store_->save_vote(term, vote); });
   return to_braft(saved, "save term and vote");
 }
 
-butil::Status HostMeta::get_term_and_votedfor(int64_t* term, braft::PeerId* peer,
-                                                 const braft::VersionedGroupId&) {
+template <typename AnyStore>
+butil::Status StoreMeta<AnyStore>::get_term_and_votedfor(int64_t* term, braft::PeerId* peer,
+                                                         const braft::VersionedGroupId&) {
   const Store::Metadata metadata = store_->metadata();
   *term = std::max(metadata.term, kFirstTerm);
   peer->reset();
@@ -28,5 +31,8 @@ butil::Status HostMeta::get_term_and_votedfor(int64_t* term, braft::PeerId* peer
   }
   return butil::Status(EINVAL, "the vote \"%s\" names no peer", metadata.voted_for.c_str());
 }
+
+template class StoreMeta<Store>;
+template class StoreMeta<RocksDbStore>;
 
 }  // namespace quorumshift

@@ -1,0 +1,77 @@
+#ifndef QUORUMSHIFT_ROCKSDB_STORE_H_
+#define QUORUMSHIFT_ROCKSDB_STORE_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "quorumshift/own_storage.h"
+#include "quorumshift/store.h"
+
+namespace quorumshift {
+
+/// The log, term and vote of a `rocksdb` instance, opened in this process with the program's own
+/// RocksDB. It needs the CMake option QUORUMSHIFT_ROCKSDB. It never creates or converts a database:
+/// the storage host does that before it gives the replica to a process that announces formats().
+///
+/// Functions behave like those of Store, and any thread may call them. Each change is one atomic,
+/// synced write. After a failed write, all later changes fail until the store is opened again.
+///
+/// The program keeps its snapshots in snapshots(), in braft's layout. It must sync a snapshot
+/// before it truncates the log.
+class RocksDbStore {
+ public:
+  struct Options {
+    /// The path of the instance's URI.
+    std::string directory;
+    /// Precedes every key. No prefix in a database may begin with another one. The storage host
+    /// reads only the empty prefix.
+    std::string key_prefix;
+    /// Whether the caller has locked the directory, as OwnStorage does. Otherwise the store does.
+    bool is_locked = false;
+    /// The log's terms, if the caller knows them, which saves the search for them.
+    const LeftStorage* known = nullptr;
+  };
+
+  /// For OwnStorage::Means. Empty if the library was built without RocksDB.
+  static std::vector<std::string> formats();
+  /// Fails with data.corrupt if acknowledged data is damaged, with format.newer, or with
+  /// client.needs-host if the storage host has not converted the database.
+  static Status open(const Options& options, std::shared_ptr<RocksDbStore>* store);
+
+  virtual ~RocksDbStore() = default;
+  /// Waits for calls in progress. Later ones fail with kClosed.
+  virtual void close() = 0;
+  /// Why it accepts no more changes; ok while it does.
+  virtual Status failure() const = 0;
+  /// Empties the write-ahead log while writes continue, so that the next opening is quick.
+  virtual Status flush() = 0;
+  virtual std::string snapshots() const = 0;
+
+  virtual int64_t first_index() const = 0;
+  virtual int64_t last_index() const = 0;
+  /// 0 outside of the log.
+  virtual int64_t term(int64_t index) const = 0;
+  virtual Status entry(int64_t index, Entry* entry) = 0;
+  /// Reads the whole log.
+  virtual Status read_configurations(const EntryVisitor& visit) = 0;
+
+  /// The batch must begin at last_index() + 1.
+  virtual Status append(EntryBatch batch) = 0;
+  virtual Status truncate_prefix(int64_t first_kept) = 0;
+  virtual Status truncate_suffix(int64_t last_kept) = 0;
+  virtual Status reset(int64_t next_index) = 0;
+
+  /// Term and vote. Auxiliary values are preserved, but not returned.
+  virtual Store::Metadata metadata() const = 0;
+  virtual Status save_vote(int64_t term, const std::string& voted_for) = 0;
+
+ protected:
+  /// Moves the canonical entries out of a batch that is not empty.
+  static std::string take_entries(EntryBatch* batch);
+};
+
+}  // namespace quorumshift
+
+#endif  // QUORUMSHIFT_ROCKSDB_STORE_H_

@@ -1,0 +1,214 @@
+#include "record_log.h"
+
+#include <dirent.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <map>
+
+#include "crc32c.h"
+#include "errors.h"
+#include "files.h"
+
+namespace quorumshift {
+namespace {
+
+constexpr size_t kBlockBytes = 32 << 10, kHeaderBytes = 7, kTypeAt = 6;
+// The longest header that RocksDB leaves room for at the end of a block.
+constexpr size_t kTrailerBytes = 11;
+constexpr size_t kNowhere = std::string::npos;
+
+enum RecordType { kWhole = 1, kFirst = 2, kLast = 4, kTimestamps = 10, kPreviousLog = 130 };
+enum EditTag { kComparator = 1, kLogNumber = 2, kDatabaseId = 8193 };
+
+Status damaged_at(const std::string& path, size_t offset) {
+  return damaged(path, "the record at " + std::to_string(offset) + " had been acknowledged");
+}
+
+// Sets the first write-ahead log that counts, if this edit of the MANIFEST names one.
+void read_log_number(const std::string& edit, uint64_t* number) {
+  size_t at = 0;
+  const auto varint = [&] {
+    uint64_t value = 0;
+    for (int shift = 0; at < edit.size() && shift < 64; shift += 7) {
+      value |= static_cast<uint64_t>(edit[at] & 0x7f) << shift;
+      if ((edit[at++] & 0x80) == 0) break;
+    }
+    return value;
+  };
+  while (at < edit.size()) {
+    const uint64_t tag = varint(), value = varint();
+    if (tag == kLogNumber) *number = value;
+    if (tag != kDatabaseId && tag != kComparator) return;
+    at += value;
+  }
+}
+
+// A log is about as large as a write buffer, so it is read at once.
+class LogWalk {
+ public:
+  // @param first_log null unless it is a MANIFEST
+  LogWalk(std::string path, uint64_t* first_log) : path_(std::move(path)), first_log_(first_log) {}
+
+  Status run() {
+    Status status = read_file(path_, &bytes_);
+    for (size_t at = 0; status.ok() && at < bytes_.size(); at += kBlockBytes) status = block(at);
+    tear(open_at_);
+    return status;
+  }
+
+  bool has_records = false;
+  size_t torn_at = kNowhere;
+  // Where the last write begins, if it has failed and was repeated.
+  size_t failed_at = kNowhere;
+
+ private:
+  Status block(size_t at) {
+    const size_t full = at + kBlockBytes;
+    end_ = std::min(full, bytes_.size());
+    while (end_ - at >= kHeaderBytes) {
+      if (is_record(at)) {
+        const Status status = take(at);
+        if (!status.ok()) return status;
+        at += size(at);
+        continue;
+      }
+      if (std::all_of(&bytes_[at], &bytes_[end_], [](char byte) { return byte == 0; })) break;
+      if (has_flipped_bit(at)) return damaged_at(path_, at);
+      tear(at);
+      // Its length may be the damaged part, so the next record can begin anywhere.
+      for (++at; end_ - at >= kHeaderBytes && !is_record(at);) ++at;
+    }
+    if (at < end_ && !(end_ == full && full - at < kTrailerBytes)) tear(at);
+    return Status();
+  }
+
+  Status take(size_t at) {
+    const int kind = type(at);
+    if (kind == kTimestamps || kind == kPreviousLog) return Status();
+    if (kind > kLast) return newer_format(path_, "a compressed or recycled log");
+    const bool begins = kind == kWhole || kind == kFirst;
+    if (begins) tear(open_at_);
+    // Other fragments of the damaged record itself may have reached the disk.
+    if (torn_at != kNowhere) return begins ? take_repetition(at) : Status();
+    if (begins) open_at_ = at;
+    if (open_at_ == kNowhere) return damaged_at(path_, at);
+    if (first_log_ != nullptr) edit_.append(bytes_, at + kHeaderBytes, size(at) - kHeaderBytes);
+    if (kind != kWhole && kind != kLast) return Status();
+    if (first_log_ != nullptr) read_log_number(edit_, first_log_);
+    edit_.clear();
+    has_records = true;
+    open_at_ = kNowhere;
+    return Status();
+  }
+
+  // The only record that may follow a torn one is the same write, repeated after a full disk.
+  Status take_repetition(size_t at) {
+    if (failed_at != kNowhere) return damaged_at(path_, torn_at);
+    failed_at = std::min(open_at_, torn_at);
+    const size_t compared = std::min(size(at), at - failed_at);
+    const bool is_same = std::memcmp(&bytes_[failed_at], &bytes_[at], compared) == 0;
+    return is_same ? Status() : damaged_at(path_, failed_at);
+  }
+
+  void tear(size_t at) {
+    if (torn_at == kNowhere) torn_at = at;
+  }
+
+  int type(size_t at) const { return static_cast<unsigned char>(bytes_[at + kTypeAt]); }
+
+  // With its header, which is longer in a recycled log.
+  size_t size(size_t at) const {
+    const bool is_recycled = type(at) > kLast && type(at) <= 2 * kLast;
+    return (is_recycled ? kTrailerBytes : kHeaderBytes) + little_endian(&bytes_[at + 4], 2);
+  }
+
+  uint32_t checksum(size_t at) const { return crc32c(&bytes_[at + kTypeAt], size(at) - kTypeAt); }
+
+  uint32_t stated_checksum(size_t at) const {
+    const uint32_t rotated = static_cast<uint32_t>(little_endian(&bytes_[at], 4)) - 0xa282ead8u;
+    return rotated >> 17 | rotated << 15;
+  }
+
+  bool is_record(size_t at) const {
+    const bool is_known =
+        (type(at) >= kWhole && type(at) <= kTimestamps) || type(at) == kPreviousLog;
+    return is_known && at + size(at) <= end_ && checksum(at) == stated_checksum(at);
+  }
+
+  bool has_flipped_bit(size_t at) {
+    for (size_t bit = 0; bit < 8 * kHeaderBytes; ++bit) {
+      char& byte = bytes_[at + bit / 8];
+      const char found = byte;
+      byte = static_cast<char>(found ^ 1 << bit % 8);
+      const bool is_repaired = is_record(at);
+      byte = found;
+      if (is_repaired) return true;
+    }
+    return at + size(at) <= end_ &&
+           is_one_bit_apart(checksum(at), stated_checksum(at), size(at) - kTypeAt);
+  }
+
+  const std::string path_;
+  uint64_t* const first_log_;
+  std::string bytes_, edit_;
+  // Of the current block.
+  size_t end_ = 0;
+  // Of the record whose fragments are being read.
+  size_t open_at_ = kNowhere;
+};
+
+// The paths of the write-ahead logs, by their numbers.
+Status list_logs(const std::string& database, std::map<uint64_t, std::string>* logs) {
+  DIR* const directory = opendir(database.c_str());
+  if (directory == nullptr) return io_failed("list", database, errno);
+  errno = 0;
+  for (; const dirent* entry = readdir(directory); errno = 0) {
+    char* rest;
+    const uint64_t number = std::strtoull(entry->d_name, &rest, 10);
+    if (std::strcmp(rest, ".log") == 0) (*logs)[number] = database + "/" + entry->d_name;
+  }
+  const int error = errno;
+  closedir(directory);
+  return error == 0 ? Status() : io_failed("list", database, error);
+}
+
+Status walk_logs(const std::string& database, uint64_t first_log) {
+  std::map<uint64_t, std::string> logs;
+  Status status = list_logs(database, &logs), torn;
+  for (auto log = logs.lower_bound(first_log); status.ok() && log != logs.end(); ++log) {
+    LogWalk walk(log->second, nullptr);
+    status = walk.run();
+    if (walk.has_records && !torn.ok()) return torn;
+    if (walk.torn_at != kNowhere && torn.ok()) torn = damaged_at(log->second, walk.torn_at);
+  }
+  return status;
+}
+
+}  // namespace
+
+Status require_intact_logs(const std::string& database) {
+  std::string current;
+  Status status = read_file(database + "/CURRENT", &current);
+  if (!status.ok()) return status;
+  const std::string path = database + "/" + current.substr(0, current.find('\n'));
+  uint64_t first_log = 0;
+  LogWalk manifest(path, &first_log);
+  status = manifest.run();
+  if (status.ok()) status = walk_logs(database, first_log);
+  if (!status.ok() || manifest.failed_at == kNowhere) return status;
+  const bool is_cut = truncate(path.c_str(), static_cast<off_t>(manifest.failed_at)) == 0;
+  return is_cut ? make_durable(path) : io_failed("truncate", path, errno);
+}
+
+void sync_logs(const std::string& database) {
+  std::map<uint64_t, std::string> logs;
+  // If this fails too, the next opening may refuse the log after a power loss.
+  list_logs(database, &logs);
+  for (const auto& log : logs) make_durable(log.second);
+}
+
+}  // namespace quorumshift

@@ -1,0 +1,18 @@
+// Takes the place of src/rocksdb/ in a build without it, so that callers need no conditions.
+#include "errors.h"
+#include "quorumshift/rocksdb_store.h"
+
+#ifndef QUORUMSHIFT_ROCKSDB
+namespace quorumshift {
+
+std::vector<std::string> RocksDbStore::formats() {
+  return {};
+}
+
+Status RocksDbStore::open(const Options& options, std::shared_ptr<RocksDbStore>*) {
+  return failed("client.needs-host", "Cannot open " + options.directory + " without RocksDB",
+                "Build the program with -DQUORUMSHIFT_ROCKSDB=ON, or use the storage host.");
+}
+
+}  // namespace quorumshift
+#endif
