@@ -45,7 +45,14 @@ class SnapshotStorage::Copier : public braft::SnapshotCopier {
   braft::SnapshotCopier* files_;
 };
 
+int SnapshotStorage::set_file_system_adaptor(braft::FileSystemAdaptor* files) {
+  if (files == nullptr) return -1;
+  file_system_->wrap(files);
+  return 0;
+}
+
 int SnapshotStorage::init() {
+  LocalSnapshotStorage::set_file_system_adaptor(file_system_.get());
   if (const int failed = errno_of(Replica::share(uri_, &replica_), "open the replica")) {
     return failed;
   }
@@ -82,17 +89,13 @@ int SnapshotStorage::init_cache(Store* store) {
 
 braft::SnapshotWriter* SnapshotStorage::create() {
   const Replica::Call call(replica_.get(), wait_under_lock);
+  file_system_->set_syncs(call.has_database());
   braft::SnapshotWriter* writer = LocalSnapshotStorage::create();
   if (writer != nullptr) replica_->gate()->pin();
   return writer;
 }
 
 int SnapshotStorage::close(braft::SnapshotWriter* writer) {
-  // braft deletes the previous snapshot as soon as it has renamed this one.
-  if (writer->ok() && Replica::Call(replica_.get()).has_database() &&
-      result_of(wait_yielding, [&] { return sync_files(writer->get_path()); }) != 0) {
-    writer->set_error(EIO, "the snapshot could not be synced");
-  }
   const bool is_whole = writer->ok();
   int failed = LocalSnapshotStorage::close(writer);
   if (!failed && is_whole && persist() == EIO) failed = EIO;
@@ -115,6 +118,7 @@ int SnapshotStorage::close(braft::SnapshotReader* reader) {
 
 braft::SnapshotCopier* SnapshotStorage::start_to_copy_from(const std::string& uri) {
   const Replica::Call call(replica_.get(), wait_under_lock);
+  file_system_->set_syncs(call.has_database());
   braft::SnapshotCopier* files = LocalSnapshotStorage::start_to_copy_from(uri);
   if (files == nullptr) return nullptr;
   replica_->gate()->pin();
@@ -130,7 +134,6 @@ int SnapshotStorage::close(braft::SnapshotCopier* copier) {
 
 int SnapshotStorage::persist() {
   const Replica::Call call(replica_.get());
-  if (call.has_database()) return sync_latest(replica_->snapshots());
   if (call.store() == nullptr) return 0;
   return result_of(wait_yielding, [&] { return send(call.store()); });
 }

@@ -8,6 +8,7 @@
 
 #include "replica.h"
 #include "snapshot_cache.h"
+#include "syncing_file_system.h"
 
 namespace quorumshift {
 
@@ -28,6 +29,7 @@ class SnapshotStorage : public braft::LocalSnapshotStorage {
   explicit SnapshotStorage(const ReplicaUri& uri)
       : LocalSnapshotStorage(snapshot_link(uri.snapshots)), uri_(uri) {}
 
+  int set_file_system_adaptor(braft::FileSystemAdaptor* files) override;
   int init() override;
 
   braft::SnapshotWriter* create() override;
@@ -50,12 +52,12 @@ class SnapshotStorage : public braft::LocalSnapshotStorage {
   /// Fills it from the host.
   int fetch(const SnapshotMetadata& held, Store* store);
   /// Sends the snapshot that braft's own storage has just taken to the storage host, if that has
-  /// the replica, or syncs it beside a database. Returns 0, EIO if the node cannot continue, or
-  /// EINVAL if only this one failed.
+  /// the replica. Returns 0, EIO if the node cannot continue, or EINVAL if only this one failed.
   int persist();
   int send(Store* store);
 
   ReplicaUri uri_;
+  const scoped_refptr<SyncingFileSystem> file_system_{new SyncingFileSystem};
   std::shared_ptr<Replica> replica_;
 };
 
