@@ -15,8 +15,6 @@ import {
 } from '../support/host-session.ts';
 
 const retryMs = 20;
-/** Without a pause, the writers and their storage host take a whole core. */
-const betweenAppendsMs = 10;
 const patienceMs = 60_000;
 
 export interface Refusal {
@@ -111,7 +109,6 @@ export class PersistentWriter {
       await stream.until(stream.send(appendMessage(last, entriesOf(last + 1n, last + 1n))));
       last += 1n;
       this.told = last;
-      await delay(betweenAppendsMs);
     }
     await stream.end();
   }
