@@ -21,8 +21,12 @@ export async function showStatus(options: MigrateOptions, password: SudoPassword
   const asked = firstDestination(options);
   const machine = asked ?? 'this machine';
   const first = await read(asked);
-  if (first.reason !== null) throw fail('migrate.unreachable', { machine, reason: first.reason });
   const [text] = valuesOf(first.output, 'job');
+  if (first.reason !== null)
+    throw fail(text === undefined ? 'migrate.unreachable' : 'migrate.refused', {
+      machine,
+      reason: first.reason,
+    });
   if (text === undefined)
     return print(
       options.output,

@@ -37,19 +37,22 @@ async function memberRecord(
   const { files, families } = context;
   const replica = { cluster, member };
   const store = recordStore(context, { replica });
-  const record = await store.read();
-  const journal = await readJournal(files, store.directory.journal);
-  const lines = journal.filter((line) => rolloutIdOf(idOf(line)) === rolloutId);
-  const newest = [record?.migration?.id, record?.lastEnded?.id];
-  const migrationId = newest.find((id) => rolloutIdOf(id ?? '') === rolloutId) ?? null;
-  const last = lines.filter((line) => idOf(line) === migrationId);
-  const uris = migrationId === null || record === null ? source : record.primary.uris;
-  const ended = record?.lastEnded?.id === migrationId ? record.lastEnded.result : 'open';
   const vaultDb = context.config.replicas[replicaText(replica)]?.vaultDb;
   const compacted = policy.compact === true && vaultDb !== undefined ? [vaultDb] : [];
   const paths = [source, target ?? source]
     .flatMap((one) => ownPaths(families, one))
     .concat(compacted);
+  // Before the journal is read, which names a migration before that parks anything.
+  const kept = [...new Set((await Promise.all(paths.map(keptBeside))).flat())];
+  const record = await store.read();
+  const journal = await readJournal(files, store.directory.journal);
+  const lines = journal.filter((line) => rolloutIdOf(idOf(line)) === rolloutId);
+  requireRecorded(kept, { rolloutId, lines, stateDir: context.config.stateDir });
+  const newest = [record?.migration?.id, record?.lastEnded?.id];
+  const migrationId = newest.find((id) => rolloutIdOf(id ?? '') === rolloutId) ?? null;
+  const last = lines.filter((line) => idOf(line) === migrationId);
+  const uris = migrationId === null || record === null ? source : record.primary.uris;
+  const ended = record?.lastEnded?.id === migrationId ? record.lastEnded.result : 'open';
   const facts = last.map(({ info }) => (info ?? {}) as { proof?: string; warning?: string });
   const open = record?.migration?.id === migrationId ? record.migration : null;
   const isStopped = open !== null && isNodeDown(open.mode, open.phase);
@@ -82,8 +85,27 @@ async function memberRecord(
     ...(await readOutages(member)),
     warnings: facts.flatMap(({ warning }) => warning ?? []),
     proof: facts.findLast(({ proof }) => proof !== undefined)?.proof ?? null,
-    kept: [context.config.stateDir, ...new Set((await Promise.all(paths.map(keptBeside))).flat())],
+    kept: [context.config.stateDir, ...kept],
   };
+}
+
+/** Without its records, a migrated member would count as untouched, and so as rolled back. */
+function requireRecorded(
+  kept: readonly string[],
+  {
+    rolloutId,
+    lines,
+    stateDir,
+  }: { rolloutId: string; lines: readonly JournalLine[]; stateDir: string },
+): void {
+  const parked = kept.find((path) => {
+    const id = /\.quorumshift-([^/]+)-source$/.exec(path)?.[1] ?? '';
+    return rolloutIdOf(id) === rolloutId && !lines.some((line) => idOf(line) === id);
+  });
+  if (parked === undefined) return;
+  throw new Error(
+    `${stateDir} has no record of the migration that left ${parked}; mount or restore that directory`,
+  );
 }
 
 function isRescue({ event, by }: JournalLine): boolean {

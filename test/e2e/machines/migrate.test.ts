@@ -59,6 +59,12 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     const dryRun = startMigrate(cluster, `${command} --token-file wrong --dry-run`);
     expect((await dryRun.result()).outcome).toBe('open');
     expect(await stopped.run('cat /opt/quorumshift-migrate/tokenFile')).toBe(cluster.token);
+    await stopped.run('mv /var/lib/quorumshift/replicas /var/lib/replicas');
+    expect(await startMigrate(cluster, `${command} --rollback`).ended).toMatchObject({
+      code: 3,
+      text: expect.stringContaining('has no record of the migration'),
+    });
+    await stopped.run('mv -T /var/lib/replicas /var/lib/quorumshift/replicas');
     migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback');
     expect((await migrate.result()).outcome).toBe('rolled-back');
     for (const server of cluster.servers) {
