@@ -29,6 +29,8 @@ export interface ExternalDatabase {
   liveBytes(file: DatabaseFile): Promise<number>;
   /** Used instead of {@link liveBytes} if present. */
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
+  /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */
+  sampledBytes?(file: DatabaseFile): Promise<number>;
   /** Checks only its header and its length. The program may be writing to the file. */
   requireWhole(file: DatabaseFile): Promise<void>;
   /** Rises with each write of the program, and with a rewrite. */

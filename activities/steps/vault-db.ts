@@ -21,7 +21,7 @@ import type { Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { Proof } from '../../schemas/proof.ts';
-import { fileBytes } from '../preflight/state-size.ts';
+import { fileBytes, stateBytes } from '../preflight/state-size.ts';
 import { partOf, underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import {
@@ -52,8 +52,37 @@ export const afterFencingVaultDb = before(({ context, guard }, names) => {
   return guard.effect(() => fenceVaultDb(context.files, names, owner));
 });
 
-export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
-  if (step.guard.migration.direction === 'back') return;
+export function afterCopyingVaultDb(body: StepBody): StepBody {
+  return async (step) => {
+    const { migration } = step.guard;
+    const names = vaultDbOf(migration);
+    if (names === null || migration.direction === 'back') return body(step);
+    const { files } = step.context;
+    const bytesTotal =
+      (await databaseOf(step.context, migration).sampledBytes?.({ files, path: names.parked })) ??
+      (await fileBytes(files, [names.parked]));
+    const { ofVaultDb, ofLog } = partsOf(step, { first: bytesTotal, second: await logBytes(step) });
+    await copyVaultDb(ofVaultDb, names, { bytesTotal });
+    return body(ofLog);
+  };
+}
+
+async function logBytes({ context: { files, families }, guard }: Step): Promise<number> {
+  const source = await families.open(urisNow(families, guard.migration.source), 'read-only', {
+    files,
+  });
+  try {
+    return await stateBytes(source);
+  } finally {
+    await source.close();
+  }
+}
+
+async function copyVaultDb(
+  step: Step,
+  { parked, staged }: VaultDbNames,
+  totals: BulkTotals,
+): Promise<void> {
   const { files } = step.context;
   // A late attempt goes on writing to a file that no longer has a name.
   const target = await step.guard.effect(async () => {
@@ -61,7 +90,7 @@ export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
     return files.open(staged, 'create-exclusive', { isPrivate: true });
   });
   try {
-    await paced(step, { bytesTotal: 0 }, (pace) =>
+    await paced(step, totals, (pace) =>
       databaseOf(step.context, step.guard.migration).rewrite({ files, path: parked }, pace, target),
     );
   } catch (error) {
@@ -74,17 +103,14 @@ export const afterCopyingVaultDb = before(async (step, { parked, staged }) => {
   const access = await files.accessOf?.(parked);
   if (access !== undefined) await files.giveAccess?.(staged, access);
   await files.syncDirectory(dirname(staged));
-});
+}
 
 export interface ProvenVaultDb {
   readonly proof: NonNullable<Proof['vaultDb']>;
   readonly facts: StepFacts['validate'];
 }
 
-/**
- * Gives the two parts of `validate` their shares of one total, so that its progress never falls.
- * Each part reads two copies of about the target's size.
- */
+/** Each part of `validate` reads two copies of about the target's size. */
 export async function validationParts(step: Step): Promise<{ ofVaultDb: Step; ofLog: Step }> {
   const { migration } = step.guard;
   const names = vaultDbOf(migration);
@@ -93,6 +119,11 @@ export async function validationParts(step: Step): Promise<{ ofVaultDb: Step; of
   const first = 2 * (await fileBytes(files, [names.staged]));
   const second =
     2 * (await fileBytes(files, ownPaths(families, urisNow(families, migration.target))));
+  return partsOf(step, { first, second });
+}
+
+/** Gives the two parts of a step their shares of one total, so that its progress never falls. */
+function partsOf(step: Step, { first, second }: Readonly<Record<'first' | 'second', number>>) {
   const total = first + second;
   return {
     ofVaultDb: partOf(step, { start: 0, bytes: first, total }),

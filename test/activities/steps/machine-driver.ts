@@ -83,6 +83,7 @@ export interface Scenario {
   readonly forwardAt?: Phase;
   /** What the replica does on the target once the migration soaks; repeatable. */
   readonly duringSoak?: (context: AgentContext) => Promise<void>;
+  readonly heartbeat?: Attempt['heartbeat'];
 }
 
 /** A call that a workflow has made or would make next. */
@@ -181,7 +182,7 @@ export class MachineDriver {
     const { lease, step } = call;
     const { migrationId } = this.scenario.input;
     const request = { ...this.#addressee(), migrationId, lease, step };
-    const attempt = attemptOf(number);
+    const attempt = attemptOf(number, this.scenario);
     const decision = { ...request, by: 'operator', reason: 'a test' };
     if (call.kind === 'accept') {
       return decideToAccept(this.context, { ...decision, loss: call.loss }, attempt);
@@ -212,7 +213,7 @@ export class MachineDriver {
   }
 }
 
-function attemptOf(attempt: number): Attempt {
+function attemptOf(attempt: number, { heartbeat = () => {} }: Scenario): Attempt {
   const taskToken = Buffer.from('a task');
-  return { attempt, taskToken, signal: new AbortController().signal, heartbeat: () => {} };
+  return { attempt, taskToken, signal: new AbortController().signal, heartbeat };
 }

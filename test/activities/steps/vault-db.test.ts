@@ -15,6 +15,7 @@ import {
 import { describe, expect, it } from 'vitest';
 
 import type { AgentContext } from '../../../activities/agent-context.ts';
+import type { StepProgress } from '../../../activities/contract.ts';
 import { preflight } from '../../../activities/preflight/preflight.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import { warningTerms, type WithSiteTerms } from '../../../core/migration/overrides.ts';
@@ -126,6 +127,17 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     await symlink('../vault.db', vault.path);
     expect(await finding()).toMatchObject({ ok: false, measured: expect.stringMatching('link') });
     expect((await vault.plan()).space, 'so that no threshold hides it').toBeUndefined();
+  });
+
+  it('reports the copy of both files against one total, without the free pages', async () => {
+    const vault = await vaultOnDisk();
+    const seen: StepProgress[] = [];
+    await driveTo(vault.driverOn(disk, { heartbeat: (now) => seen.push(now) }), 'publish');
+    const reports = seen.filter(({ phase }) => phase === 'copy');
+    const [total, ...others] = new Set(reports.map(({ bytesTotal }) => bytesTotal));
+    expect(others).toEqual([]);
+    expect(total).toBeLessThan(50_000);
+    expect(reports.at(-1)?.bytesDone).toBeGreaterThan(0);
   });
 
   it('fences, proves and replaces it, in a record that earlier releases refuse', async () => {

@@ -4,10 +4,12 @@ import { withBoltFile } from './bolt-file.ts';
 import { BucketWalk, digestBolt } from './bucket-walk.ts';
 import { liveBytes, measureBolt } from './live-bytes.ts';
 import { rewriteBolt } from './rewrite-file.ts';
+import { sampledBytes } from './sampled-bytes.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
   measure: ({ files, path }) => withBoltFile(files, path, measureBolt),
+  sampledBytes: ({ files, path }) => withBoltFile(files, path, sampledBytes),
   requireWhole: ({ files, path }) =>
     withBoltFile(files, path, async ({ meta, handle, pages }) => {
       const found = Math.floor((await handle.size()) / meta.pageSize);

@@ -44,7 +44,7 @@ export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
 }
 
 /** An inline bucket is counted with its parent's leaf. */
-function hasOwnPages({ isBucket, value }: Item): boolean {
+export function hasOwnPages({ isBucket, value }: Item): boolean {
   return isBucket === true && value.length >= 8 && readPageId(value, 0) !== 0;
 }
 

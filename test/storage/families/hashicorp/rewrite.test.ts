@@ -11,6 +11,7 @@ import {
 } from '../../../../storage/families/hashicorp/bbolt/bucket-walk.ts';
 import { liveBytes, measureBolt } from '../../../../storage/families/hashicorp/bbolt/live-bytes.ts';
 import { rewriteBolt } from '../../../../storage/families/hashicorp/bbolt/rewrite-file.ts';
+import { sampledBytes } from '../../../../storage/families/hashicorp/bbolt/sampled-bytes.ts';
 import { defaultFamilies } from '../../../../storage/families/registry.ts';
 import { allocatedBytes } from '../../../../storage/files/disk-usage.ts';
 import { copyState } from '../../../../storage/image/copy-state.ts';
@@ -44,6 +45,11 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 24
     expect(bytes).toBeLessThan((await stat(source)).size / 2);
     const estimate = await withBoltFile(files, source, liveBytes);
     expect(Math.abs(estimate / bytes - 1.02)).toBeLessThanOrEqual(0.02);
+    let walked = 0;
+    const pace = async (read: number) => void (walked += read);
+    await withBoltFile(files, source, (file) => digestBolt(new BucketWalk(file, pace)));
+    const sampled = await withBoltFile(files, source, sampledBytes);
+    expect(Math.abs(sampled / walked - 1)).toBeLessThan(0.2);
     const proven = await walking(source, digestBolt);
     expect(proven).toMatchObject({ buckets: 10, keys: count / keep + 906 });
     expect(await walking(target, digestBolt)).toEqual(proven);
