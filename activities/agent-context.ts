@@ -34,6 +34,9 @@ export interface AgentContext {
   readonly log: Log;
 }
 
+/** For a process that only looks at the machine, and so needs no identity. */
+export type ReadingContext = Omit<AgentContext, 'agentId' | 'runsOn' | 'sites'>;
+
 /** One attempt of an activity: its number, counted from 1, and how it reports progress. */
 export interface Attempt {
   readonly attempt: number;
@@ -44,7 +47,7 @@ export interface Attempt {
 }
 
 export function recordStore(
-  context: AgentContext,
+  context: ReadingContext,
   request: Pick<Addressee, 'replica'>,
 ): RecordStore {
   const { files, config, now } = context;
@@ -117,7 +120,7 @@ export function claimOf(request: StepRequest, attempt: Attempt) {
 
 /** @throws `path.not-allowed` */
 export function checkRoots(
-  { files, families, config }: AgentContext,
+  { files, families, config }: ReadingContext,
   instances: readonly InstanceUris[],
 ): Promise<void> {
   return requireUnderRoots({ files, families, roots: config.roots }, instances);

@@ -8,14 +8,14 @@ import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { lockingProcess } from '../../storage/binding/fences/program-lock.ts';
 import { holdsAnything } from '../../storage/binding/locations/location-marker.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { checkRoots, recordStore, type AgentContext } from '../agent-context.ts';
+import { checkRoots, recordStore, type ReadingContext } from '../agent-context.ts';
 
 /** A storage host that hangs must not keep the agent from reporting its member. */
 const hostAnswerMs = 2_000;
 
 /** False if that cannot be found out. */
 export async function hasNoProcess(
-  context: AgentContext,
+  context: ReadingContext,
   { replica, uris }: { readonly replica: ReplicaName; readonly uris: InstanceUris },
 ): Promise<boolean> {
   try {
@@ -33,7 +33,7 @@ export async function hasNoProcess(
   }
 }
 
-async function isUnused(context: AgentContext, uris: InstanceUris): Promise<boolean> {
+async function isUnused(context: ReadingContext, uris: InstanceUris): Promise<boolean> {
   const { files, families } = context;
   const paths = ownPaths(families, uris);
   // A process may still run on files that are no longer at these paths.

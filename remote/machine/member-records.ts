@@ -1,8 +1,9 @@
 /** Reads what a rollout has done on this machine from its journals, which outlive workflows. */
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 
-import { recordStore, type AgentContext } from '../../activities/agent-context.ts';
+import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
 import { replicaText } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import { downtimeOf, type TimedPhase } from '../../core/migration/downtime.ts';
@@ -13,14 +14,15 @@ import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
 import { readJournal, type JournalLine } from '../../storage/binding/record/journal.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
-import { agentContext } from '../../worker/agent/configured-agent.ts';
+import { readingContext } from '../../worker/agent/configured-agent.ts';
 import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import { agentConfigFile, type MemberRecord, type Period } from '../contract.ts';
+import { requireCurrentRecords } from './current-records.ts';
 import { readOutages } from './outages.ts';
 import { conditionOf } from './server-condition.ts';
 
 export async function memberRecords(rollout: ClusterRollout): Promise<MemberRecord[]> {
-  const context = await agentContext(await readAgentConfig(agentConfigFile), quiet);
+  const context = await readingContext(await readAgentConfig(agentConfigFile), quiet);
   const own = rollout.members.filter(({ host }) => host === context.config.host);
   return Promise.all(own.map((spec) => memberRecord(context, rollout, spec)));
 }
@@ -28,7 +30,7 @@ export async function memberRecords(rollout: ClusterRollout): Promise<MemberReco
 const idOf = (line: JournalLine) => String(line['endedMigration'] ?? line['migration']);
 
 async function memberRecord(
-  context: AgentContext,
+  context: ReadingContext,
   rollout: ClusterRollout,
   spec: RolloutMember,
 ): Promise<MemberRecord> {
@@ -42,12 +44,13 @@ async function memberRecord(
   const paths = [source, target ?? source]
     .flatMap((one) => ownPaths(families, one))
     .concat(compacted);
-  // Before the journal is read, which names a migration before that parks anything.
   const kept = [...new Set((await Promise.all(paths.map(keptBeside))).flat())];
+  const stays = policy.compact !== true && isDeepStrictEqual(source, target ?? source);
+  const named = stays ? [] : [source, target ?? source];
+  await requireCurrentRecords(context, { replica, rolloutId, kept, named });
   const record = await store.read();
   const journal = await readJournal(files, store.directory.journal);
   const lines = journal.filter((line) => rolloutIdOf(idOf(line)) === rolloutId);
-  requireRecorded(kept, { rolloutId, lines, stateDir: context.config.stateDir });
   const newest = [record?.migration?.id, record?.lastEnded?.id];
   const migrationId = newest.find((id) => rolloutIdOf(id ?? '') === rolloutId) ?? null;
   const last = lines.filter((line) => idOf(line) === migrationId);
@@ -87,25 +90,6 @@ async function memberRecord(
     proof: facts.findLast(({ proof }) => proof !== undefined)?.proof ?? null,
     kept: [context.config.stateDir, ...kept],
   };
-}
-
-/** Without its records, a migrated member would count as untouched, and so as rolled back. */
-function requireRecorded(
-  kept: readonly string[],
-  {
-    rolloutId,
-    lines,
-    stateDir,
-  }: { rolloutId: string; lines: readonly JournalLine[]; stateDir: string },
-): void {
-  const parked = kept.find((path) => {
-    const id = /\.quorumshift-([^/]+)-source$/.exec(path)?.[1] ?? '';
-    return rolloutIdOf(id) === rolloutId && !lines.some((line) => idOf(line) === id);
-  });
-  if (parked === undefined) return;
-  throw new Error(
-    `${stateDir} has no record of the migration that left ${parked}; mount or restore that directory`,
-  );
 }
 
 function isRescue({ event, by }: JournalLine): boolean {

@@ -1,5 +1,5 @@
 /** Asks this machine's server how it is, for the operator's terminal. No step relies on that. */
-import type { AgentContext } from '../../activities/agent-context.ts';
+import type { ReadingContext } from '../../activities/agent-context.ts';
 import { hasNoProcess } from '../../activities/members/absence.ts';
 import { refusalOf, StatusError } from '../../activities/members/adapters/http-call.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
@@ -19,7 +19,7 @@ interface Server {
   readonly isStopped: boolean;
 }
 
-export async function conditionOf(context: AgentContext, server: Server): Promise<Condition> {
+export async function conditionOf(context: ReadingContext, server: Server): Promise<Condition> {
   const adapter = context.memberAdapter(server.replica);
   const unanswered = { role: null, hasLeader: false, voters: 0, problem: null, forMs: 0 };
   if (adapter === null) return { ...unanswered, kind: server.isStopped ? 'down' : 'unknown' };
@@ -33,7 +33,7 @@ export async function conditionOf(context: AgentContext, server: Server): Promis
 }
 
 async function kindOf(
-  context: AgentContext,
+  context: ReadingContext,
   server: Server,
   error: unknown,
 ): Promise<Condition['kind']> {

@@ -1,5 +1,5 @@
 /** Builds the context of this machine's activities from the agent's configuration. */
-import type { AgentContext } from '../../activities/agent-context.ts';
+import type { AgentContext, ReadingContext } from '../../activities/agent-context.ts';
 import { configuredAdapters } from '../../activities/members/adapters/registry.ts';
 import { machineSites } from '../../activities/server/machine-sites.ts';
 import type { Log } from '../../core/log.ts';
@@ -11,10 +11,15 @@ import { agentIdentity, computerIdentity, processText } from './agent-identity.t
 
 export async function agentContext(config: AgentConfig, log: Log): Promise<AgentContext> {
   const agentId = await agentIdentity(nodeFileLayer, config.stateDir);
-  const context = {
+  const runsOn = { computer: await computerIdentity(config.stateDir), process: processText() };
+  const context = { ...(await readingContext(config, log)), agentId, runsOn };
+  return { ...context, sites: machineSites(context) };
+}
+
+/** Creates nothing, not even a missing state directory. */
+export async function readingContext(config: AgentConfig, log: Log): Promise<ReadingContext> {
+  return {
     config,
-    agentId,
-    runsOn: { computer: await computerIdentity(config.stateDir), process: processText() },
     files: nodeFileLayer,
     families: await loadFamilies(config.familyModules),
     findHolders,
@@ -22,5 +27,4 @@ export async function agentContext(config: AgentConfig, log: Log): Promise<Agent
     memberAdapter: configuredAdapters(config),
     log,
   };
-  return { ...context, sites: machineSites(context) };
 }
