@@ -127,7 +127,7 @@ async function carryOut(
         onProgress: (now) => progress.update(now),
       },
     );
-    printEnd(record, options);
+    printEnd(record, options, true);
     const isBack = record.migration === null && record.lastEnded?.result === 'rolled-back';
     if (isBack && !order.isBack) process.exitCode = exitCodes.rolledBack;
   } catch (error) {
@@ -167,6 +167,10 @@ function printPlan(plan: ShownPlan, { output }: RecoverOptions): void {
   print(output, value, () => recoveryPlanText(plan));
 }
 
-function printEnd(record: BindingRecord, { output, config }: RecoverOptions): void {
-  print(output, { t: 'recovered', record }, () => recoveredText(record, config));
+function printEnd(
+  record: BindingRecord,
+  { output, config }: RecoverOptions,
+  hasActed = false,
+): void {
+  print(output, { t: 'recovered', record }, () => recoveredText(record, config, hasActed));
 }

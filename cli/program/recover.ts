@@ -3,6 +3,7 @@ import { Option, type Command } from 'commander';
 
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { lossNames } from '../../core/migration/losses.ts';
+import { launcherConfig } from '../migrate/text/advice.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
@@ -15,7 +16,11 @@ export function addCommands(program: Command): void {
       'finish an interrupted migration on this machine, without Temporal; never finalizes',
     )
     .argument('<replica>', '<cluster>/<member>')
-    .option('--config <file>', "the agent's configuration file", defaultConfigFile)
+    .option(
+      '--config <file>',
+      "the agent's configuration file",
+      launcherConfig() ?? defaultConfigFile,
+    )
     .option('--rollback', 'roll back to the source')
     .option('--approve <digest>', 'approve the cutover for this proof')
     .addOption(

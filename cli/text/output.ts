@@ -7,6 +7,7 @@ import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
+import { launcherConfig, reworded } from '../migrate/text/advice.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
 export { bytesText, durationText } from '../../core/text/amount-text.ts';
@@ -66,7 +67,8 @@ export function printError(format: OutputFormat, thrown: unknown): number {
   const { error, known, message, code, remedy, exitCode } = explained(thrown);
   if (format === 'text') {
     const text = `${pc.red(`error [${code}]`)} ${message}\n${pc.dim('what to do:')} ${remedy}`;
-    process.stderr.write(`${forOutput(text, process.stderr)}\n`);
+    const shown = launcherConfig() === undefined ? text : reworded(text);
+    process.stderr.write(`${forOutput(shown, process.stderr)}\n`);
     if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
   } else {
     const stack = !known && error instanceof Error && { stack: error.stack };

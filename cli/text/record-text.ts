@@ -12,6 +12,7 @@ import { instanceText } from '../../core/text/instance-text.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, LeftAside } from '../../schemas/binding-record.ts';
 import { heldTag, type Holder } from '../../storage/binding/record/holder-file.ts';
+import { launcherConfig } from '../migrate/text/advice.ts';
 import { oneLine } from './output.ts';
 import { recoverCommand } from './request-text.ts';
 import type { TextOptions } from './view-text.ts';
@@ -115,13 +116,26 @@ function adviceLines({ replica, migration }: BindingRecord, config?: string): st
   if (migration === null) return [];
   const name = replicaText(replica);
   const { leave, never } = whileItStands[migration.mode];
+  const [resume, rollback, alone] =
+    launcherConfig() === undefined
+      ? [
+          `quorumshift resume ${name} --from-record  (if no workflow runs; needs Temporal)`,
+          `quorumshift rollback ${name} --from-record  (the same, to roll back)`,
+          'without Temporal',
+        ]
+      : [
+          'run your "migrate" command again, where you began it',
+          'add --rollback to that command, to roll back all servers',
+          'only this server',
+        ];
+  const safe = [
+    `leave it as it is: ${leave}`,
+    resume,
+    ...(migration.rollback === null ? [rollback] : []),
+    `${recoverCommand(replica, config)}  (${alone}; it first shows what it would do)`,
+  ];
   return [
-    `${pc.bold('safe:')} leave it as it is: ${leave}`,
-    `${pc.bold('safe:')} quorumshift resume ${name} --from-record  (if no workflow runs; needs Temporal)`,
-    ...(migration.rollback === null
-      ? [`${pc.bold('safe:')} quorumshift rollback ${name} --from-record  (the same, to roll back)`]
-      : []),
-    `${pc.bold('safe:')} ${recoverCommand(replica, config)}  (without Temporal; it first shows what it would do)`,
+    ...safe.map((advice) => `${pc.bold('safe:')} ${advice}`),
     `${pc.bold('never:')} ${never}`,
   ];
 }

@@ -7,6 +7,7 @@ import { rollbackStart, type Phase } from '../../core/phases.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { needsApproval } from '../../worker/recovery/recovery-plan.ts';
+import { launcherConfig } from '../migrate/text/advice.ts';
 import { recoverCommand } from './request-text.ts';
 import { phaseText, recordLines } from './record-text.ts';
 
@@ -18,6 +19,8 @@ export interface ShownPlan {
   /** The agent's configuration. */
   readonly config: string;
 }
+
+const migrateAgain = 'run your "migrate" command again';
 
 export function recoveryPlanText(plan: ShownPlan): string {
   const { record, steps, obstacles, isPaused } = plan;
@@ -50,7 +53,8 @@ export function recoveryPlanText(plan: ShownPlan): string {
 
 /** The other actions that are safe in this state. */
 function otherWays({ record: { replica, migration }, steps, config }: ShownPlan): string[] {
-  const lines = ['Or restart Temporal and the agent, and the migration continues from here.'];
+  const restart = launcherConfig() === undefined ? 'restart Temporal and the agent' : migrateAgain;
+  const lines = [`Or ${restart}, and the migration continues from here.`];
   const back = migration === null ? null : rollbackStart(migration);
   if (back !== null && back !== steps[0]) {
     lines.push(`Or roll back to the source: ${recoverCommand(replica, config, '--rollback')}`);
@@ -58,12 +62,15 @@ function otherWays({ record: { replica, migration }, steps, config }: ShownPlan)
   return lines;
 }
 
-export function recoveredText(record: BindingRecord, config: string): string {
+/** @param hasActed false if there was nothing to do */
+export function recoveredText(record: BindingRecord, config: string, hasActed = false): string {
   const { replica, migration, lastEnded, primary } = record;
   const name = replicaText(replica);
-  const lines = [`${name} needs no recovery: it is on ${instanceText(primary.uris)}`];
+  const result = hasActed ? recoveryResult(record) : 'needs no recovery';
+  const lines = [`${name} ${result}: it is on ${instanceText(primary.uris)}`];
   if (migration !== null) {
-    lines.push('Its source is kept until the migration is finalized, which needs Temporal.');
+    const how = launcherConfig() === undefined ? ', which needs Temporal' : `, so ${migrateAgain}`;
+    lines.push(`Its source is kept until the migration is finalized${how}.`);
     if (rollbackStart(migration) !== null) {
       lines.push(`To roll back without Temporal: ${recoverCommand(replica, config, '--rollback')}`);
     }
@@ -71,4 +78,9 @@ export function recoveredText(record: BindingRecord, config: string): string {
     lines.push(`Migration ${lastEnded.id} has ended: ${lastEnded.result}.`);
   }
   return lines.join('\n');
+}
+
+function recoveryResult({ migration, lastEnded }: BindingRecord): string {
+  if (migration === null && lastEnded?.result === 'rolled-back') return 'was rolled back';
+  return migration?.phase === 'soak' ? 'was migrated, and is in its soak' : 'was recovered';
 }

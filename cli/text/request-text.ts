@@ -1,9 +1,11 @@
 /** Text about the requests of operators: which ones are possible, and their answers. */
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
+import { launcherConfig } from '../migrate/text/advice.ts';
 
 /** Added to the answer of every request to a paused migration. */
 export function pausedText(replica: string): string {
@@ -27,8 +29,9 @@ export function actionsLine(actions: readonly string[]): string {
 
 /** The command, ready to paste. @param config the agent's configuration, if one was named */
 export function recoverCommand(replica: ReplicaName, config?: string, option = ''): string {
-  const places =
-    config === undefined || config === defaultConfigFile ? [] : ['--config', quoted(config)];
-  const words = ['quorumshift recover', replicaText(replica), option, ...places];
+  const program = launcherConfig() === undefined ? 'quorumshift' : migrateLauncher;
+  const usual = launcherConfig() ?? defaultConfigFile;
+  const places = config === undefined || config === usual ? [] : ['--config', quoted(config)];
+  const words = [program, 'recover', replicaText(replica), option, ...places];
   return words.filter((word) => word !== '').join(' ');
 }

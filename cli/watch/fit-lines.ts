@@ -66,7 +66,7 @@ export function wrapText(text: string, columns: number | undefined): string {
 export function wrapAtWords(text: string, columns: number | undefined): string {
   const width = usableWidth(columns);
   const isCommand = (line: string) =>
-    /^(?:next|safe:|see:) +quorumshift /.test(stripVTControlCharacters(line));
+    /^(?:next|safe:|see:) +\S*quorumshift /.test(stripVTControlCharacters(line));
   return text
     .split('\n')
     .flatMap((line) => (isCommand(line) ? line : wrapLine(line, width, true)))

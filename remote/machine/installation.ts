@@ -14,6 +14,8 @@ import {
 } from '../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
+import { quoted } from '../../core/text/shell-word.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import { writeDurably } from '../../storage/files/durable-files.ts';
@@ -97,9 +99,11 @@ export async function configure(files: readonly NewFile[]): Promise<void> {
 export async function startAgent(orderKey: string): Promise<string> {
   if (!existsSync(signingKeyFile(home))) await createSigningKey(home);
   await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
+  const { stateDir } = await readAgentConfig(agentConfigFile);
+  const variables = `${launcherVariable}=${agentConfigFile} QUORUMSHIFT_STATE_DIR=${quoted(stateDir)}`;
   const launcher = (module: string) =>
-    `#!/bin/sh\nexec ${process.execPath} ${beside(module)} "$@"\n`;
-  await write(`${home}/quorumshift`, launcher('../../cli/main.js'), 0o700);
+    `#!/bin/sh\nexport ${variables}\nexec ${process.execPath} ${beside(module)} "$@"\n`;
+  await write(migrateLauncher, launcher('../../cli/main.js'), 0o700);
   await write(statusCommand, launcher('status-main.js'), 0o700);
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);

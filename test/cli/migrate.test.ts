@@ -87,7 +87,7 @@ describe('output', () => {
     const remedy =
       'Run "quorumshift accept kv/n1 target-lost". Or roll back with "quorumshift rollback kv/n1".';
     expect(usableAdvice(remedy)).toBe(
-      'Run "/opt/quorumshift-migrate/quorumshift recover --config /opt/quorumshift-migrate/agent.json kv/n1 --accept target-lost".',
+      'Run "/opt/quorumshift-migrate/quorumshift recover kv/n1 --accept target-lost".',
     );
   });
 

@@ -10,6 +10,7 @@
 import { dirname } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
+import { migrateLauncher } from '../../../core/migrate-launcher.ts';
 import { replaceDurably } from '../../files/durable-files.ts';
 import { readFence, whereData, type Fence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
@@ -35,6 +36,7 @@ export async function writeFence(files: FileLayer, path: string, fence: Fence): 
       `${migration === heldTag ? 'The storage host' : `Migration ${migration}`} keeps replica ${replica} from starting here: ${whereData(fence)}.`,
       'Do not remove or replace this file, and do not move the data: a replica that starts empty has forgotten its votes.',
       `See "quorumshift status --local ${replica}" for what to do.`,
+      `While "quorumshift migrate" is open, that command is "sudo ${migrateLauncher} status --local ${replica}".`,
     ].join(' '),
   });
   const temporary = draftName(parked);

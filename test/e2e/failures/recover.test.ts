@@ -169,9 +169,10 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     for (const phase of ['copy', 'start'] as const) await killIn(phase, store);
     const ended = await recover(name, '--yes');
     expect(ended).toMatchObject({ code: 0 });
-    expect(ended.stdout).toContain(`${name} needs no recovery: it is on`);
+    expect(ended.stdout).toContain(`${name} was migrated, and is in its soak: it is on`);
     expect((await presentRecord(store)).migration?.phase).toBe('soak');
-    expect(await recover(name)).toMatchObject({ code: 0, stderr: '' });
+    const stdout = expect.stringContaining('needs no recovery');
+    expect(await recover(name)).toMatchObject({ code: 0, stdout, stderr: '' });
   });
 
   /** A replica that may serve is not stopped by a command that gives no reason. */

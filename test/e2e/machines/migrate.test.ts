@@ -59,12 +59,21 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     const dryRun = startMigrate(cluster, `${command} --token-file wrong --dry-run`);
     expect((await dryRun.result()).outcome).toBe('open');
     expect(await stopped.run('cat /opt/quorumshift-migrate/tokenFile')).toBe(cluster.token);
-    await stopped.run('mv /var/lib/quorumshift/replicas /var/lib/replicas');
+    const advice = await stopped.run(
+      '/opt/quorumshift-migrate/quorumshift status --local vault/$(ls /var/lib/quorumshift/replicas/vault)',
+    );
+    expect(advice).not.toContain('--from-record');
+    const [recover = 'false'] = /\S+ recover \S+/.exec(advice) ?? [];
+    expect(await stopped.run(recover)).toContain('needs no recovery');
+    await stopped.run('mv /var/lib/quorumshift /var/lib/unmounted');
+    const unread = await startMigrate(cluster, `--ssh admin@${stopped.name} --status`).ended;
+    expect(unread.text).toContain('has no record of the migration');
+    await stopped.run('test ! -e /var/lib/quorumshift');
     expect(await startMigrate(cluster, `${command} --rollback`).ended).toMatchObject({
       code: 3,
       text: expect.stringContaining('has no record of the migration'),
     });
-    await stopped.run('mv -T /var/lib/replicas /var/lib/quorumshift/replicas');
+    await stopped.run('rm -rf /var/lib/quorumshift; mv /var/lib/unmounted /var/lib/quorumshift');
     migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback');
     expect((await migrate.result()).outcome).toBe('rolled-back');
     for (const server of cluster.servers) {
