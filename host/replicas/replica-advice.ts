@@ -126,11 +126,12 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
     return { situation: `Nothing is wrong: ${refusal.details['actual']}.`, next };
   }
   const remedy = refusal instanceof QuorumshiftError ? refusal.definition.remedy : '';
-  const told = { situation: `It is not served. ${remedy}`.trimEnd(), next: [] };
+  const reopen = hasCode(refusal, 'instance.locked') ? ' Then restart the storage host.' : '';
+  const told = { situation: `It is not served. ${remedy}${reopen}`.trimEnd(), next: [] };
   if (record === null || !(refusal instanceof QuorumshiftError)) return told;
   const { mirror, migration } = record;
   const isOurs = migration === null || migration.mode !== 'stopped';
-  const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening'];
+  const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening', 'family.missing'];
   const isElsewhere = elsewhere.includes(refusal.code);
   if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal) && refusal.code !== 'state.unsound') {
     return {

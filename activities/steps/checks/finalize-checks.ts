@@ -3,6 +3,7 @@
  * `finalize`, while a rollback is still possible, and again by each later attempt.
  */
 import { fail } from '../../../core/errors.ts';
+import { replicaText } from '../../../core/ids.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
@@ -23,7 +24,7 @@ import { adoptionOffer, changedByHand, signOfRepair } from './repair-checks.ts';
 
 /**
  * @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice`,
- *   `replica.changed-by-hand`
+ *   `replica.changed-by-hand`, `replica.storage-lost`
  */
 export async function requireFinalizable(
   context: AgentContext,
@@ -48,7 +49,8 @@ async function requireTarget(inspection: Inspection): Promise<void> {
     const found = await lookAt(files, path);
     if (found.kind === 'directory') continue;
     await requireLocation(inspection, 'target');
-    throw fail('fence.unexpected', { path, actual: describe(found) });
+    const actual = `${describe(found)} is at ${path}`;
+    throw lossOfLive(migration, actual) ?? fail('fence.unexpected', { path, actual });
   }
   // Once the source has been moved aside, its parked name no longer tells the two apart.
   if (
@@ -61,7 +63,8 @@ async function requireTarget(inspection: Inspection): Promise<void> {
   }
   if ((await families.familyOf(uris).occupied(uris, { files })) === null) {
     await requireLocation(inspection, 'target');
-    throw fail('instance.missing', { instance: uris.log, actual: 'its directories are empty' });
+    const actual = 'its directories are empty';
+    throw lossOfLive(migration, actual) ?? fail('instance.missing', { instance: uris.log, actual });
   }
   const doubt =
     (await locationDoubt(inspection, 'target')) ?? (await stampDoubt(inspection, 'target'));
@@ -72,4 +75,10 @@ async function requireTarget(inspection: Inspection): Promise<void> {
       : [];
   const { replica } = migration.input;
   throw needsChoice({ replica, found: [doubt, ...more], choices: ['target-behind'] });
+}
+
+/** A live replica has another remedy, because its mirror has received every write. */
+function lossOfLive({ mode, input, target }: MigrationState, actual: string): Error | null {
+  const details = { replica: replicaText(input.replica), instance: target.uris.log, actual };
+  return mode === 'live' ? fail('replica.storage-lost', details) : null;
 }

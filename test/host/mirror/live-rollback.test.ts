@@ -135,6 +135,14 @@ describe('a live migration', () => {
     await node.expectAllOn(node.target);
   });
 
+  test('is not finalized if its target was deleted, and the source is promoted [CUT-11]', async () => {
+    const { node, runTo } = await migratedTo('soak', schemes);
+    await rm(new URL(node.target.uri).pathname, { recursive: true });
+    await expect(runTo()).rejects.toMatchObject({ code: 'replica.storage-lost' });
+    await node.promote();
+    await node.expectAllOn(node.source);
+  });
+
   test('waits for a target that is not mounted, and rolls back without it on request [CUT-13]', async () => {
     const { node, runTo, rollBack, accept } = await migratedTo('validate', schemes);
     await node.restartHost(() => node.target.unmount());

@@ -104,7 +104,13 @@ describe('what may be done about a replica', () => {
         `${promote} --side primary`,
       ],
     ],
-    ['somebody else holds it: waiting is all', locked, { mirror: dual }, []],
+    ['somebody else holds it', locked, { mirror: dual }, []],
+    [
+      'its family is not loaded',
+      fail('family.missing', { replica: 'kv/n1', uri: 'lmdb:///a', scheme: 'lmdb' }),
+      { mirror: dual },
+      [],
+    ],
     ['the mirror is not current', missing(primary.uris.log), {}, []],
     [
       'the mirror was being made',
@@ -119,6 +125,7 @@ describe('what may be done about a replica', () => {
       const advice = adviceFor({ name: 'kv/n1', record, refusal, holdsProof: false });
       expect(advice.next).toEqual(next);
       expect(advice.situation).toContain('It is not served');
+      expect(advice.situation.endsWith('Then restart the storage host.')).toBe(refusal === locked);
     },
   );
 });
