@@ -117,6 +117,14 @@ export async function makeDirectories(files: FileLayer, path: string): Promise<v
   await files.syncDirectory(parent);
 }
 
+/** For a directory that exists: its creator may have been killed before this sync. */
+export async function syncName(files: FileLayer, path: string): Promise<void> {
+  await files.syncDirectory(dirname(path)).catch((error: unknown) => {
+    // No attempt can have succeeded in a parent that is private or read-only.
+    if (!['EACCES', 'EROFS', 'EINVAL'].some((code) => isErrno(error, code))) throw error;
+  });
+}
+
 /**
  * Removes the file or tree, if there; not durable before its parent is synced. A concurrent removal
  * by another process is not an error.

@@ -4,7 +4,7 @@
  */
 import { fail } from '../../core/errors.ts';
 import type { StagingProgress } from '../contracts.ts';
-import { isErrno, makeDirectories } from './durable-files.ts';
+import { isErrno, makeDirectories, syncName } from './durable-files.ts';
 import { readFence, refuseFenced } from './fence-text.ts';
 import type { FileLayer } from './file-layer.ts';
 import { lockInstance } from './instance-lock.ts';
@@ -72,7 +72,7 @@ export class InstanceDirectory {
   async holdEmptyOrStaging(action: string): Promise<StagingProgress | null> {
     const { files, path, instance, family } = this.#options;
     const stat = await files.stat(path);
-    if (stat === null) await makeDirectories(files, path);
+    await (stat === null ? makeDirectories(files, path) : syncName(files, path));
     if (stat?.kind === 'file') {
       throw fail('instance.not-empty', { action, instance, actual: 'the path is a file' });
     }

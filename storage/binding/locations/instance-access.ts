@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
-import { makeDirectories } from '../../files/durable-files.ts';
+import { makeDirectories, syncName } from '../../files/durable-files.ts';
 import type { FileLayer, PathAccess } from '../../files/file-layer.ts';
 import { uniformAccess } from '../../files/uniform-access.ts';
 import { ownDirectories, ownPaths } from '../fences/parking.ts';
@@ -65,7 +65,10 @@ export async function makePrivatePlaces(
   uris: InstanceUris,
 ): Promise<void> {
   for (const path of ownPaths(families, uris)) {
-    if ((await files.stat(path)) !== null) continue;
+    if ((await files.stat(path)) !== null) {
+      await syncName(files, path);
+      continue;
+    }
     await makeDirectories(files, path);
     const access = await files.accessOf?.(path);
     if (access === undefined) continue;
@@ -85,7 +88,7 @@ export async function makeFor(
   path: string,
   access: PathAccess | null,
 ): Promise<void> {
-  if ((await files.stat(path)) !== null) return;
+  if ((await files.stat(path)) !== null) return syncName(files, path);
   if (dirname(path) !== path) await makeFor(files, dirname(path), access);
   await makeDirectories(files, path);
   if (access !== null) await files.giveAccess?.(path, access);
