@@ -1,6 +1,8 @@
 /** Reports the state of the machine, and the replicas that its records name. */
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 
+import { packageVersion } from '../package-version.ts';
+import { checkTokens } from '../preflight/token-checks.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { contractVersion, replicaText } from '../../core/ids.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
@@ -25,13 +27,13 @@ export async function readMachine(context: AgentContext): Promise<MachineAnswer>
     agentId,
     ...context.runsOn,
     contractVersions: { min: contractVersion, max: contractVersion },
-    version: await productVersion(),
+    version: packageVersion(),
     nowMs,
     schemes: context.families.schemes,
     findings: [
       await ownerOnly('state directory', config.stateDir),
       await ownerOnly("storage host's admin socket", config.hostAdminSocket),
-      ...(await checkMachine(context)),
+      ...(await Promise.all([checkMachine(context), checkTokens(config)])).flat(),
     ].filter((finding) => finding !== null),
   };
 }
@@ -102,9 +104,4 @@ async function ownerOnly(check: string, path: string): Promise<Finding | null> {
     limit: `writable only by its owner, the agent's user (${uid})`,
     remedy: ok ? '' : `chown ${uid} ${path}; chmod go-w ${path}`,
   };
-}
-
-async function productVersion(): Promise<string> {
-  const text = await readFile(new URL('../../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
 }

@@ -231,9 +231,12 @@ export class HealthChecks {
       clockCheck(host, answer.nowMs, between),
       ...schemes.map((scheme) => schemeCheck(host, scheme, answer)),
     ];
-    const found = answer.findings.map(({ check, ok, measured, remedy }) =>
-      holds(ok, { check: `${check} of ${host}`, measured, remedy }),
-    );
+    const found = answer.findings.map(({ check, ok, measured, remedy }) => ({
+      check: `${check} of ${host}`,
+      ok,
+      measured,
+      remedy,
+    }));
     return [...checks, ...found, ...signingChecks(host, answer, this.#keys)];
   }
 
