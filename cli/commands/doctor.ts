@@ -1,4 +1,5 @@
 /** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
+import { storedInventory, type ControlStoreOptions } from '../options/control-store-options.ts';
 import { HealthChecks, type ExpectedMachine } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
@@ -15,7 +16,8 @@ import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
-interface DoctorOptions extends TemporalOptions {
+interface DoctorOptions extends TemporalOptions, ControlStoreOptions {
+  readonly stored?: boolean;
   readonly inventory?: string;
   readonly policy?: string;
   readonly host?: string;
@@ -44,18 +46,18 @@ function bulkWork(): string {
 }
 
 /** If no machine is named, uses the machine of the local `dev` process. */
-async function machinesOf({
-  inventory,
-  policy,
-  address,
-  host = inventory === undefined ? devBeside(address)?.host : undefined,
-}: DoctorOptions): Promise<ExpectedMachine[]> {
+async function machinesOf(options: DoctorOptions): Promise<ExpectedMachine[]> {
+  const { inventory, stored = false, policy, address } = options;
+  const hasInventory = stored || inventory !== undefined;
+  const host = options.host ?? (hasInventory ? undefined : devBeside(address)?.host);
   const named = (host?.split(',') ?? []).map((name) => ({ host: name, agentId: null }));
-  if (inventory === undefined) {
+  if (!hasInventory) {
     if (policy === undefined) return named;
     throw fail('usage.invalid', { reason: '--policy requires --inventory' });
   }
-  const declared = await readInventory(controlPlaneFamilies, inventory);
+  const declared = await (inventory === undefined
+    ? storedInventory(options)
+    : readInventory(controlPlaneFamilies, inventory));
   const needed = moduleSchemes(await clustersWithTargets(declared, policy));
   const all = declared.clusters
     .flatMap(({ members }) => members)

@@ -1,6 +1,9 @@
-/** `quorumshift inventory validate|show|diff|put`: the inventory that a rollout would follow. */
+/** `quorumshift inventory validate|show|diff|get|put`: the inventory that a rollout would follow. */
 import pc from 'picocolors';
+import { stringify } from 'yaml';
 
+import { writtenInventory } from '../../control/inventory/written-inventory.ts';
+import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import type { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import {
   contradicts,
@@ -28,6 +31,16 @@ import { textTable } from '../text/text-table.ts';
 
 interface SelectOptions extends SelectionOptions {
   readonly output: OutputFormat;
+}
+
+export async function get(
+  options: ConnectionOptions & ControlStoreOptions & { readonly output: OutputFormat },
+): Promise<void> {
+  const { storedInventory } = await import('../options/control-store-options.ts');
+  const written = writtenInventory(
+    (await byApi(options)?.inventory()) ?? (await storedInventory(options)),
+  );
+  print(options.output, written, () => stringify(written, { blockQuote: false }).trimEnd());
 }
 
 export async function put(

@@ -1,4 +1,6 @@
 /** How commands find the control plane's own store. */
+import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import { fail } from '../../core/errors.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import type { StoreLocation, StoreOptions } from '../../control/store/store-messages.ts';
@@ -22,6 +24,21 @@ export async function storeLocationOf(options: ControlStoreOptions): Promise<Sto
       ? (devBeside() ?? controlConfigSchema.parse({}))
       : await readControlConfig(options.controlConfig);
   return { controlDir, postgres };
+}
+
+export function namesStore({ controlDir, controlConfig }: ControlStoreOptions): boolean {
+  return (controlDir ?? controlConfig) !== undefined;
+}
+
+/** @throws `store.unusable`; `usage.invalid` if it has none */
+export async function storedInventory(options: ControlStoreOptions): Promise<DeclaredInventory> {
+  const found = await withControlStore(options, { create: false }, (store) =>
+    store.inventories.current(),
+  );
+  if (found !== null) return found.inventory;
+  const reason =
+    'the control store has no inventory yet: name a file with --inventory, or add a cluster with "quorumshift enroll"';
+  throw fail('usage.invalid', { reason });
 }
 
 /** @public */

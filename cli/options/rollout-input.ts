@@ -1,6 +1,6 @@
 /**
  * Builds the rollouts for a start, a plan or a schedule. It follows the API's current inventory or,
- * without an API, the given file.
+ * without an API, the given file or the control store's inventory.
  */
 import { randomUUID } from 'node:crypto';
 
@@ -41,11 +41,8 @@ export async function withRollouts<T>(
   work: (plane: ControlPlane, rollouts: readonly ClusterRollout[]) => Promise<T>,
 ): Promise<T> {
   const { inventory: file } = options;
-  if (file === undefined && byApi(options) === null) {
-    throw fail('usage.invalid', { reason: '--inventory is required without --api' });
-  }
   const [declared, read] = await Promise.all([
-    file === undefined ? null : readInventory(families, file),
+    givenInventory(options),
     readPolicy(families, options.policy),
   ]);
   const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])];
@@ -65,6 +62,17 @@ export async function withRollouts<T>(
     const rollouts = rolloutsOf(present);
     if (file !== undefined) requireSame(file, given, rollouts);
     return work(plane, rollouts);
+  });
+}
+
+/** Null if the API has it. */
+async function givenInventory(options: RolloutInputOptions): Promise<DeclaredInventory | null> {
+  if (options.inventory !== undefined) return readInventory(families, options.inventory);
+  if (byApi(options) !== null) return null;
+  const { namesStore, storedInventory } = await import('./control-store-options.ts');
+  if (namesStore(options)) return storedInventory(options);
+  throw fail('usage.invalid', {
+    reason: '--inventory is required without --api or --control-config',
   });
 }
 

@@ -6,6 +6,7 @@ import { clusterStates } from '../watch/watched-cluster.ts';
 import { onDemand } from './on-demand.ts';
 import {
   addConnectionOptions,
+  addControlStoreOptions,
   addRolloutInput,
   addWatchOptions,
   allowOption,
@@ -30,7 +31,7 @@ export function addCommands(program: Command): void {
     addWatchOptions(onCluster(name, description, rest), { flags: '--wait', states: clusterStates });
   const files = '--inventory inventory.yaml --policy policy.yaml';
   const withInput = (name: string, description: string) =>
-    addRolloutInput(onCluster(name, description, files)).option(
+    addControlStoreOptions(addRolloutInput(onCluster(name, description, files))).option(
       '--id <id>',
       'id of the rollout; the same id continues it',
     );

@@ -1,18 +1,26 @@
 /** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addTemporalOptions, keyDirOption } from './shared-options.ts';
+import { addControlStoreOptions, addTemporalOptions, keyDirOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/doctor.ts'));
 
 export function addCommands(program: Command): void {
-  addTemporalOptions(program.command('doctor'))
+  addControlStoreOptions(addTemporalOptions(program.command('doctor')))
     .description('check server, namespace, search attributes, workers, and agents; changes nothing')
     .option('--inventory <file>', 'check the agents of its machines')
-    .option('--policy <file>', 'with --inventory, check that the machines have its target families')
+    .addOption(
+      new Option('--stored', 'check the agents of the control store’s inventory').conflicts(
+        'inventory',
+      ),
+    )
+    .option(
+      '--policy <file>',
+      'with an inventory, check that the machines have its target families',
+    )
     .option(
       '--host <names>',
       'check the agents of these machines, such as m1,m2; by default, the agent of a running "dev"',

@@ -40,7 +40,7 @@ export function addCommands(program: Command): void {
     'show the order, waves, machines, sizes and time; changes nothing',
     files,
   );
-  addSelection(addRolloutInput(planning))
+  addControlStoreOptions(addSelection(addRolloutInput(planning)))
     .option(
       '--measure <n>',
       'number of clusters whose agents are asked for sizes',

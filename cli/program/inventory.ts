@@ -1,11 +1,16 @@
-/** `quorumshift inventory validate|show|diff|update|put`: the inventory for rollouts. */
+/** `quorumshift inventory validate|show|diff|update|get|put`: the inventory for rollouts. */
 import type { Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { outputOption } from '../text/output.ts';
 import { addInventoryUpdate } from './inventory-update.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addApiOption, addSelection } from './shared-options.ts';
+import {
+  addConnectionOptions,
+  addApiOption,
+  addControlStoreOptions,
+  addSelection,
+} from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/inventory.ts'));
 
@@ -47,6 +52,11 @@ export function addCommands(program: Command): void {
     )
     .action(run(({ diff }) => diff));
   addInventoryUpdate(inventory);
+  addControlStoreOptions(addApiOption(inventory.command('get')))
+    .description('print the stored inventory as a file, which "put" accepts')
+    .addOption(outputOption())
+    .addHelpText('after', '\nExample:\n  quorumshift inventory get')
+    .action(run(({ get }) => get));
   addApiOption(inventory.command('put'))
     .description('replace the inventory that the API uses for rollouts')
     .argument('<file>', 'inventory file in YAML or JSON')

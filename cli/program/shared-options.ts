@@ -50,7 +50,7 @@ export function addRolloutInput(command: Command): Command {
   return command
     .option(
       '--inventory <file>',
-      'file of clusters, members and machines; --api uses the API’s current inventory',
+      'file of clusters, members and machines; by default the stored one, with --api or --control-config',
     )
     .requiredOption('--policy <file>', 'file of targets, waves and safety settings')
     .addOption(allowOption());

@@ -23,6 +23,18 @@ export function inventoryChanges(
   };
 }
 
+/** With the cluster in the place of its namesake, or at the end. Null removes that one. */
+export function withCluster(
+  inventory: DeclaredInventory | null,
+  name: string,
+  cluster: DeclaredCluster | null,
+): DeclaredInventory {
+  const clusters = new Map(inventory?.clusters.map((one) => [one.cluster, one]));
+  if (cluster === null) clusters.delete(name);
+  else clusters.set(name, cluster);
+  return { version: 1, clusters: [...clusters.values()] };
+}
+
 function byName(clusters: readonly DeclaredCluster[]): Map<string, string> {
   return new Map(clusters.map((cluster) => [cluster.cluster, canonicalJson(cluster)]));
 }

@@ -5,8 +5,8 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
-import { inventoryChanges, type InventoryChanges } from './inventory-changes.ts';
-import type { DeclaredInventory } from './inventory-file.ts';
+import { inventoryChanges, withCluster, type InventoryChanges } from './inventory-changes.ts';
+import type { DeclaredCluster, DeclaredInventory } from './inventory-file.ts';
 
 export interface InventoryRevision {
   /** Counted from 1. */
@@ -79,6 +79,31 @@ export class InventoryTable {
     });
     this.#tables.syncLog();
     return result;
+  }
+
+  /**
+   * Adds, replaces or removes one cluster, whatever has happened to the others. Null is no cluster.
+   * @throws `inventory.changed` unless it is still as `before`, or as `after` already
+   */
+  replaceCluster(change: {
+    readonly name: string;
+    readonly before: DeclaredCluster | null;
+    readonly after: DeclaredCluster | null;
+    readonly by: string;
+  }): InventoryRevision {
+    const { name, before, after, by } = change;
+    const revision = this.#tables.change(() => {
+      const current = this.current();
+      const found = current?.inventory.clusters.find(({ cluster }) => cluster === name) ?? null;
+      if ([before, after].every((one) => canonicalJson(one) !== canonicalJson(found))) {
+        const actual = current === null ? 'none' : revisionTag(current);
+        throw fail('inventory.changed', { expected: `one with ${name} as in the plan`, actual });
+      }
+      const content = canonicalJson(withCluster(current?.inventory ?? null, name, after));
+      return this.#insert({ content, digest: inventoryDigest(content), by });
+    });
+    this.#tables.syncLog();
+    return revision;
   }
 
   #insert(given: Pick<InventoryReplacement, 'content' | 'digest' | 'by'>): InventoryRevision {
