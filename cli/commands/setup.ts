@@ -3,6 +3,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { chmod, chown, mkdir, rename, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 
+import { createUserAndKey, requireFirstControl } from '../setup/first-control.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { readInitFiles } from '../setup/init-files.ts';
@@ -14,6 +15,7 @@ import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
 interface SetupOptions extends RoleOptions {
+  readonly first?: boolean;
   readonly root: string;
   readonly from?: string;
   readonly output: OutputFormat;
@@ -21,7 +23,9 @@ interface SetupOptions extends RoleOptions {
 
 export async function setup(role: Role, options: SetupOptions): Promise<void> {
   const root = resolve(options.root);
-  const hasKeys = existsSync(join(root, keyDir, 'trusted-keys'));
+  const { first = false } = options;
+  if (first) requireFirstControl(role, root);
+  const hasKeys = first || existsSync(join(root, keyDir, 'trusted-keys'));
   const init = options.from !== undefined && { init: await readInitFiles(options.from) };
   const config = join(root, configPath('agent'));
   // Only a valid configuration can be merged.
@@ -37,6 +41,7 @@ export async function setup(role: Role, options: SetupOptions): Promise<void> {
     return { path, mode: owner.mode & 0o777, content, owner };
   });
   process.umask(0o022);
+  const created = first ? await createUserAndKey(user) : [];
   for (const { path, mode, content, owner } of files) {
     if (content === null) continue;
     await mkdir(dirname(path), { recursive: true });
@@ -56,9 +61,13 @@ export async function setup(role: Role, options: SetupOptions): Promise<void> {
   const next = ok
     ? `Start it: systemctl daemon-reload && systemctl enable --now quorumshift-${role}${init ? '\nIf it is running already, restart it.' : ''}`
     : 'Correct that, and run this command again. It keeps the files that exist.';
-  print(options.output, { t: 'setup', role, ok, files: listed, checks }, () => {
+  print(options.output, { t: 'setup', role, ok, created, files: listed, checks }, () => {
     const lines = listed.map(({ path, written }) => `${written ? 'wrote  ' : 'kept   '} ${path}`);
-    return forOutput([...lines, ...checks.map(checkText), next].join('\n'));
+    return forOutput(
+      [...created.map((what) => `created ${what}`), ...lines, ...checks.map(checkText), next].join(
+        '\n',
+      ),
+    );
   });
   if (!ok) process.exitCode = exitCodes.needsOperator;
 }

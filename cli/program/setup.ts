@@ -21,6 +21,7 @@ export function addCommands(program: Command): void {
       'the user that runs it; for agent and host, the owner of the storage',
       'quorumshift',
     )
+    .option('--first', 'control: also create the user, and the key that signs orders')
     .option('--host <name>', "agent: the machine's name; by default its host name")
     .option(
       '--storage <directory...>',

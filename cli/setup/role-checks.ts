@@ -8,6 +8,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
+import { variablesIn } from './environment-file.ts';
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
 import { PostgresConnection } from '../../control/postgres/postgres-connection.ts';
 import { markPostgres } from '../../control/postgres/postgres-marker.ts';
@@ -66,7 +67,8 @@ export async function roleChecks(role: Role, root: string): Promise<HealthCheck[
     }
     return user;
   });
-  const variables = role === 'host' ? {} : await variablesOf(join(root, environmentPath));
+  const variables =
+    role === 'host' ? {} : variablesIn(await readFile(join(root, environmentPath), 'utf8'));
   if (await check('user', `useradd --system ${user}`, () => idOf(user))) {
     const secrets = Object.entries(variables).filter(([name]) => /_(PATH|FILE)$/.test(name));
     const reads = [
@@ -195,18 +197,6 @@ async function prepareStore(user: string, store: StoreLocation): Promise<string>
   }
   await requireAccess(user, { reads: [], writes: [controlDir] });
   return `${user} can write ${controlDir}`;
-}
-
-async function variablesOf(path: string): Promise<Record<string, string>> {
-  const assignments = (await readFile(path, 'utf8')).matchAll(
-    /^(\w+)=(?:"((?:[^"\\]|\\.)*)"|(.*))/gm,
-  );
-  return Object.fromEntries(
-    [...assignments].map(([, name = '', quoted, plain = '']) => [
-      name,
-      quoted?.replaceAll(/\\(.)/g, '$1') ?? plain.trim(),
-    ]),
-  );
 }
 
 function reachPostgres(config: PostgresConfig): string {

@@ -7,13 +7,22 @@ import { fileURLToPath } from 'node:url';
 
 import { stringify } from 'yaml';
 
+import {
+  configPath,
+  environmentPath,
+  keyDir,
+  polkitDirectory,
+  unitPath,
+  type Role,
+} from '../../core/installed-paths.ts';
+import { variablesText } from './environment-file.ts';
 import { fail } from '../../core/errors.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema, postgresSchema } from '../../schemas/control-config.ts';
 import type { TemporalOptions } from '../options/temporal-options.ts';
 import { mergedConfig, type InitFiles } from './init-files.ts';
 
-export type Role = 'agent' | 'host' | 'control' | 'api';
+export { configPath, environmentPath, keyDir, polkitDirectory, unitPath, type Role };
 
 export interface RoleOptions extends TemporalOptions {
   readonly user: string;
@@ -40,22 +49,8 @@ export interface RoleFile {
   update?(present: string): string;
 }
 
-export const environmentPath = '/etc/quorumshift/temporal.env';
-
-export const polkitDirectory = '/etc/polkit-1/rules.d';
-
-export const keyDir = '/etc/quorumshift/keys';
-
-export function configPath(role: Role): string {
-  return `/etc/quorumshift/${role === 'agent' || role === 'host' ? `${role}.json` : 'control.yaml'}`;
-}
-
-export function unitPath(role: Role): string {
-  return `/etc/systemd/system/quorumshift-${role}.service`;
-}
-
 export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
-  if (!/^[\w][\w.-]{0,31}$/.test(options.user)) throw invalid('--user must be the name of a user');
+  requireUserName(options.user);
   const { init, user } = options;
   const units = [...(options.unit ?? []), ...(init?.units ?? [])];
   if (role !== 'agent' && (init !== undefined || units.length > 0)) {
@@ -73,7 +68,7 @@ export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
     ...(role === 'host'
       ? []
       : [{ path: environmentPath, mode: 0o600, content: () => environment(options) }]),
-    { path: unitPath(role), mode: 0o644, content: () => unit(role, options) },
+    { path: unitPath(role), mode: 0o644, content: () => unitText(role, options) },
   ];
 }
 
@@ -97,7 +92,7 @@ function configuration(role: Role, options: RoleOptions): string {
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
 }
 
-function polkitRule(user: string, name: string): RoleFile {
+export function polkitRule(user: string, name: string): RoleFile {
   if (!/^[\w@:.-]+$/.test(name)) throw invalid(`"${name}" is not the name of a unit`);
   const service = name.endsWith('.service') ? name : `${name}.service`;
   const text = `// Lets Quorumshift's agent stop and start this service.
@@ -135,26 +130,42 @@ function environment({ address, namespace }: RoleOptions): string {
     ...(address && { TEMPORAL_ADDRESS: address }),
     ...(namespace && { TEMPORAL_NAMESPACE: namespace }),
   };
-  const lines = Object.entries(given)
+  const variables = Object.entries(given)
     .filter(([name]) => name.startsWith('TEMPORAL_'))
-    .map(([name, value]) => {
-      const meant = /_(PATH|FILE)$/.test(name) ? resolve(value) : value;
-      return `${name}="${meant.replaceAll(/["\\`$]/g, '\\$&')}"\n`;
-    });
-  return lines.toSorted().join('');
+    .map(([name, value]) => [name, /_(PATH|FILE)$/.test(name) ? resolve(value) : value] as const);
+  return variablesText(Object.fromEntries(variables));
 }
 
-function unit(role: Role, { user, listen }: RoleOptions): string {
-  const inPackage = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+export function inPackage(path: string): string {
+  return fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+}
+
+/** @param command runs Quorumshift on the unit's machine */
+export function unitText(
+  role: Role,
+  { user, listen }: RoleOptions,
+  command = [process.execPath, inPackage('bin/quorumshift.mjs')],
+): string {
   const template = readFileSync(inPackage(`examples/systemd/quorumshift-${role}.service`), 'utf8');
-  const program = [process.execPath, inPackage('bin/quorumshift.mjs')].map(unitWord).join(' ');
+  const program = command.map(unitWord).join(' ');
   if (listen !== undefined) placeOf(listen);
   const more = listen === undefined || role === 'host' ? '' : ` --listen ${listen}`;
-  const written = template
-    .replace(/^User=.*$/m, `User=${user}`)
-    .replace(/^ExecStart=\S+(.*)$/m, (_, rest: string) => `ExecStart=${program}${rest}${more}`);
+  const written = template.replace(
+    /^ExecStart=\S+(.*)$/m,
+    (_, rest: string) => `ExecStart=${program}${rest}${more}`,
+  );
+  return withUser(written, user);
+}
+
+export function withUser(unit: string, user: string): string {
+  const written = unit.replace(/^User=.*$/m, `User=${user}`);
   // Root would be unable to read the files of another user.
   return user === 'root' ? written.replace('CapabilityBoundingSet=\n', '') : written;
+}
+
+/** @throws `usage.invalid` */
+export function requireUserName(user: string): void {
+  if (!/^[\w][\w.-]{0,31}$/.test(user)) throw invalid('--user must be the name of a user');
 }
 
 /** systemd.service(5), "Command lines". */
