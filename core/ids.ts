@@ -109,6 +109,19 @@ export function polledBy(identity: string): string | null {
   return agentId === undefined ? null : `${agentId} at ${computer}`;
 }
 
+/** The identity with which a control worker polls. */
+export function controlPoller(
+  version: string,
+  { pid, hostname }: { readonly pid: number; readonly hostname: string },
+): string {
+  return `${pid}@${hostname} (${version})`;
+}
+
+/** The release in a {@link controlPoller} identity; null for a worker from before `enroll`. */
+export function releaseOfPoller(identity: string): string | null {
+  return / \((\S+)\)$/.exec(identity)?.[1] ?? null;
+}
+
 /** Version of the activities' inputs and outputs that this release speaks. */
 export const contractVersion = 1;
 

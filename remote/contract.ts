@@ -1,6 +1,8 @@
 /** What `migrate` keeps on a machine, and the calls between the two. */
 import { z } from 'zod';
 
+import { migrateHome } from '../core/migrate-launcher.ts';
+import type { EnrollmentCalls } from './enrollment.ts';
 import type { FoundCluster } from '../activities/members/adapters/server-program.ts';
 import type { ConfigFlags } from '../activities/server/server-config.ts';
 import type { ReplicaName } from '../core/ids.ts';
@@ -12,8 +14,11 @@ import type { ServerAccess } from '../schemas/agent-config.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
 import { nameSchema } from '../schemas/names.ts';
 
+/** Both commands upload to `home` and take its lock, so they exclude each other. */
+export type Purpose = 'migrate' | 'enroll';
+
 /** Only root can enter it. It is not below /var, which hardened machines mount with `noexec`. */
-export const home = '/opt/quorumshift-migrate';
+export const home = migrateHome;
 export const agentConfigFile = `${home}/agent.json`;
 export const jobFile = `${home}/job.json`;
 export const statusCommand = `${home}/status`;
@@ -68,6 +73,8 @@ export interface Question extends Overrides {
   readonly isCaBinding?: boolean;
   /** The server name of the operator's shell. */
   readonly usualName?: string;
+  /** For `enroll`: the cluster's name. */
+  readonly enrolledAs?: string;
 }
 
 export interface Discovered {
@@ -140,7 +147,7 @@ export interface MemberRecord {
   readonly kept: readonly string[];
 }
 
-export interface MachineCalls {
+export interface MachineCalls extends EnrollmentCalls {
   /** Takes the machine for this connection. It precedes every other call. @returns its job */
   claim(operator: string): Promise<unknown>;
   keepSecrets(secrets: Secrets): Promise<void>;

@@ -5,7 +5,13 @@ import { ownIdentity } from '../client/own-identity.ts';
 import { fail, hasCode, messageOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { oneLine } from '../core/text/one-line.ts';
-import { jobSchema, type Job, type MachineCalls, type OperatorCalls } from './contract.ts';
+import {
+  jobSchema,
+  type Job,
+  type MachineCalls,
+  type OperatorCalls,
+  type Purpose,
+} from './contract.ts';
 import { obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
 import { inspectScript, sessionScript, unpackScript, type Placement } from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
@@ -25,6 +31,8 @@ const lastWordsMs = 2_000;
 
 /** The same for all machines of a command. */
 export interface LinkOptions {
+  /** By default `migrate`. */
+  readonly purpose?: Purpose;
   readonly upload: Upload;
   readonly password: SudoPassword;
   readonly directory?: Placement['directory'];
@@ -43,7 +51,7 @@ export class Link {
   readonly #served: Partial<OperatorCalls> = {};
   #session: { shell: RootShell; peer: Peer<MachineCalls>; ended: Promise<string | null> } | null =
     null;
-  #hasRuntime = false;
+  #has: readonly string[] = [];
   #isClaimed = false;
   #isClosed = false;
 
@@ -60,16 +68,22 @@ export class Link {
     const script = inspectScript(this.#placement, ['tar', 'gzip', 'sha256sum', ...tools]);
     const facts = await this.#run(script, 'migrate.unreachable');
     for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
-    this.#hasRuntime = valuesOf(facts, 'has').includes('runtime');
-    return obstaclesIn(facts, upload.needs);
+    this.#has = valuesOf(facts, 'has');
+    return obstaclesIn(facts, upload.needs, this.#options.purpose);
   }
 
   async open(): Promise<void> {
     const { upload, say } = this.#options;
     const { bytes } = upload;
-    if (!this.#hasRuntime) {
-      say(`${this.name}: uploading the agent (${Math.round(bytes.length / 1e6)} MB)`);
-      await this.#run(unpackScript(this.#placement), 'migrate.refused', bytes);
+    if (!this.#has.includes('runtime')) {
+      const hasBuild = this.#has.includes('build');
+      if (!hasBuild)
+        say(`${this.name}: uploading the agent (${Math.round(bytes.length / 1e6)} MB)`);
+      await this.#run(
+        unpackScript(this.#placement, hasBuild),
+        'migrate.refused',
+        hasBuild ? undefined : bytes,
+      );
     }
     await this.#connect();
   }
@@ -138,7 +152,7 @@ export class Link {
   }
 
   async #connect(): Promise<void> {
-    const shell = this.#start(sessionScript(this.#placement));
+    const shell = this.#start(sessionScript(this.#placement, this.#options.purpose));
     const peer = new Peer<MachineCalls>(shell.output, shell.input, this.#served);
     const ended = peer.closed.then(async () => {
       await this.#served.hangUp?.();

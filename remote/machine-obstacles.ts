@@ -1,4 +1,5 @@
 /** Finds everything that a machine lacks, from the output of `inspectScript`. Pure. */
+import type { Purpose } from './contract.ts';
 import { bytesText } from '../core/text/amount-text.ts';
 import { oneLine } from '../core/text/one-line.ts';
 import { isOlder, type UploadNeeds } from './upload-needs.ts';
@@ -16,8 +17,15 @@ const flawTexts: Readonly<Record<string, string>> = {
   missing: 'does not exist',
 };
 
+export const openJobText =
+  '"quorumshift migrate" has a migration open there; end it with --finalize or --rollback';
+
 /** Each has its remedy. */
-export function obstaclesIn(facts: string, needs: UploadNeeds): string[] {
+export function obstaclesIn(
+  facts: string,
+  needs: UploadNeeds,
+  purpose: Purpose = 'migrate',
+): string[] {
   const [platform = 'unknown'] = valuesOf(facts, 'platform');
   if (platform !== needs.platform)
     return [
@@ -26,11 +34,15 @@ export function obstaclesIn(facts: string, needs: UploadNeeds): string[] {
   const has = valuesOf(facts, 'has');
   const tools = valuesOf(facts, 'lacks');
   return [
-    !has.includes('systemd') && 'it does not run systemd; install an agent instead',
-    has.includes('agent') &&
+    !has.includes('systemd') && 'it does not run systemd; install an agent by hand',
+    purpose === 'enroll' && has.includes('job') && openJobText,
+    purpose === 'migrate' &&
+      has.includes('agent') &&
       'it has an installed agent; use "cluster start", or run "systemctl disable --now quorumshift-agent" there',
     tools.length > 0 && `it lacks ${tools.join(', ')}; install that with its package manager`,
-    ...(has.includes('runtime') ? [] : [...ofLibraries(facts, needs), ofDirectory(facts, needs)]),
+    ...(has.includes('runtime') || has.includes('build')
+      ? []
+      : [...ofLibraries(facts, needs), ofDirectory(facts, needs)]),
   ].flatMap((text) => (text === false ? [] : oneLine(text)));
 }
 

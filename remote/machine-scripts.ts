@@ -4,8 +4,9 @@
  */
 import { basename, dirname } from 'node:path';
 
+import { programDirectory } from './enrollment.ts';
 import { quoted } from '../core/text/shell-word.ts';
-import { home, jobFile, statusCommand } from './contract.ts';
+import { home, jobFile, statusCommand, type Purpose } from './contract.ts';
 
 export interface Placement {
   readonly digest: string;
@@ -16,7 +17,7 @@ export interface Placement {
 /** Offered if the directory is not usable. */
 const otherDirectories = '/usr/local/lib /var/lib /srv /root';
 
-const runtime = (digest: string): string => `${home}/${digest.slice(0, 16)}`;
+const runtime = (digest: string, within = home): string => `${within}/${digest.slice(0, 16)}`;
 
 /** Changes nothing, and prints `name=value` lines for machine-obstacles.ts. */
 export function inspectScript(
@@ -32,11 +33,13 @@ export function inspectScript(
     '[ -d /run/systemd/system ] && echo has=systemd',
     'for is in is-enabled is-active; do systemctl -q $is quorumshift-agent 2>/dev/null && echo has=agent; done',
     `[ -d ${runtime(digest)} ] && echo has=runtime`,
+    `[ -d ${runtime(digest, programDirectory)} ] && echo has=build`,
+    `[ -e ${jobFile} ] && echo has=job`,
     `for tool in ${tools.join(' ')}; do command -v $tool >/dev/null || echo lacks=$tool; done`,
     'ldconfig -p | while read -r name rest; do echo "library=$name"; done',
     'flaws() { findmnt -rno FSTYPE,OPTIONS -T "$1" | tail -n 1 | tr ", " "\\n\\n" | grep -xE "noexec|ro|tmpfs"; }',
     `dir=${quoted(directory)}`,
-    `[ -d ${home} ] && dir=$(dirname "$(realpath ${home})")`,
+    `for used in ${programDirectory} ${home}; do [ -d $used ] && dir=$(dirname "$(realpath $used)"); done`,
     'echo "directory=$dir"',
     `[ -d "$dir" ] || [ "$dir" = ${dirname(home)} ] || echo flaw=missing`,
     'for flaw in $(flaws "$dir"); do echo flaw=$flaw; done',
@@ -47,10 +50,24 @@ export function inspectScript(
   ].join('; ');
 }
 
-/** The runtime gets its name only when it is verified, durable, and known to run. */
-export function unpackScript({ digest, directory = dirname(home) }: Placement): string {
+/**
+ * The runtime gets its name only when it is verified, durable, and known to run.
+ * @param hasBuild an enrolled agent has the same files, so nothing is uploaded
+ */
+export function unpackScript(
+  { digest, directory = dirname(home) }: Placement,
+  hasBuild = false,
+): string {
+  const build = runtime(digest, programDirectory);
+  const unpack = [
+    'cat >upload',
+    `echo '${digest}  upload' | sha256sum -c --quiet >&2`,
+    'tar -xzif upload',
+    'rm upload',
+  ];
   return [
     `real=${quoted(`${directory}/${basename(home)}`)}`,
+    `if [ -d ${programDirectory} ]; then real=$(dirname "$(realpath ${programDirectory})")/${basename(home)}; fi`,
     // A link may lead to a disk that is not mounted, with the job of an open migration.
     `if [ -L ${home} ] || [ -d ${home} ]; then real=$(realpath -e ${home}); fi`,
     'install -d -m 700 -o 0 "$real"',
@@ -58,18 +75,15 @@ export function unpackScript({ digest, directory = dirname(home) }: Placement): 
     `new=$(mktemp -d ${home}/new.XXXXXX)`,
     `trap 'rm -rf "$new"; if rmdir "$real" 2>/dev/null; then rm -f ${home}; fi' EXIT`,
     'cd "$new"',
-    'cat >upload',
-    `echo '${digest}  upload' | sha256sum -c --quiet >&2`,
-    'tar -xzif upload',
-    'rm upload',
+    ...(hasBuild ? [`cp -alT ${build} . 2>/dev/null || cp -aT ${build} .`] : unpack),
     'bin/node --version',
     'sync -f .',
     `mv -T "$new" ${runtime(digest)}`,
   ].join('; ');
 }
 
-export function sessionScript({ digest }: Placement): string {
-  return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js`;
+export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate'): string {
+  return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js ${purpose}`;
 }
 
 /** Changes nothing. An installation of 0.6.0 prints only its job. */

@@ -26,7 +26,7 @@ export interface Upload {
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
 const layers =
-  'activities cli client control core host native remote schemas storage worker workflows';
+  'activities cli client commands control core host native remote schemas storage worker workflows';
 
 /** The API, the control store, the bundler of workflows, and types. */
 const unusedPackages =
@@ -41,7 +41,11 @@ const sha256 = (data: Buffer | string) => createHash('sha256').update(data).dige
 
 export async function packUpload(say: Log): Promise<Upload> {
   const modules = layers.split(' ').map((layer) => `dist/${layer}`);
-  const own = ['package.json', ...modules.filter((path) => existsSync(join(root, path)))];
+  const own = [
+    'package.json',
+    'bin/quorumshift.mjs',
+    ...modules.filter((path) => existsSync(join(root, path))),
+  ];
   const archives = await Promise.all([runtimeArchive(say), archive(root, own)]);
   const bytes = Buffer.concat(archives);
   const needs = await uploadNeeds(archives, join(root, 'dist/native'));

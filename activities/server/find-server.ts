@@ -54,10 +54,7 @@ export async function findServer(context: AgentContext, node: NodeOnStorage): Pr
     return { program: null, unit: null, running: null, stopHook: '', edited: null };
   }
   const stopHook = await withScripts(stop.exec);
-  const named =
-    variableOf(stopHook, 'unit') ??
-    /systemctl stop ['"]?(\w[\w@.:-]*)['"]?(?:[\s;]|$)/.exec(stopHook)?.[1];
-  let unit = hasSystemd ? await loadedUnit(named) : null;
+  let unit = hasSystemd ? await loadedUnit(unitNamedIn(stopHook)) : null;
   const pid = unit === null ? await holderOf(context, node, program) : await pidIn(unit, program);
   if (hasSystemd && unit === null && pid !== undefined) {
     const around = await loadedUnit(unitOf(await procText(pid, 'cgroup')));
@@ -75,6 +72,13 @@ export async function findServer(context: AgentContext, node: NodeOnStorage): Pr
     stopHook,
     edited: path === undefined ? null : { path, writesJson },
   };
+}
+
+export function unitNamedIn(stopHook: string): string | undefined {
+  return (
+    variableOf(stopHook, 'unit') ??
+    /systemctl stop ['"]?(\w[\w@.:-]*)['"]?(?:[\s;]|$)/.exec(stopHook)?.[1]
+  );
 }
 
 export async function runningProcess(

@@ -2,12 +2,11 @@
  * `quorumshift migrate`: migrates one cluster without an installed control plane. It has no engine
  * of its own. It uploads agents, runs the control plane of `dev`, and makes an operator's requests.
  */
-import { isName } from '../../core/ids.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
 import { packUpload } from '../../remote/upload.ts';
 import { findJob } from '../migrate/find-job.ts';
-import { readGiven, requireOneEach, usage, type MigrateOptions } from '../migrate/options.ts';
+import { readGiven, requireSiteOptions, usage, type MigrateOptions } from '../migrate/options.ts';
 import { runJob } from '../migrate/run-job.ts';
 import { showStatus } from '../migrate/status.ts';
 import { Display } from '../migrate/text/display.ts';
@@ -18,7 +17,6 @@ import { print } from '../text/output.ts';
 export async function migrate(program: ProgramName | undefined, given: MigrateOptions) {
   const options = { ...given, program };
   requireUsable(options);
-  requireOneEach(options);
   const { sudoPasswordFile, remoteDir: directory } = options;
   const password = sudoPasswords(sudoPasswordFile && (await readGiven(sudoPasswordFile)));
   if (options.status === true) return showStatus(options, password);
@@ -53,13 +51,10 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
 }
 
 function requireUsable(options: MigrateOptions): void {
-  const { program, inventory, policy, agentConfig, cluster, yes, dryRun, rollback } = options;
+  const { program, inventory, policy, agentConfig, yes, dryRun, rollback } = options;
   if (program !== undefined && (inventory ?? policy ?? agentConfig) !== undefined)
     throw usage('name either a program, or --inventory and --policy');
-  if (cluster !== undefined && !isName(cluster))
-    throw usage('--cluster must be 1 to 64 letters, digits, ".", "_" or "-"');
-  if (options.remoteDir !== undefined && !/^(\/[\w.-]+)+\/?$/.test(options.remoteDir))
-    throw usage('--remote-dir must be an absolute path of letters, digits, ".", "_" and "-"');
+  requireSiteOptions(options);
   if (!(yes ?? dryRun ?? options.status ?? rollback ?? process.stdin.isTTY))
     throw usage('migrate needs a terminal to ask for confirmation; use --yes or --dry-run');
 }

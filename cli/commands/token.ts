@@ -1,11 +1,10 @@
 /** `quorumshift token create|list|revoke|confirm`: who may use the API, and as what. */
-import { randomUUID } from 'node:crypto';
-
 import pc from 'picocolors';
 
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { audited } from '../options/audited.ts';
 import type { TokenInfo } from '../../control/store/token-table.ts';
-import { fail, QuorumshiftError } from '../../core/errors.ts';
+import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import type { Role } from '../../core/roles.ts';
 import { identity } from '../connection/identity.ts';
@@ -118,27 +117,6 @@ export async function processToken(
     store.tokens.create({ name, role, createdBy: identity(), expiresAt: null }),
   );
   return { secret, revoke: end };
-}
-
-/** Makes the change once its audit line is durable. A second line records the outcome. */
-async function audited<T>(
-  store: ControlStore,
-  change: { readonly action: string; readonly name: string; readonly reason: string },
-  work: () => Promise<T>,
-): Promise<T> {
-  const { action, name, reason } = change;
-  const id = `token/${randomUUID()}`;
-  const fact = { by: identity(), action, subject: `token/${name}`, reason, digests: [] };
-  await store.audit.append({ id, ...fact });
-  const ended = (outcome: string) => store.audit.append({ id: `${id}/outcome`, ...fact, outcome });
-  try {
-    const result = await work();
-    await ended('done');
-    return result;
-  } catch (error) {
-    if (error instanceof QuorumshiftError) await ended(`failed: ${error.code}`);
-    throw error;
-  }
 }
 
 function stateOf({ revokedAt, expiresAt, suspendedAt }: TokenInfo): string {

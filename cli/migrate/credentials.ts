@@ -52,12 +52,13 @@ export function questionOf(
   options: MigrateOptions & { readonly program: ProgramName },
   ...names: string[]
 ): Question {
-  const { program, caFile } = options;
+  const { program, caFile, enrolledAs } = options;
   const usualName = process.env[clientSettings[program].serverName];
   return {
     program,
     isCaBinding: caFile !== undefined,
     ...(usualName && { usualName }),
+    ...(enrolledAs && { enrolledAs }),
     ...overridesOf(options, ...names),
   };
 }

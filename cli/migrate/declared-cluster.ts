@@ -53,7 +53,7 @@ export function draftOf(
 }
 
 export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
-  const { inventory: file, policy, agentConfig } = options;
+  const { inventory: file, policy } = options;
   if (file === undefined || policy === undefined)
     throw usage('name a program, as in "migrate vault --to wal", or give --inventory and --policy');
   const inventory = await readInventory(families, file);
@@ -63,11 +63,8 @@ export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
   if (hosts.length > 1 && options.ssh === undefined)
     throw usage(`the cluster has several machines: add --ssh <user>@${hosts[0]}`);
   const files = new Map<string, NewFile[]>();
-  for (const host of hosts) {
-    const own = join(dirname(file), 'machines', host, 'agent.json');
-    const usual = existsSync(own) ? own : join(dirname(file), 'agent.json');
-    files.set(host, await agentFiles(agentConfig?.replaceAll('{host}', host) ?? usual, host));
-  }
+  for (const host of hosts)
+    files.set(host, await agentFiles(configFileOf(options, host, 'agent.json'), host, home));
   const rows = rollout.members.map(({ member, host, source, target }) => [
     member,
     host,
@@ -87,8 +84,27 @@ export async function declaredCluster(options: MigrateOptions): Promise<Draft> {
   };
 }
 
-/** A script beside the file goes with it, if a command names it as `./name` or as `init` does. */
-async function agentFiles(file: string, host: string): Promise<NewFile[]> {
+/** A machine's own file, or else the one beside the inventory, which need not exist. */
+export function configFileOf(
+  { inventory = '', agentConfig }: MigrateOptions,
+  host: string,
+  name: 'agent.json' | 'host.json',
+): string {
+  if (name === 'agent.json' && agentConfig !== undefined)
+    return agentConfig.replaceAll('{host}', host);
+  const own = join(dirname(inventory), 'machines', host, name);
+  return existsSync(own) ? own : join(dirname(inventory), name);
+}
+
+/**
+ * The configuration, and each script beside it that a command names as `./name` or as `init` does.
+ * @param directory of the scripts on the machine
+ */
+export async function agentFiles(
+  file: string,
+  host: string,
+  directory: string,
+): Promise<NewFile[]> {
   const config = await readConfiguration(file, agentConfigSchema.partial({ host: true }));
   const scripts = new Set<string>();
   const moved = (word: string) => {
@@ -96,7 +112,7 @@ async function agentFiles(file: string, host: string): Promise<NewFile[]> {
     if (name === undefined) return word;
     if (word.startsWith('/') && !existsSync(join(dirname(file), name))) return word;
     scripts.add(name);
-    return `${home}/hook-${name}`;
+    return `${directory}/hook-${name}`;
   };
   const text = JSON.stringify({ ...config, host }, (key, value: unknown) =>
     (key === 'exec' || key === 'check') && Array.isArray(value) ? value.map(moved) : value,

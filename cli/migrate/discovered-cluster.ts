@@ -1,14 +1,15 @@
 /** Prepares a rollout as `init` does, but asks each server on its own machine. */
+import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { settingText } from '../../activities/server/store-setting.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { assert, fail } from '../../core/errors.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
-import { home, type Secrets } from '../../remote/contract.ts';
+import { home, type Discovered, type Secrets } from '../../remote/contract.ts';
 import type { Link } from '../../remote/link.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { clusterFiles, machineFiles } from '../init/cluster-files.ts';
-import { clusterSetup, named } from '../init/cluster-setup.ts';
+import { clusterSetup, named, type ClusterSetup } from '../init/cluster-setup.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 import { questionOf } from './credentials.ts';
@@ -49,32 +50,67 @@ export async function findServers(machines: Machines, first: Link, options: Opti
   return { servers, addresses };
 }
 
-export async function discoveredCluster(
+type FoundServers = Awaited<ReturnType<typeof findServers>>;
+
+export interface AskedServer {
+  readonly link: Link;
+  readonly server: FoundServer;
+  readonly found: Discovered;
+}
+
+/** Asks each server on its own machine. */
+export async function askServers(
   machines: Machines,
-  { servers, addresses }: Awaited<ReturnType<typeof findServers>>,
+  { servers, addresses }: FoundServers,
   { secrets, ...options }: Options & { readonly secrets: Secrets },
-): Promise<Draft> {
-  const { program, cluster = program } = options;
-  const reverted: string[] = [];
-  const setups = await machines.each(async (link, host) => {
+): Promise<AskedServer[]> {
+  const asked = await machines.each(async (link, host) => {
     await link.call('keepSecrets', secrets);
     const found = await link.call('discover', questionOf(options, host, addresses[host] ?? ''));
-    const { access, from, raftDir, serverConfig, unit, raftId } = found;
     const server = servers.find(({ name }) => name === host);
-    if (server?.raftId !== raftId) {
-      const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
-      throw fail('migrate.refused', { machine: link.name, reason });
-    }
-    if (found.settingProblem !== null)
-      reverted.push(`Warning: ${host}: ${oneLine(found.settingProblem)}`);
-    const alone = { ...found.cluster, servers: [{ ...server, url: access.url }] };
-    const paths = { raftDir, serverConfig, configFlags: found.configFlags, unit, agentDir: home };
-    return clusterSetup(access, alone, { ...paths, cluster, from, to: options.to ?? from });
+    if (server?.raftId === found.raftId) return { link, server, found };
+    const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
+    throw fail('migrate.refused', { machine: link.name, reason });
   });
+  if (options.url !== undefined) requireOwnUrls(asked.map(({ found }) => found.access.url));
+  return asked;
+}
+
+/** The setup of that server alone. Without `to`, it keeps its log store. */
+export function setupOf(
+  { server, found }: Omit<AskedServer, 'link'>,
+  given: {
+    readonly cluster: string;
+    readonly agentDir: string;
+    readonly to?: LogStore | undefined;
+  },
+): ClusterSetup {
+  const { access, from, raftDir, serverConfig, configFlags, unit } = found;
+  const alone = { ...found.cluster, servers: [{ ...server, url: access.url }] };
+  const paths = { raftDir, serverConfig, configFlags, unit };
+  return clusterSetup(access, alone, { ...given, ...paths, from, to: given.to ?? from });
+}
+
+export function revertedNotes(asked: readonly AskedServer[]): string[] {
+  return asked
+    .flatMap(({ server, found: { settingProblem } }) =>
+      settingProblem === null ? [] : `Warning: ${server.name}: ${oneLine(settingProblem)}`,
+    )
+    .toSorted();
+}
+
+export async function discoveredCluster(
+  machines: Machines,
+  servers: FoundServers,
+  options: Options & { readonly secrets: Secrets },
+): Promise<Draft> {
+  const { program, cluster = program } = options;
+  const { addresses } = servers;
+  const asked = await askServers(machines, servers, options);
+  const setups = asked.map((one) => setupOf(one, { cluster, agentDir: home, to: options.to }));
   const all = setups
     .flatMap((setup) => setup.machines.map((machine) => ({ ...machine, setup })))
     .toSorted((a, b) => (a.member < b.member ? -1 : 1));
-  if (options.url !== undefined) requireOwnUrls(all.map(({ access }) => access.url));
   const moving = setups.find(({ from, to }) => from !== to);
   const model = moving ?? setups[0];
   assert(model !== undefined, 'a cluster has a server');
@@ -105,7 +141,7 @@ export async function discoveredCluster(
     ),
     hasWork,
     notes: [
-      ...reverted.toSorted(),
+      ...revertedNotes(asked),
       ...(moving === undefined ? [] : [settingNote(program, moving.to)]),
       ...(hasWork && options.ssh === undefined ? [aloneNote] : []),
     ],

@@ -1,6 +1,7 @@
 /** The options of `migrate`, and what they mean for one machine. */
 import { readFile } from 'node:fs/promises';
 
+import { isName } from '../../core/ids.ts';
 import { fail, messageOf } from '../../core/errors.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
@@ -30,11 +31,23 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly remoteDir?: string;
   readonly sudoPasswordFile?: string;
   readonly takeOver?: boolean;
+  /** Set by `enroll`, which shares the discovery. */
+  readonly enrolledAs?: string;
   readonly output: OutputFormat;
 }
 
 export function usage(reason: string): Error {
   return fail('usage.invalid', { reason });
+}
+
+/** Checks the options that `migrate` and `enroll` share. @throws `usage.invalid` */
+export function requireSiteOptions(options: MigrateOptions): void {
+  const { cluster, remoteDir } = options;
+  if (cluster !== undefined && !isName(cluster))
+    throw usage('--cluster must be 1 to 64 letters, digits, ".", "_" or "-"');
+  if (remoteDir !== undefined && !/^(\/[\w.-]+)+\/?$/.test(remoteDir))
+    throw usage('--remote-dir must be an absolute path of letters, digits, ".", "_" and "-"');
+  requireOneEach(options);
 }
 
 /** By name, and under "" for all machines. */

@@ -48,6 +48,11 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
   [
     'Migrate clusters and fleets:',
     [
+      [
+        'enroll',
+        'add a cluster to the fleet over SSH, in one command',
+        () => import('./enroll.ts'),
+      ],
       ['init', 'write the files for a Consul, Nomad or Vault cluster', () => import('./init.ts')],
       ['inventory', 'declare and check clusters and machines', () => import('./inventory.ts')],
       ['cluster', 'migrate a Raft group, member by member', () => import('./cluster.ts')],

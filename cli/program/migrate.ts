@@ -1,6 +1,7 @@
 /** `quorumshift migrate`: migrates one cluster over SSH, or this machine's server. */
 import { Argument, Option, type Command } from 'commander';
 
+import { addSiteOptions, ofProgram, repeated } from './site-options.ts';
 import { programNames } from '../../core/raft/programs.ts';
 import { requireLinux } from '../options/require-linux.ts';
 import { outputOption, parseSeconds } from '../text/output.ts';
@@ -24,13 +25,8 @@ Examples:
   quorumshift migrate consul --to wal --token-file token
   quorumshift migrate --inventory kv.yaml --policy policy.yaml --ssh admin@m1`;
 
-const repeated = (value: string, earlier: string[] = []) => [...earlier, value];
-
-const ofProgram =
-  'to compact tokenFile caFile certFile keyFile url serverName unit raftDir serverConfig';
-
 export function addCommands(program: Command): void {
-  program
+  const command = program
     .command('migrate')
     .description(
       'migrate a whole cluster over SSH, or this machine’s server, with nothing to install',
@@ -58,22 +54,15 @@ export function addCommands(program: Command): void {
       ]),
     )
     .addOption(allowOption())
-    .option('--take-over', 'continue the migration of an operator who is not connected')
-    .option('--sudo-password-file <file>', 'file with the password of sudo, instead of a prompt')
-    .option('--remote-dir <dir>', 'directory for the agent on the servers, instead of /opt')
-    .option('--token-file <file>', 'file with the ACL token')
-    .option('--ca-file <file>', 'CA certificates of the servers')
-    .option('--cert-file <file>', 'client certificate')
-    .option('--key-file <file>', 'key of the client certificate')
-    .option('--url <url>', 'override: API of the server, as seen from its machine', repeated)
-    .option('--server-name <name>', 'override: name in the server’s certificate', repeated)
-    .option('--unit <name>', 'override: systemd unit', repeated)
-    .option('--raft-dir <dir>', 'override: directory of raft.db or wal/', repeated)
-    .option('--server-config <path>', 'override: configuration file or directory', repeated)
+    .option('--take-over', 'continue the migration of an operator who is not connected');
+  addSiteOptions(command)
     .addOption(
-      new Option('--inventory <file>', 'instead of a program: the inventory').conflicts(
-        ofProgram.split(' '),
-      ),
+      new Option('--inventory <file>', 'instead of a program: the inventory').conflicts([
+        'to',
+        'compact',
+        'unit',
+        ...ofProgram,
+      ]),
     )
     .option('--policy <file>', 'with --inventory: the rollout’s policy')
     .option('--agent-config <file>', 'with --inventory: hooks and adapter; {host} is the machine')

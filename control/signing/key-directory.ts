@@ -104,24 +104,35 @@ async function readKeyFile(file: string): Promise<string> {
  * @returns its public key
  */
 export async function createSigningKey(keyDir: string): Promise<string> {
-  const { privateKey } = generateKeyPairSync('ed25519');
-  const text = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const { text, key } = newSigningKey();
   await mkdir(keyDir, { recursive: true });
   await writeSynced(signingKeyFile(keyDir), { text, flags: 'wx', mode: 0o600 });
-  return publicKeyOf(privateKey);
+  return key;
 }
 
-/** Durably appends the keys' lines. A revoked key gets the line that revokes it. */
+/** The text of a `signing.key`, and its public key. */
+export function newSigningKey(): { readonly text: string; readonly key: string } {
+  const { privateKey } = generateKeyPairSync('ed25519');
+  const text = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  return { text, key: publicKeyOf(privateKey) };
+}
+
+/** Durably appends the keys' lines. */
 export async function appendKeys(keyDir: string, keys: readonly TrustedKey[]): Promise<void> {
   const file = trustedKeysFile(keyDir);
+  await mkdir(keyDir, { recursive: true });
+  const text = linesAfter(await readFile(file, 'utf8').catch(() => ''), keys);
+  await writeSynced(file, { text, flags: 'a', mode: 0o644 });
+}
+
+/** What to append to a `trusted-keys`. A revoked key gets the line that revokes it. */
+export function linesAfter(present: string, keys: readonly TrustedKey[]): string {
   const lines = keys.map(
     ({ role, name, key, isRevoked }) => `${isRevoked ? 'revoked' : role} ${name} ${key}\n`,
   );
-  await mkdir(keyDir, { recursive: true });
   // An editor may have left the last line without its end.
-  const present = await readFile(file, 'utf8').catch(() => '');
-  const text = `${present === '' || present.endsWith('\n') ? '' : '\n'}${lines.join('')}`;
-  await writeSynced(file, { text, flags: 'a', mode: 0o644 });
+  const isEnded = present === '' || present.endsWith('\n') || lines.length === 0;
+  return `${isEnded ? '' : '\n'}${lines.join('')}`;
 }
 
 async function writeSynced(

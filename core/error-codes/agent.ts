@@ -82,4 +82,16 @@ export const agentErrors = {
     message: 'Cannot migrate on {machine}: {reason}',
     remedy: 'Correct that, and run the command again. See docs/operate/migrate.md.',
   },
+  'enroll.refused': {
+    ...refused,
+    message: 'Cannot change the enrollment of {subject}: {reason}',
+    remedy: 'Correct that, and run the command again. See docs/operate/enroll.md.',
+  },
+  'enroll.no-temporal': {
+    ...away,
+    message:
+      'The enrollment of {cluster} has changed nothing, because its agents could not reach Temporal:{problems}',
+    remedy:
+      'Let the servers connect to Temporal, or give their address for it with --agent-address. If it requires credentials, name the agents’ own with --temporal-env.',
+  },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -13,12 +13,15 @@ import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settin
 import { pathToEdit, settingProblem } from '../../activities/server/setting-checks.ts';
 import { programs } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
-import type { Discovered, Question } from '../contract.ts';
+import type { Discovered, Question, Secrets } from '../contract.ts';
 import { storeAt } from '../detect-store.ts';
 import { secretFiles } from './secrets.ts';
 import { findAccess } from './server-access.ts';
 
-export async function discover(given: Question): Promise<Discovered> {
+export async function discover(
+  given: Question,
+  files: Secrets = secretFiles(),
+): Promise<Discovered> {
   const { program } = given;
   const { pid, argv, unit, raftDir } = await serverProcess(given);
   const { configFlags, listeners, ownId } = serverProcesses[program];
@@ -50,7 +53,7 @@ export async function discover(given: Question): Promise<Discovered> {
     authorities: blocks
       .flat()
       .flatMap(([name, file]) => (name.endsWith('/leader_ca_cert_file') ? file : [])),
-    files: secretFiles(),
+    files,
   });
   const raftId =
     ownId === undefined

@@ -6,6 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
+import { unitPath } from '../../core/installed-paths.ts';
 import {
   createSigningKey,
   readSigningKey,
@@ -131,7 +132,8 @@ export async function uninstall(): Promise<void> {
   if (open !== undefined) throw new Error(`the migration of ${replicaText(open)} is still open`);
   await removeUnit();
   await removeSecrets();
-  if (existsSync(firstUseFile)) {
+  // `enroll` may have installed an agent since a power loss left that file.
+  if (existsSync(firstUseFile) && !existsSync(unitPath('agent'))) {
     const { stateDir } = await readAgentConfig(agentConfigFile);
     const isUnused = (await knownReplicas(nodeFileLayer, stateDir)).length === 0;
     if (isUnused) await rm(stateDir, { recursive: true, force: true });

@@ -71,7 +71,7 @@ export async function findAccess(
 
 function obstacleAmong(
   failures: readonly unknown[],
-  { program }: Question,
+  { program, enrolledAs }: Question,
   files: Secrets,
 ): string {
   const { tokenFile, certFile, keyFile, policy } = clientSettings[program];
@@ -80,11 +80,14 @@ function obstacleAmong(
     const what = files.tokenFile
       ? 'refuses the token, which has expired or lacks a permission'
       : 'requires a token';
+    if (enrolledAs !== undefined)
+      return `the server ${what}; the agents keep theirs, so create one for them, and name it with --token-file. Its policy:\n${policy}`;
     return `the server ${what}; give one in --token-file or ${tokenFile.join(' or ')}, with this policy:\n${policy}`;
   }
   if (refusals.includes('client-certificate')) {
     const what = files.certFile ? 'refuses the' : 'requires a';
-    return `the server ${what} client certificate; set ${certFile[0]} and ${keyFile[0]}, or use --cert-file and --key-file`;
+    const inShell = enrolledAs === undefined ? `set ${certFile[0]} and ${keyFile[0]}, or ` : '';
+    return `the server ${what} client certificate; ${inShell}use --cert-file and --key-file`;
   }
   if (refusals.includes(null)) return messageOf(failures[refusals.indexOf(null)]);
   if (failures.length > 0) return `${messageOf(failures[0])}; check --ca-file and --server-name`;

@@ -1,14 +1,23 @@
 /**
  * Runs as root for as long as the operator is connected. It holds the machine's lock, answers the
  * command, and relays the agent's calls. If it ends before a migration was confirmed, it removes
- * the installation.
+ * the installation, of which `enroll` has made its own copy.
  */
 import { once } from 'node:events';
 import { open, readFile, realpath, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { processes } from '../../activities/server/processes.ts';
+import { unitName } from '../../core/installed-paths.ts';
+import { openJobText } from '../machine-obstacles.ts';
+import { applyChange, settleChange, undoChange } from './enrollment/change.ts';
+import { discoverAgain } from './enrollment/discover-again.ts';
+import { changeFiles } from './enrollment/files.ts';
+import { probeTemporal } from './enrollment/probe-temporal.ts';
+import { stateOf } from './enrollment/services.ts';
+import { storageOwner } from './enrollment/storage-owner.ts';
+import { survey } from './enrollment/survey.ts';
+import { processes, procText } from '../../activities/server/processes.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { PathLock } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
@@ -33,6 +42,7 @@ import { serverOutput } from './server-output.ts';
 const holderFile = `${home}/holder`;
 const agentStartMs = 120_000;
 
+const [purpose = 'migrate'] = process.argv.slice(2);
 const held: { lock?: PathLock } = {};
 
 /** The holder notes each sign of its operator. One that notes none is about to end. */
@@ -52,20 +62,34 @@ async function claim(name: string): Promise<unknown> {
   // It is opened once, so that a note does not create it again while the directory is removed.
   const holder = await open(holderFile, 'w');
   process.stdin.on('data', () => {
-    holder.write(`${name}\n${Math.round(process.uptime())}`, 0).catch(() => {});
+    holder.write(`${name}\n${purpose}\n${Math.round(process.uptime())}`, 0).catch(() => {});
   });
-  const agent = (await processes()).find(({ argv }) =>
-    /quorumshift(\.mjs)?\0(agent|dev)(\0|$)/.test(argv.join('\0')),
-  );
-  if (agent === undefined) return readJob();
-  throw new Error(
-    `an agent runs there (pid ${agent.pid}); use "cluster start", or stop that agent`,
-  );
+  const job = await readJob();
+  if (purpose === 'enroll' && job !== null) {
+    // The installation is that migration's, so this session must not remove it.
+    await held.lock.release();
+    delete held.lock;
+    throw new Error(openJobText);
+  }
+  await requireNoOtherAgent();
+  return job;
+}
+
+async function requireNoOtherAgent(): Promise<void> {
+  for (const { pid, argv } of await processes()) {
+    if (!/quorumshift(\.mjs)?\0(agent|dev)(\0|$)/.test(argv.join('\0'))) continue;
+    if (purpose === 'enroll' && (await procText(pid, 'cgroup')).includes(unitName('agent')))
+      continue;
+    throw new Error(`an agent runs there (pid ${pid}); use "cluster start", or stop that agent`);
+  }
 }
 
 function busy(note: string): Error {
-  const who = note.split('\n')[0] || 'another operator';
-  return new Error(`${who} is running "quorumshift migrate" on it; wait, or end that command`);
+  const [who, what] = note.split('\n');
+  const command = `quorumshift ${what === 'enroll' ? what : 'migrate'}`;
+  return new Error(
+    `${who || 'another operator'} is running "${command}" on it; wait, or end that command`,
+  );
 }
 
 async function admitAgent(namespace: string): Promise<void> {
@@ -97,7 +121,7 @@ function inTurn<Given extends unknown[], Result>(change: (...given: Given) => Pr
 const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   claim,
   keepSecrets: inTurn(keepSecrets),
-  discover,
+  discover: purpose === 'enroll' ? discoverAgain : discover,
   configure: inTurn(configure),
   startAgent: inTurn(startAgent),
   admitAgent,
@@ -113,9 +137,19 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
     await held.lock.release();
     delete held.lock;
   }),
+  survey,
+  storageOwner,
+  probeTemporal: inTurn(probeTemporal),
+  replaceFiles: inTurn(changeFiles),
+  applyChange: inTurn(applyChange),
+  agentState: () => stateOf('agent'),
+  undoChange: inTurn(undoChange),
+  settleChange: inTurn(settleChange),
 } satisfies MachineCalls);
 for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => operator.close());
 await operator.closed;
 await lastChange;
+// Nobody has seen the changed agent answer.
+await undoChange().catch(() => {});
 if (held.lock !== undefined && (await readJob()) === null) await uninstall();
 process.exit();

@@ -15,7 +15,7 @@ import {
 } from '../e2e/support/migration-environment.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { mayMount } from '../setup/may-mount.ts';
-import { registryEnvironment } from '../setup/process-environment.ts';
+import { releaseArchive } from '../setup/release-archive.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 
@@ -27,10 +27,7 @@ describe.skipIf(missing('temporal'))('the release archive', { timeout: 600_000 }
 
   beforeAll(async () => {
     root = await mkdtemp(join(tmpdir(), 'quorumshift-release-'));
-    const { stdout } = await run(process.execPath, ['scripts/release.mjs', root, '--as-built'], {
-      env: registryEnvironment(),
-    });
-    const archive = stdout.trim().split('\n').at(-1) ?? '';
+    const archive = await releaseArchive(root);
     await run('sha256sum', ['--check', `${archive}.sha256`], { cwd: root });
     await run('tar', ['-xzf', archive], { cwd: root });
   }, 600_000);

@@ -87,8 +87,8 @@ export const gateAndAll: readonly string[] = [
   'e2e/hashicorp/consul.test.ts',
   'e2e/hashicorp/vault.test.ts',
   'e2e/in-place/',
+  'e2e/machines/enroll.test.ts',
   'e2e/machines/migrate.test.ts',
-  'e2e/machines/production.test.ts',
   'e2e/machines/sites.test.ts',
   'e2e/replay.test.ts',
   'e2e/replica/adopt.test.ts',
@@ -241,12 +241,15 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Needs five failing rollouts. e2e/signing/signed-recovery has one that notifies by itself',
   'e2e/hashicorp/outages.test.ts':
     'e2e/hashicorp/vault and simulation/availability have sealed servers too',
+  'e2e/machines/enroll-again.test.ts':
+    'Runs enroll some thirty times. cli/enroll-plan has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
   'e2e/machines/migrate-upgrade.test.ts': 'Builds an earlier release, and boots three clusters',
+  'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',

@@ -3,13 +3,16 @@
  * two task queues: new runs have the code in `workflows/`, and runs that an earlier release began
  * have the code that they began with.
  */
+import { hostname } from 'node:os';
+
 import { Client } from '@temporalio/client';
 import type { NativeConnection } from '@temporalio/worker';
 
+import { packageVersion } from '../../activities/package-version.ts';
 import { createSignalActivities } from '../../activities/control/send-signals.ts';
 import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
-import { controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
+import { controlPoller, controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
@@ -70,6 +73,7 @@ export async function createControlWorker(options: {
   const shared = {
     connection,
     namespace,
+    identity: controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() }),
     stickyQueueScheduleToStartTimeout: stickyTimeoutMs,
     shutdownGraceTime: shutdownGraceMs,
   };

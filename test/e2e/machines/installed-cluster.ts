@@ -42,9 +42,21 @@ export class InstalledCluster {
     const names = Array.from({ length: size }, (_, i) => `${program}-${i + 1}`);
     const binary = { [`/usr/bin/${program}`]: process.env[toolchains[program]] ?? '' };
     const network = await Network.start([...names, ...others], { ...binary, ...shared });
-    const cluster = new InstalledCluster(program, network, { size, isPlain });
+    await network.operator.run(certificatesScript([...names, ...others, 'operator']));
+    return InstalledCluster.startOn(program, network, {
+      servers: network.machines.slice(0, size),
+      isPlain,
+    });
+  }
+
+  /** On machines that have the program already, and may run another one. */
+  static async startOn(
+    program: ProgramName,
+    network: Network,
+    { servers, isPlain = false }: { servers: Machine[]; isPlain?: boolean },
+  ): Promise<InstalledCluster> {
+    const cluster = new InstalledCluster(program, network, { servers, isPlain });
     try {
-      await network.operator.run(certificatesScript([...names, 'operator']));
       if (program === 'vault' && !isPlain) await cluster.#startTransit();
       await Promise.all(cluster.servers.map((machine) => cluster.#install(machine)));
       await cluster.#initialize();
@@ -62,11 +74,11 @@ export class InstalledCluster {
   private constructor(
     program: ProgramName,
     network: Network,
-    { size, isPlain }: { size: number; isPlain: boolean },
+    { servers, isPlain }: { servers: Machine[]; isPlain: boolean },
   ) {
     this.program = program;
     this.network = network;
-    this.servers = network.machines.slice(0, size);
+    this.servers = servers;
     this.#isPlain = isPlain;
   }
 
@@ -101,7 +113,7 @@ export class InstalledCluster {
   /** Repeats a request to the first server until it succeeds. */
   async put<Answer>(path: string, body: object): Promise<Answer> {
     const { text } = await eventually(path, async () => {
-      const answer = await this.call(`${this.program}-1`, path, body);
+      const answer = await this.call(this.servers[0]?.name ?? '', path, body);
       return answer !== null && { text: answer };
     });
     return JSON.parse(text || '{}') as Answer;
@@ -139,7 +151,7 @@ export class InstalledCluster {
       this.program === 'vault' ? 'sys/storage/raft/autopilot/state' : 'operator/autopilot/health';
     await eventually('healthy voters', async () => {
       await this.unseal();
-      const text = (await this.call(`${this.program}-1`, path)) ?? '';
+      const text = (await this.call(this.servers[0]?.name ?? '', path)) ?? '';
       const voters = text.match(/"Voter":true|"status":"(voter|leader)"/g) ?? [];
       return voters.length === this.servers.length && !/"healthy":false/i.test(text);
     });
@@ -157,6 +169,12 @@ export class InstalledCluster {
     const made = await this.put<{ SecretID: string; auth?: { client_token: string } }>(path, body);
     this.token = made.auth?.client_token ?? made.SecretID;
     await this.network.operator.write('token', this.token);
+  }
+
+  async add(machine: Machine): Promise<void> {
+    await this.#install(machine);
+    this.servers.push(machine);
+    await this.untilHealthy();
   }
 
   async #install(machine: Machine): Promise<void> {

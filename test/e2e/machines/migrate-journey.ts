@@ -84,7 +84,7 @@ export function onTerminal(cluster: InstalledCluster, words: string, server?: Ma
   );
 }
 
-function started(words: string, [program, ...args]: [string, ...string[]]) {
+export function started(words: string, [program, ...args]: [string, ...string[]]) {
   // A session of its own has no terminal on which to ask for a password.
   const child = spawn(program, args, { detached: true });
   const said = { out: '', text: '' };
@@ -97,7 +97,7 @@ function started(words: string, [program, ...args]: [string, ...string[]]) {
     // Without what was drawn on the alternate screen.
     const scrollback = said.out.replaceAll(/.\[\?1049h[^]*?.\[\?1049l/g, '').slice(-20_000);
     if (task.result?.state === 'fail' || process.env['QUORUMSHIFT_SHOW_OUTPUT'] === '1')
-      console.log(`migrate ${words}\n${said.text}${scrollback}`);
+      console.log(`${words}\n${said.text}${scrollback}`);
   });
   /** Fails at once if the command ends first. */
   const before = <T>(awaited: Promise<T>) =>

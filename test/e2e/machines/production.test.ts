@@ -1,11 +1,10 @@
 /**
- * Follows docs/operate/production.md on machines with systemd, and migrates Vault with the result.
+ * Follows the manual steps of docs/operate/production.md, and migrates Vault with the result.
  * The checkout stands in for the unpacked archive, which test/package/release.test.ts covers.
  */
-import { readFile } from 'node:fs/promises';
-
 import { expect, onTestFinished, test } from 'vitest';
 
+import { guideBlock, startTemporal } from './control-machine.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -16,9 +15,7 @@ const files = '--inventory vault-rollout/inventory.yaml --policy vault-rollout/p
 const operator = `${address} QUORUMSHIFT_KEY_DIR=/etc/quorumshift/keys QUORUMSHIFT_CONTROL_CONFIG=/etc/quorumshift/control.yaml`;
 
 async function blockWith(text: string): Promise<string> {
-  const parts = (await readFile('docs/operate/production.md', 'utf8')).split(/^```.*$/m);
-  const block = parts.find((part, i) => i % 2 === 1 && part.includes(text));
-  return `${address}\n${block ?? `echo 'the guide has no ${text}'; exit 1`}`;
+  return `${address}\n${await guideBlock(text)}`;
 }
 
 async function copy(from: Machine, path: string, to: Machine, target: string): Promise<void> {
@@ -31,14 +28,8 @@ async function deploy(cluster: InstalledCluster, control: Machine): Promise<void
     await machine.run('ln -s /opt/quorumshift/bin/quorumshift.mjs /usr/local/bin/quorumshift');
     await machine.write('/etc/quorumshift/token', cluster.token);
   }
-  const temporal = '/usr/bin/temporal server start-dev --headless --ip 0.0.0.0 -f /opt/temporal.db';
-  await control.write(
-    '/etc/systemd/system/temporal.service',
-    `[Service]\nUser=root\nExecStart=${temporal}\nRestart=always\n`,
-  );
-  await control.run('systemctl start temporal');
-  await control.until('temporal operator namespace describe -n default');
-  await control.run(await blockWith('setup control'));
+  await startTemporal(control);
+  await control.run(await blockWith('key create'));
   await control.run(
     'quorumshift init vault --url http://vault-1:8200 --token-file /etc/quorumshift/token',
   );

@@ -1,0 +1,89 @@
+/**
+ * `quorumshift enroll`: surveys a cluster's machines, plans the difference to what they should
+ * have, asks once, and carries that out. It keeps no progress, so a repeated run is like any other.
+ */
+import { exitCodes } from '../../core/error-registry.ts';
+import { hasCode } from '../../core/errors.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
+import { Machines } from '../../remote/machines.ts';
+import { packUpload } from '../../remote/upload.ts';
+import { carryOut, checkEnrolled } from '../enroll/carry-out.ts';
+import { withControl } from '../enroll/control-side.ts';
+import { planEnrollment } from '../enroll/plan-enrollment.ts';
+import { planRemoval } from '../enroll/plan-removal.ts';
+import { planText, resultOf, resultText, type Result } from '../enroll/plan-text.ts';
+import { hasWork, refused, type EnrollOptions, type Run } from '../enroll/plan.ts';
+import { declaredIn } from '../enroll/wanted-by-inventory.ts';
+import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
+import { Display } from '../migrate/text/display.ts';
+import { ask, sudoPasswords } from '../migrate/text/prompts.ts';
+import { requireUserName } from '../setup/role-files.ts';
+import { print } from '../text/output.ts';
+
+export async function enroll(
+  program: ProgramName | undefined,
+  given: EnrollOptions,
+): Promise<void> {
+  const options = { ...given, program };
+  requireUsable(options);
+  const declared = await declaredIn(options);
+  const cluster = declared?.cluster ?? options.cluster ?? program;
+  if (cluster === undefined) throw usage('name the cluster with --cluster');
+  const { sudoPasswordFile, remoteDir: directory, output } = options;
+  const password = sudoPasswords(sudoPasswordFile && (await readGiven(sudoPasswordFile)));
+  // Text for people does not mix with JSON.
+  const display = new Display(output === 'text' ? process.stdout : process.stderr);
+  const { say } = display;
+  const tools = ['runuser', ...(program === undefined ? [] : ['curl', 'awk'])];
+  const result = await withControl(options, async (control) => {
+    const upload = await packUpload(say);
+    const machines = new Machines({ purpose: 'enroll', upload, password, directory, tools, say });
+    try {
+      return await planAndRun(
+        { options, cluster, declared, control, machines, digest: upload.digest, say },
+        display,
+      );
+    } catch (error) {
+      if (!hasCode(error, 'migrate.refused')) throw error;
+      throw refused(error.details['machine'] ?? '', error.details['reason'] ?? '');
+    } finally {
+      await machines.close();
+    }
+  });
+  print(output, result, () => resultText(result));
+  if (!result.ok) process.exitCode = exitCodes.needsOperator;
+}
+
+async function planAndRun(run: Run, display: Display): Promise<Result> {
+  const { remove = false, dryRun = false, yes = false } = run.options;
+  const plan = await (remove ? planRemoval(run) : planEnrollment(run));
+  display.write(`\n${planText(plan)}\n`);
+  if (dryRun) return resultOf(plan, 'planned');
+  if (hasWork(plan)) {
+    const question = `${remove ? 'Remove this' : `Enroll ${plan.cluster}`}? No server is stopped.`;
+    if (!yes && (await ask(question, 'yes', 'no')) === 'no') return resultOf(plan, 'declined');
+    await carryOut(run, plan);
+  }
+  const done = remove ? 'removed' : 'enrolled';
+  return resultOf(
+    plan,
+    hasWork(plan) ? done : 'unchanged',
+    remove ? [] : await checkEnrolled(run, plan),
+  );
+}
+
+function requireUsable(options: EnrollOptions): void {
+  const { program, inventory, agentConfig, live, remove, user, yes, dryRun } = options;
+  if (program !== undefined && (inventory ?? agentConfig ?? live) !== undefined)
+    throw usage(
+      '--inventory, --agent-config and --live are for other programs than Consul, Nomad and Vault',
+    );
+  if ((program ?? inventory ?? remove) === undefined)
+    throw usage('name a program, as in "enroll vault", or give --inventory');
+  if (remove !== true && (options.departed ?? options.without) !== undefined)
+    throw usage('--departed and --without require --remove');
+  requireSiteOptions(options);
+  if (user !== undefined) requireUserName(user);
+  if (!(yes ?? dryRun ?? process.stdin.isTTY))
+    throw usage('enroll needs a terminal to ask for confirmation; use --yes or --dry-run');
+}

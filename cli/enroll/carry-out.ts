@@ -1,0 +1,113 @@
+/** Carries out a confirmed plan, one machine at a time. It ends at the first that fails. */
+import { HealthChecks, type HealthCheck } from '../../client/temporal/health-checks.ts';
+import { MachineClient } from '../../client/temporal/machine-client.ts';
+import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
+import { appendKeys, readTrustedKeys } from '../../control/signing/key-directory.ts';
+import { oneLine } from '../../core/text/one-line.ts';
+import { identity } from '../connection/identity.ts';
+import { audited } from '../options/audited.ts';
+import { packageVersion } from '../package-version.ts';
+import { requireNoMigration } from './plan-removal.ts';
+import { actionsText } from './plan-text.ts';
+import {
+  changesMachine,
+  isSame,
+  refused,
+  type Linked,
+  type MachinePlan,
+  type Plan,
+  type Run,
+} from './plan.ts';
+
+const agentStartMs = 120_000;
+
+/** The inventory has a cluster only while its machines have their agents (ENROLL-1). */
+export function carryOut(
+  run: Run,
+  { cluster: name, machines, before, after }: Plan,
+): Promise<void> {
+  const { store } = run.control;
+  const { remove = false } = run.options;
+  const storeCluster = async (): Promise<void> => {
+    if (!isSame(before, after))
+      await store.inventories.replaceCluster({ name, before, after, by: identity() });
+  };
+  const reason = machines.map((one) => `${one.host}: ${actionsText(one)}`).join('; ');
+  return audited(
+    store,
+    { action: remove ? 'cluster.remove' : 'cluster.enroll', name, reason },
+    async () => {
+      if (remove) {
+        // The question may have been open for hours.
+        await requireNoMigration(run);
+        await storeCluster();
+      }
+      for (const { link, host, renewed } of machines.filter((one) => one.renewed.length > 0)) {
+        await link.call('replaceFiles', renewed);
+        run.say(`${host}: replaced its credentials`);
+      }
+      for (const machine of machines) await changeMachine(run, machine);
+      if (!remove) await storeCluster();
+    },
+  );
+}
+
+async function changeMachine(run: Run, machine: Linked<MachinePlan>): Promise<void> {
+  const { link, host, change, keys } = machine;
+  const { keyDir } = run.control;
+  // A later run could not tell which key a machine had before its files changed.
+  await appendKeys(
+    keyDir,
+    keys.filter(({ isRevoked }) => isRevoked),
+  );
+  if (changesMachine(change)) {
+    run.say(`${host}: ${actionsText(machine)}`);
+    await link.call('applyChange', change);
+  }
+  if (change.removed === null || change.agent === 'restart') await requireAnswer(run, machine);
+  await link.call('settleChange', change);
+  await appendKeys(
+    keyDir,
+    keys.filter(({ isRevoked }) => !isRevoked),
+  );
+}
+
+/** Asks through Temporal, as a rollout will. Each question waits for some seconds. */
+async function requireAnswer({ control }: Run, { link, host }: Linked<MachinePlan>): Promise<void> {
+  const untilMs = performance.now() + agentStartMs;
+  for (;;) {
+    const [asked] = await new MachineClient(control.client).machines([host]);
+    if (asked?.answer != null) return;
+    const { isRunning, log } = await link.call('agentState');
+    if (isRunning && performance.now() < untilMs) continue;
+    await link.call('undoChange');
+    const what = isRunning ? 'does not answer through Temporal' : 'has exited';
+    const lines = log.split('\n').map((line) => `\n  ${oneLine(line)}`);
+    throw refused(
+      link.name,
+      `its agent ${what}, so its program and configuration are as before. Its log ends with:${lines.join('')}`,
+    );
+  }
+}
+
+/** The checks of `doctor`. Migrations need no search attributes, so those are only a warning. */
+export async function checkEnrolled(
+  { control: { client, keyDir } }: Run,
+  { after }: Plan,
+): Promise<HealthCheck[]> {
+  const needed = moduleSchemes(after === null ? [] : [after]);
+  const machines = (after?.members ?? []).map(({ host, agentId }) => ({
+    host,
+    agentId,
+    schemes: [...(needed.get(host) ?? [])],
+  }));
+  const doctor = new HealthChecks({
+    client,
+    version: packageVersion(),
+    keys: await readTrustedKeys(keyDir),
+  });
+  return (await doctor.run(machines)).map((one) => ({
+    ...one,
+    ok: one.ok || one.check === 'search attributes',
+  }));
+}

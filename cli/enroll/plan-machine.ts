@@ -1,0 +1,387 @@
+/** The difference between what a machine has and what it should have. It reads no machine. */
+import { createHash } from 'node:crypto';
+
+import {
+  linesAfter,
+  machineKeys,
+  newSigningKey,
+  orderKeys,
+  signingKeyFile,
+  trustedKeysFile,
+  type TrustedKey,
+} from '../../control/signing/key-directory.ts';
+import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { configPath, environmentPath, keyDir, unitPath } from '../../core/installed-paths.ts';
+import { secretNames } from '../../remote/contract.ts';
+import {
+  commandPath,
+  launcher,
+  launcherText,
+  receiptPath,
+  temporalDirectory,
+  type FileChange,
+  type MachineChange,
+  type Receipt,
+  type Survey,
+  type TemporalSettings,
+} from '../../remote/enrollment.ts';
+import { isOlder } from '../../remote/upload-needs.ts';
+import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { withVariables } from '../setup/environment-file.ts';
+import { polkitRule, unitText, withUser } from '../setup/role-files.ts';
+import { agentSettings, agentUser, handWrittenEntries } from './agent-settings.ts';
+import { settingsIn, unitedLists, withSettings } from './kept-edits.ts';
+import {
+  changesMachine,
+  refused,
+  secretPath,
+  type EnrollOptions,
+  type MachinePlan,
+  type Settings,
+  type WantedMachine,
+} from './plan.ts';
+
+export interface Terms {
+  readonly cluster: string;
+  readonly options: Pick<EnrollOptions, 'user' | 'listen'>;
+  readonly addresses: Readonly<Record<string, string>>;
+  readonly temporal: TemporalSettings;
+  /** The control plane's. */
+  readonly keys: readonly TrustedKey[];
+  /** Of the upload. */
+  readonly digest: string;
+  readonly version: string;
+}
+
+export const commandText = `#!/bin/sh\nexec ${launcher} "$@"\n`;
+
+/** The agent reads these only when it starts. */
+const readAtStart = [launcher, environmentPath, configPath('agent'), unitPath('agent')];
+
+/** An operator's script may contain a password. */
+const ownScriptMode = 0o750;
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+/** @throws `enroll.refused` */
+export function planMachine(wanted: WantedMachine, terms: Terms): MachinePlan {
+  return new Planning(wanted, terms).plan();
+}
+
+class Planning {
+  readonly #wanted: WantedMachine;
+  readonly #terms: Terms;
+  readonly #survey: Survey;
+  readonly #receipt: Receipt | undefined;
+  readonly #handWritten: Settings;
+  readonly #user: string;
+  readonly #changesUser: boolean;
+  readonly #files: FileChange[] = [];
+  readonly #renewed: FileChange[] = [];
+  readonly #actions: string[] = [];
+  readonly #notes: string[] = [];
+
+  constructor(wanted: WantedMachine, terms: Terms) {
+    const { survey } = wanted;
+    this.#receipt = survey.receipts.find(({ cluster }) => cluster === terms.cluster);
+    const unit = wanted.overrides.unit ?? this.#receipt?.overrides['unit'];
+    const units = wanted.isDiscovered || unit === undefined ? wanted.units : [unit];
+    this.#handWritten = this.#receipt?.handWritten ?? handWrittenEntries(wanted, terms.cluster);
+    const hasOwnHooks = Object.keys(this.#handWritten).length === wanted.members.length;
+    this.#wanted = { ...wanted, units, ...(hasOwnHooks && { scripts: {} }) };
+    this.#terms = terms;
+    this.#survey = survey;
+    // A routine run must not make it root, as it would while a disk is not mounted.
+    const isEnrolled = this.#receipt?.settings['replicas'] !== undefined;
+    const { user, whyRoot } = agentUser(
+      this.#wanted,
+      terms.options.user ?? (isEnrolled ? survey.agent?.user : undefined),
+    );
+    this.#user = user;
+    this.#changesUser = survey.agent?.user !== user;
+    if (whyRoot !== null) this.#notes.push(`the agent needs root, because ${whyRoot}`);
+    if (user !== 'root' && !wanted.owner.mayConfigure)
+      this.#notes.push(
+        `${user} can compact, but not change the server’s configuration; another log store needs --user root`,
+      );
+  }
+
+  plan(): MachinePlan {
+    const { host, members } = this.#wanted;
+    const { cluster } = this.#terms;
+    const { text, config } = agentSettings(this.#wanted, {
+      cluster,
+      last: this.#receipt?.settings ?? {},
+      handWritten: this.#handWritten,
+    });
+    this.#noteSettings(config);
+    // Each file precedes those that name it.
+    this.#program();
+    const keys = this.#keys(config.signing?.keyDir ?? keyDir);
+    this.#credentials();
+    const digests = this.#hooksAndRules();
+    this.#write(configPath('agent'), text);
+    const agent = this.#agent();
+    const storageHost = this.#storageHost(config);
+    this.#writeReceipt(digests);
+    const change = {
+      files: this.#files,
+      agent,
+      storageHost,
+      user: this.#user,
+      removed: null,
+      former: this.#former(),
+    };
+    if (this.#renewed.length > 0) this.#actions.push('replace credentials');
+    if (
+      this.#survey.busy !== null &&
+      this.#survey.agent?.isActive === true &&
+      changesMachine(change)
+    )
+      this.#notes.push(
+        `${this.#survey.busy}, and until that changes, only credentials are replaced`,
+      );
+    return {
+      host,
+      members: members.map(({ member }) => member),
+      renewed: this.#renewed,
+      change,
+      keys,
+      actions: this.#actions,
+      notes: this.#notes,
+    };
+  }
+
+  #noteSettings(config: AgentConfig): void {
+    const { replicas: _merged, familyModules: _united, ...general } = this.#wanted.settings;
+    const differing = Object.keys(general).filter(
+      (name) => general[name] !== (config as Settings)[name],
+    );
+    const kept = [...differing, ...Object.keys(this.#handWritten)];
+    if (kept.length > 0)
+      this.#notes.push(`its agent keeps its own settings for ${kept.join(', ')}`);
+    else if (this.#receipt === undefined && config.hooks.stop !== 'none')
+      this.#notes.push(
+        'the cluster gets its own hooks, so the agent’s general ones do not apply to it',
+      );
+  }
+
+  #write(path: string, text: string, mode = 0o644): void {
+    const before = this.#survey.files[path] ?? null;
+    const group = mode === ownScriptMode && { groupOf: this.#user };
+    if (before !== text) this.#files.push({ path, before, text, mode, ...group });
+  }
+
+  /** For a file that the agent reads at each use. Without a text, it only follows a new user. */
+  #writeCredential(path: string, text = this.#survey.files[path], mode = 0o600): void {
+    const before = this.#survey.files[path] ?? null;
+    if (text === undefined) return;
+    const file = { path, before, text, mode, owner: this.#user };
+    if ((before === null && this.#receipt === undefined) || this.#changesUser)
+      this.#files.push(file);
+    else if (before !== text) this.#renewed.push(file);
+  }
+
+  #program(): void {
+    const { agent, storageHost, version: present, files } = this.#survey;
+    const { version, digest } = this.#terms;
+    if (agent?.isOurs === false) {
+      this.#notes.push('its agent was installed by hand, and keeps its program');
+      if (!(storageHost?.isOurs ?? this.#wanted.storageHost !== null)) return;
+    }
+    if (present !== null && isOlder(version, present)) {
+      this.#notes.push(`it keeps ${present}, which is newer than this command`);
+      return;
+    }
+    if (present !== null && this.#survey.busy !== null && agent?.isActive === false) {
+      this.#notes.push(`it keeps its program for now, because ${this.#survey.busy}`);
+      return;
+    }
+    this.#write(launcher, launcherText(digest), 0o755);
+    this.#write(commandPath, files[commandPath] ?? commandText, 0o755);
+    if (present === null || files[launcher] === launcherText(digest)) return;
+    this.#actions.push(
+      present === version
+        ? `upgrade to this build of ${version}`
+        : `upgrade ${present} to ${version}`,
+    );
+    if (storageHost?.isOurs === true)
+      this.#notes.push('its storage host is upgraded when you restart it');
+  }
+
+  /** @returns the lines for the control plane */
+  #keys(directory: string): TrustedKey[] {
+    const { host: name } = this.#wanted;
+    const { keys } = this.#terms;
+    const { key: present, trusted, files, config } = this.#survey;
+    if (orderKeys(keys).includes(present ?? ''))
+      throw refused(
+        name,
+        `its ${signingKeyFile(directory)} signs orders, so an agent must not have it; move that file away`,
+      );
+    if (keys.some((one) => one.key === present && (one.isRevoked || one.name !== name)))
+      throw refused(
+        name,
+        `its key is revoked, or is another machine’s; if you trust this machine, delete ${signingKeyFile(directory)} there`,
+      );
+    const { key, text } = present === null ? newSigningKey() : { key: present, text: undefined };
+    const own = { role: 'machine', name, key, isRevoked: false } as const;
+    const lacking = [...keys.filter(({ role }) => role === 'orders'), own].filter((one) => {
+      const there = trusted.find((it) => it.key === one.key);
+      return one.isRevoked ? there?.isRevoked === false : there === undefined;
+    });
+    const list = files[trustedKeysFile(directory)] ?? '';
+    this.#writeCredential(signingKeyFile(directory), text);
+    this.#writeCredential(trustedKeysFile(directory), list + linesAfter(list, lacking), 0o644);
+    if (config !== null && config.signing === undefined)
+      this.#notes.push('its agent will require signed orders, also for its other replicas');
+    const enrolled = machineKeys(keys, name);
+    if (enrolled.includes(key)) return [];
+    if (enrolled.length > 0)
+      this.#notes.push('it lacks the key that is enrolled for its name, so that key is revoked');
+    return [...enrolled.map((earlier) => ({ ...own, key: earlier, isRevoked: true })), own];
+  }
+
+  #credentials(): void {
+    const { cluster, temporal } = this.#terms;
+    const { files, receipts } = this.#survey;
+    for (const one of new Set([cluster, ...receipts.map((receipt) => receipt.cluster)])) {
+      const given = one === cluster ? this.#wanted.secrets : {};
+      for (const name of secretNames) this.#writeCredential(secretPath(one, name), given[name]);
+    }
+    for (const path of new Set(Object.values(temporal.variables)))
+      if (path.startsWith(`${temporalDirectory}/`))
+        this.#writeCredential(path, temporal.files[path]);
+    const before = files[environmentPath] ?? null;
+    const text = withVariables(before ?? '', temporal.variables);
+    if (text === before) return;
+    // A migration cannot leave its step while the agent's API key is refused.
+    const isUrgent =
+      this.#survey.busy !== null &&
+      this.#survey.agent?.isActive === true &&
+      this.#receipt !== undefined;
+    (isUrgent ? this.#renewed : this.#files).push({
+      path: environmentPath,
+      before,
+      text,
+      mode: 0o600,
+    });
+    if (isUrgent)
+      this.#notes.push(
+        `${this.#survey.busy}, so run "systemctl restart quorumshift-agent" there yourself, to apply ${environmentPath}`,
+      );
+  }
+
+  /** @returns the digests of those that are ours */
+  #hooksAndRules(): Record<string, string> {
+    const { scripts, units } = this.#wanted;
+    const { files, receipts } = this.#survey;
+    const rules = this.#user === 'root' ? [] : units.map((unit) => polkitRule(this.#user, unit));
+    const digests = { ...this.#receipt?.digests };
+    for (const { path, text, mode } of [
+      ...Object.entries(scripts).map((script) => ({
+        path: script[0],
+        text: script[1],
+        mode: this.#wanted.isDiscovered ? 0o755 : ownScriptMode,
+      })),
+      ...rules.map((rule) => ({ ...rule, text: rule.content() })),
+    ]) {
+      const present = files[path];
+      const known = receipts.flatMap((receipt) => receipt.digests[path] ?? []);
+      // A rule of `setup` stays the operator's.
+      if (present === text && known.length === 0 && !(path in scripts)) continue;
+      if (present === undefined || present === text || known.includes(sha256(present))) {
+        this.#write(path, text, mode);
+        digests[path] = sha256(text);
+      } else this.#notes.push(`${path} was edited, and stays; delete it to get the current one`);
+    }
+    return digests;
+  }
+
+  #agent(): MachineChange['agent'] {
+    const { agent, files, version } = this.#survey;
+    const { options } = this.#terms;
+    const user = this.#user;
+    const unit = files[unitPath('agent')] ?? unitText('agent', { ...options, user }, [launcher]);
+    this.#write(unitPath('agent'), this.#changesUser ? withUser(unit, user) : unit);
+    if (options.listen !== undefined && !unit.includes(options.listen))
+      this.#notes.push(
+        `--listen is not applied, because ${unitPath('agent')} exists; add it there`,
+      );
+    const isWhole =
+      agent !== null && agent.isActive && agent.isEnabled && (version !== null || !agent.isOurs);
+    if (isWhole && !this.#files.some(({ path }) => readAtStart.includes(path))) return 'keep';
+    if (agent !== null && this.#receipt === undefined)
+      this.#actions.push(`add ${this.#terms.cluster}`);
+    if (agent === null) this.#actions.push(`install the agent ${this.#terms.version}`);
+    else this.#actions.push(agent.isActive ? 'restart the agent' : 'start the agent');
+    return 'restart';
+  }
+
+  #storageHost({
+    stateDir,
+    hostAdminSocket: adminSocket,
+  }: AgentConfig): MachineChange['storageHost'] {
+    const { storageHost: wanted } = this.#wanted;
+    const { storageHost: present, files } = this.#survey;
+    if (wanted === null) return 'keep';
+    const path = configPath('host');
+    const own =
+      files[path] === undefined ? { ...wanted, stateDir, adminSocket } : settingsIn(files[path]);
+    const text = withSettings(files[path], { ...own, ...unitedLists(own, wanted) });
+    this.#write(path, text);
+    this.#write(
+      unitPath('host'),
+      files[unitPath('host')] ?? unitText('host', { user: this.#user }, [launcher]),
+    );
+    if (present?.isActive === true && text !== files[path])
+      this.#notes.push(`its storage host reads the new ${path} when you restart it`);
+    if (present !== null && (present.isEnabled || !present.isOurs)) return 'keep';
+    this.#actions.push('install the storage host');
+    return 'start';
+  }
+
+  /**
+   * It follows its files, so that those of the last run do not look edited after an interruption.
+   * In a first run, one without settings also precedes them, so that they can be removed.
+   */
+  #writeReceipt(digests: Record<string, string>): void {
+    const { name, overrides, units, roots, settings } = this.#wanted;
+    const { cluster, addresses } = this.#terms;
+    const receipt: Receipt = {
+      format: 'quorumshift-enrollment/1',
+      addresses,
+      name,
+      overrides: { ...this.#receipt?.overrides, ...overrides },
+      units: [...units],
+      roots: [...roots],
+      settings,
+      handWritten: this.#handWritten,
+      digests,
+    };
+    const path = receiptPath(cluster);
+    this.#write(path, withSettings(this.#survey.files[path], receipt), 0o600);
+    if (this.#receipt !== undefined) return;
+    const text = withSettings(undefined, { ...receipt, settings: {} });
+    this.#files.unshift({ path, before: null, text, mode: 0o600 });
+  }
+
+  /** `migrate` names a cluster after its program, which in a fleet only one cluster can be. */
+  #former(): ReplicaName[] {
+    const { host, members, isDiscovered } = this.#wanted;
+    const { records, config } = this.#survey;
+    const placeOf = (uri: string): string => uri.replaceAll(/^\w+:|\?.*/g, '');
+    return records.flatMap(({ replica, uris: { log }, phase }) => {
+      const name = replicaText(replica);
+      const same = members.find(({ source }) => placeOf(source.log) === placeOf(log));
+      if (same === undefined || name === `${this.#terms.cluster}/${same.member}`) return [];
+      if (!isDiscovered || phase !== null || config?.replicas[name] !== undefined)
+        throw refused(
+          host,
+          `its storage ${log} belongs to the replica ${name}; enroll it under that name`,
+        );
+      this.#notes.push(`its records as ${replica.cluster} move to "former" in the state directory`);
+      return replica;
+    });
+  }
+}

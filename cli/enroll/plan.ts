@@ -1,0 +1,157 @@
+/** What `enroll` is given, what it wants each machine to have, and its plan to get there. */
+import type { Client } from '@temporalio/client';
+
+import type {
+  DeclaredCluster,
+  DeclaredInventory,
+  DeclaredMember,
+} from '../../control/inventory/inventory-file.ts';
+import type { TrustedKey } from '../../control/signing/key-directory.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { fail } from '../../core/errors.ts';
+import type { Log } from '../../core/log.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import type { Overrides, Secrets } from '../../remote/contract.ts';
+import {
+  clusterDirectory,
+  type FileChange,
+  type MachineChange,
+  type StorageOwner,
+  type Survey,
+} from '../../remote/enrollment.ts';
+import type { Link } from '../../remote/link.ts';
+import type { Machines } from '../../remote/machines.ts';
+import type { MigrateOptions } from '../migrate/options.ts';
+import type { TemporalOptions } from '../options/temporal-options.ts';
+
+export interface EnrollOptions extends MigrateOptions, TemporalOptions {
+  readonly controlConfig: string;
+  readonly label?: readonly string[];
+  readonly remove?: boolean;
+  readonly departed?: boolean;
+  readonly without?: readonly string[];
+  readonly agentAddress?: string;
+  readonly temporalEnv?: string;
+  readonly user?: string;
+  readonly listen?: string;
+  readonly live?: boolean;
+}
+
+/** The control plane, with its keys and inventory as they were at the start. */
+export interface Control {
+  readonly client: Client;
+  readonly store: ControlStore;
+  readonly keyDir: string;
+  readonly keys: readonly TrustedKey[];
+  readonly inventory: DeclaredInventory;
+  /** The identities that have recently polled under a machine's name. */
+  readonly agentsOf: (host: string) => Promise<string[]>;
+}
+
+export interface Run {
+  readonly options: EnrollOptions;
+  readonly cluster: string;
+  /** From `--inventory`. */
+  readonly declared: DeclaredCluster | null;
+  readonly control: Control;
+  readonly machines: Machines;
+  /** Of the upload. */
+  readonly digest: string;
+  readonly say: Log;
+}
+
+export type Settings = Record<string, unknown>;
+
+export interface WantedMachine {
+  readonly survey: Survey;
+  /** Its name in options such as `--ssh <name>=<destination>`. */
+  readonly name: string;
+  readonly host: string;
+  readonly members: readonly DeclaredMember[];
+  /** Its members were seen running on their sources. */
+  readonly isDiscovered: boolean;
+  readonly owner: StorageOwner;
+  readonly roots: readonly string[];
+  /** The cluster's other settings in `agent.json`. */
+  readonly settings: Settings;
+  /** By their paths. */
+  readonly scripts: Readonly<Record<string, string>>;
+  /** Only new ones. */
+  readonly secrets: Secrets;
+  readonly units: readonly string[];
+  readonly overrides: Overrides;
+  /** Its configuration; null if the cluster needs none. */
+  readonly storageHost: (Settings & { readonly roots: readonly string[] }) | null;
+}
+
+export type Linked<T> = T & { readonly link: Link };
+
+export interface WantedCluster {
+  readonly machines: readonly Linked<WantedMachine>[];
+  readonly canTransfer: boolean;
+  readonly notes: readonly string[];
+}
+
+export interface MachinePlan {
+  readonly host: string;
+  readonly members: readonly string[];
+  /** Credentials that replace others. They go first, because a migration may wait for them. */
+  readonly renewed: readonly FileChange[];
+  readonly change: MachineChange;
+  /** For the control plane's `trusted-keys`. */
+  readonly keys: readonly TrustedKey[];
+  /** For the operator. */
+  readonly actions: readonly string[];
+  readonly notes: readonly string[];
+}
+
+export interface Plan {
+  readonly cluster: string;
+  readonly machines: readonly Linked<MachinePlan>[];
+  /** The cluster in the stored inventory. */
+  readonly before: DeclaredCluster | null;
+  readonly after: DeclaredCluster | null;
+  readonly notes: readonly string[];
+  /** The command for a weekly compaction; null if there is no use for it. */
+  readonly next: string | null;
+}
+
+const secretFiles = {
+  tokenFile: 'token',
+  caFile: 'ca.pem',
+  certFile: 'cert.pem',
+  keyFile: 'key.pem',
+};
+
+export function secretPath(cluster: string, name: keyof Secrets): string {
+  return `${clusterDirectory(cluster)}/${secretFiles[name]}`;
+}
+
+export function storedCluster({
+  control,
+  cluster,
+}: {
+  readonly control: Pick<Control, 'inventory'>;
+  readonly cluster: string;
+}): DeclaredCluster | null {
+  return control.inventory.clusters.find((one) => one.cluster === cluster) ?? null;
+}
+
+export const isSame = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
+
+export function changesMachine({ files, agent, storageHost, former }: MachineChange): boolean {
+  return files.length + former.length > 0 || agent !== 'keep' || storageHost !== 'keep';
+}
+
+export function hasWork({ before, after, machines }: Plan): boolean {
+  return (
+    !isSame(before, after) ||
+    machines.some(
+      ({ renewed, keys, change }) => renewed.length + keys.length > 0 || changesMachine(change),
+    )
+  );
+}
+
+export function refused(subject: string, reason: string): Error {
+  return fail('enroll.refused', { subject, reason });
+}

@@ -1,0 +1,159 @@
+/** What `enroll` keeps on a machine besides the files of `setup`, and the calls between the two. */
+import { z } from 'zod';
+
+import type { InstanceUris } from '../storage/contracts.ts';
+import type { TrustedKey } from '../control/signing/key-directory.ts';
+import type { ReplicaName } from '../core/ids.ts';
+import type { AgentConfig } from '../schemas/agent-config.ts';
+
+/** Has one directory for each build that a process still runs. */
+export const programDirectory = '/opt/quorumshift-agent';
+
+/** The units run this script, so an upgrade replaces one file, and none that operators edit. */
+export const launcher = `${programDirectory}/quorumshift`;
+export const commandPath = '/usr/local/bin/quorumshift';
+
+/** For the certificates that `temporal.env` names. */
+export const temporalDirectory = '/etc/quorumshift/temporal';
+
+/** Has a directory for each cluster, with its hooks, credentials and receipt. */
+export const clustersDirectory = '/etc/quorumshift/clusters';
+
+export const clusterDirectory = (cluster: string): string => `${clustersDirectory}/${cluster}`;
+
+export const receiptPath = (cluster: string): string =>
+  `${clusterDirectory(cluster)}/enrolled.json`;
+
+export function launcherText(digest: string): string {
+  const build = `${programDirectory}/${digest.slice(0, 16)}`;
+  return `#!/bin/sh\nexec ${build}/bin/node ${build}/bin/quorumshift.mjs "$@"\n`;
+}
+
+/** The directory of the build that a launcher runs. */
+export function buildOf(text = ''): string | undefined {
+  return /^exec (\S+)\/bin\/node /m.exec(text)?.[1];
+}
+
+/** What the last run generated for a cluster. Whatever differs from that is an operator's edit. */
+export const receiptSchema = z.object({
+  format: z.literal('quorumshift-enrollment/1'),
+  /** The SSH host of each machine, so that a removal needs no running server. */
+  addresses: z.record(z.string(), z.string()),
+  /** This machine's among them. */
+  name: z.string(),
+  /** The options that corrected the discovery. */
+  overrides: z.record(z.string(), z.string()),
+  /** Of the cluster's servers on this machine. */
+  units: z.array(z.string()),
+  roots: z.array(z.string()),
+  /** Its other settings in `agent.json`. */
+  settings: z.record(z.string(), z.unknown()),
+  /** The entries of members that the agent was configured for already, which a removal restores. */
+  handWritten: z.record(z.string(), z.unknown()),
+  /** The SHA-256 of each hook and polkit rule, by its path. */
+  digests: z.record(z.string(), z.string()),
+});
+
+export type Receipt = z.infer<typeof receiptSchema>;
+
+export interface Service {
+  readonly user: string;
+  readonly isActive: boolean;
+  readonly isEnabled: boolean;
+  /** It runs the launcher. */
+  readonly isOurs: boolean;
+}
+
+export interface KnownReplica {
+  readonly replica: ReplicaName;
+  /** Of its primary. */
+  readonly uris: InstanceUris;
+  /** Null unless a migration is open. */
+  readonly phase: string | null;
+}
+
+/** What a machine has of Quorumshift. Null means that it lacks that part. */
+export interface Survey {
+  readonly hostname: string;
+  /** The texts of all files that `enroll` may change, secrets included. */
+  readonly files: Readonly<Record<string, string>>;
+  readonly config: AgentConfig | null;
+  readonly receipts: readonly (Receipt & { readonly cluster: string })[];
+  readonly agent: Service | null;
+  readonly agentId: string | null;
+  /** `isEmpty` is false if it does not answer. */
+  readonly storageHost: (Service & { readonly isEmpty: boolean }) | null;
+  /** The launcher's release. */
+  readonly version: string | null;
+  /** Its public key. */
+  readonly key: string | null;
+  readonly trusted: readonly TrustedKey[];
+  readonly records: readonly KnownReplica[];
+  /** Why its agent must not stop now. */
+  readonly busy: string | null;
+  /** In a version that reads rules in JavaScript. */
+  readonly hasPolkit: boolean;
+}
+
+export interface StorageQuestion {
+  /** The members' directories, which need not exist yet. */
+  readonly paths: readonly string[];
+  readonly roots: readonly string[];
+  readonly serverConfig?: string;
+}
+
+export interface StorageOwner {
+  readonly user: string;
+  /** Null unless that user is root. */
+  readonly whyRoot: string | null;
+  /** It can replace the server's configuration. */
+  readonly mayConfigure: boolean;
+}
+
+/** An agent's connection to Temporal. */
+export interface TemporalSettings {
+  readonly variables: Readonly<Record<string, string>>;
+  /** Those that the variables name, unless the machine has them already. */
+  readonly files: Readonly<Record<string, string>>;
+}
+
+export interface FileChange {
+  readonly path: string;
+  /** As surveyed. Null is no file. */
+  readonly before: string | null;
+  readonly text: string | null;
+  /** A file that exists keeps its own, unless it must be private (0600). */
+  readonly mode: number;
+  /** If absent, a new file is root's, and one that exists keeps its owner. */
+  readonly owner?: string;
+  /** A new file gets this user's group. */
+  readonly groupOf?: string;
+}
+
+export interface MachineChange {
+  /** In this order. */
+  readonly files: readonly FileChange[];
+  readonly agent: 'keep' | 'restart' | 'remove';
+  readonly storageHost: 'keep' | 'start' | 'remove';
+  /** The agent's user afterwards. */
+  readonly user: string;
+  /** The cluster that is removed; null for an enrollment. */
+  readonly removed: string | null;
+  /** Earlier names of its members, whose records would keep the storage from the new ones. */
+  readonly former: readonly ReplicaName[];
+}
+
+export interface EnrollmentCalls {
+  survey(): Promise<Survey>;
+  storageOwner(question: StorageQuestion): Promise<StorageOwner>;
+  /** Stores nothing. @returns the namespace's id, or why there is no connection */
+  probeTemporal(settings: TemporalSettings): Promise<{ id: string } | { problem: string }>;
+  /** For files that the agent reads at each use, which can change at any time. */
+  replaceFiles(files: readonly FileChange[]): Promise<void>;
+  /** If it fails, it has undone itself. */
+  applyChange(change: MachineChange): Promise<void>;
+  agentState(): Promise<{ isRunning: boolean; log: string }>;
+  undoChange(): Promise<void>;
+  /** Does what cannot be undone, once the agent has answered. */
+  settleChange(change: MachineChange): Promise<void>;
+}

@@ -1,0 +1,133 @@
+/**
+ * Carries out the plan of `enroll` for this machine. An agent is stopped while its files change,
+ * so one that runs has read them, and an interrupted change shows as an agent that does not run.
+ */
+import { statSync } from 'node:fs';
+import { mkdir, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import type { HealthCheck } from '../../../client/temporal/health-checks.ts';
+import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import type { Role } from '../../../core/installed-paths.ts';
+import { namingAlone } from '../../../storage/binding/record/named-instances.ts';
+import { RecordStore } from '../../../storage/binding/record/record-store.ts';
+import { makeDirectories } from '../../../storage/files/durable-files.ts';
+import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
+import type { MachineChange } from '../../enrollment.ts';
+import { keepBuild, pruneBuilds } from './builds.ts';
+import { changeFiles, run, uidOf, type Undo } from './files.ts';
+import { hostedReplicas, reloadUnits, serviceOf, startStorageHost, systemctl } from './services.ts';
+import { stateDirectory, whyBusy } from './survey.ts';
+
+/** Of the change that is not settled yet, the oldest first. */
+const undos: Undo[] = [];
+
+export async function applyChange(change: MachineChange): Promise<void> {
+  try {
+    await apply(change);
+  } catch (error) {
+    await undoChange();
+    throw error;
+  }
+}
+
+/** One that fails must not keep the agent from starting again. */
+export async function undoChange(): Promise<void> {
+  const failures: unknown[] = [];
+  for (const undo of undos.splice(0).toReversed())
+    await undo().catch((error: unknown) => failures.push(error));
+  if (failures.length > 0)
+    throw new Error(`a failed change was not fully undone: ${failures.map(String).join('; ')}`);
+}
+
+export async function settleChange({ storageHost, former }: MachineChange): Promise<void> {
+  undos.length = 0;
+  for (const replica of former) await setAside(replica);
+  if (storageHost === 'start') await startStorageHost();
+  await pruneBuilds();
+}
+
+async function apply(change: MachineChange): Promise<void> {
+  const { agent, storageHost, removed, user } = change;
+  undos.push(pruneBuilds);
+  const build = removed === null ? await keepBuild() : null;
+  const before = await serviceOf('agent');
+  if (before?.isActive === true && (agent !== 'keep' || change.files.length > 0))
+    await requireIdle(removed);
+  if (before !== null && agent !== 'keep') {
+    await stop('agent', agent);
+    // A migration may have begun just before the stop. None can begin now.
+    if (before.isActive) await requireIdle(removed);
+  }
+  if (storageHost === 'remove') {
+    if ((await hostedReplicas()) !== 0)
+      throw new Error('its storage host has got a replica since the plan');
+    await stop('host', storageHost);
+  }
+  undos.push(reloadUnits);
+  await changeFiles(change.files, undos);
+  await reloadUnits();
+  if (build !== null && storageHost === 'start') await requireSetUp(build, 'host');
+  if (agent !== 'restart') return;
+  await giveStateTo(user);
+  if (build !== null) await requireSetUp(build, 'agent');
+  undos.push(() => systemctl('stop', 'agent'));
+  await systemctl('start', 'agent');
+  if (before?.isEnabled === true || removed !== null) return;
+  undos.push(() => systemctl('disable', 'agent'));
+  await systemctl('enable', 'agent');
+}
+
+async function requireIdle(removed: string | null): Promise<void> {
+  const busy = await whyBusy(removed);
+  if (busy !== null) throw new Error(`${busy}, so its agent stays as it is for now`);
+}
+
+async function stop(role: Role, then: 'restart' | 'remove'): Promise<void> {
+  const before = await serviceOf(role);
+  if (before?.isActive === true) undos.push(() => systemctl('start', role));
+  await systemctl('stop', role);
+  if (then === 'restart' || before?.isEnabled !== true) return;
+  undos.push(() => systemctl('enable', role));
+  await systemctl('disable', role);
+}
+
+/** `migrate` leaves it to root. */
+async function giveStateTo(user: string): Promise<void> {
+  const directory = await stateDirectory();
+  await mkdir(directory, { recursive: true });
+  const { uid, gid } = statSync(directory);
+  if (uid === (await uidOf(user))) return;
+  undos.push(() => run('chown', '-R', `${uid}:${gid}`, `${directory}/`));
+  await run('chown', '-R', '--', `${user}:`, `${directory}/`);
+}
+
+/** Runs the checks of `setup`, which keeps all files. The agent itself proves the connection. */
+async function requireSetUp(build: string, role: Role): Promise<void> {
+  const args = [`${build}/bin/quorumshift.mjs`, 'setup', role, '-o', 'json'];
+  const printed = await run(`${build}/bin/node`, ...args).catch(
+    (error: Error & { stdout?: string }) => {
+      if (error.stdout?.includes('"checks"')) return error.stdout;
+      throw error;
+    },
+  );
+  const failed = (JSON.parse(printed) as { checks: HealthCheck[] }).checks
+    .filter(({ ok, check }) => !ok && check !== 'Temporal')
+    .map(({ check, measured, remedy }) => `${check}: ${measured}. ${remedy}`);
+  if (failed.length > 0)
+    throw new Error(`the checks of "setup ${role}" failed:\n${failed.join('\n')}`);
+}
+
+/** Moves a replica's record, journal and proofs to where they no longer claim its storage. */
+async function setAside(replica: ReplicaName): Promise<void> {
+  const stateDir = await stateDirectory();
+  const store = new RecordStore({ files, stateDir, replica, now: () => new Date() });
+  const directory = join(stateDir, 'former', replica.cluster);
+  await makeDirectories(files, directory);
+  await namingAlone(files, stateDir, async () => {
+    if ((await store.read())?.migration != null)
+      throw new Error(`a migration of ${replicaText(replica)} has begun since the plan`);
+    await rename(store.directory.root, join(directory, `${replica.member}.${Date.now()}`));
+    await run('sync', '-f', directory);
+  });
+}

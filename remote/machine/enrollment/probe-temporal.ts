@@ -1,0 +1,34 @@
+/** Connects to Temporal as the agent will, before any of its credentials is on the disk. */
+import { messageOf } from '../../../core/errors.ts';
+import type { EnrollmentCalls } from '../../enrollment.ts';
+
+const answerMs = 15_000;
+
+export const probeTemporal: EnrollmentCalls['probeTemporal'] = async ({ variables, files }) => {
+  const { connectClient, temporalTarget } =
+    await import('../../../worker/temporal/temporal-connection.ts');
+  const { requireListening } = await import('../../../worker/temporal/require-listening.ts');
+  const given = Object.entries(variables).map(([name, value]) =>
+    name.endsWith('_PATH') && value in files
+      ? ([name.replace(/PATH$/, 'DATA'), files[value]] as const)
+      : ([name, value] as const),
+  );
+  // Neither root's profile nor a proxy applies to the agent.
+  const own = process.env;
+  process.env = { TEMPORAL_CONFIG_FILE: '/nonexistent', ...Object.fromEntries(given) };
+  try {
+    const target = temporalTarget();
+    await requireListening(target.address);
+    const client = await connectClient(target, answerMs);
+    const { namespaceInfo } = await client
+      .withDeadline(Date.now() + answerMs, () =>
+        client.workflowService.describeNamespace({ namespace: target.namespace }),
+      )
+      .finally(() => void client.connection.close());
+    return { id: namespaceInfo?.id ?? '' };
+  } catch (error) {
+    return { problem: messageOf(error) };
+  } finally {
+    process.env = own;
+  }
+};

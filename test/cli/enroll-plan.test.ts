@@ -1,0 +1,395 @@
+/** The plans of `enroll`, for machines that are only their files. e2e/machines/ has real ones. */
+import { readFileSync } from 'node:fs';
+import { mkdtemp, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { parse, stringify } from 'yaml';
+
+import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
+import { whyAhead } from '../../cli/enroll/control-side.ts';
+import { withNames } from '../../cli/enroll/machine-names.ts';
+import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
+import { removalOf } from '../../cli/enroll/plan-removal.ts';
+import { changesMachine, type MachinePlan, type WantedMachine } from '../../cli/enroll/plan.ts';
+import { variablesIn, withVariables } from '../../cli/setup/environment-file.ts';
+import { parseInventory } from '../../control/inventory/inventory-file.ts';
+import { writtenInventory } from '../../control/inventory/written-inventory.ts';
+import type { TrustedKey } from '../../control/signing/key-directory.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
+import { controlPoller } from '../../core/ids.ts';
+import { configPath, environmentPath, unitPath } from '../../core/installed-paths.ts';
+import { launcher, receiptPath, receiptSchema, type Survey } from '../../remote/enrollment.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+
+const orders: TrustedKey = { role: 'orders', name: 'api', key: 'a'.repeat(64), isRevoked: false };
+const noClusters = { version: 1, clusters: [] } as const;
+const running = { isActive: true, isEnabled: true, isOurs: true };
+const config = configPath('agent');
+const hooks = '/etc/quorumshift/clusters/consul/hooks';
+const token = '/etc/quorumshift/clusters/consul/token';
+
+const memberOf = (cluster: string, host = 'm1') => ({
+  member: 'n1',
+  host,
+  agentId: null,
+  raftId: 'n1',
+  source: families.expand(`boltdb:///opt/${cluster}/raft`),
+  process: null,
+});
+
+const entryOf = (cluster: string, url: string, schemes = ['boltdb']) => ({
+  replicas: {
+    [`${cluster}/n1`]: {
+      schemes,
+      adapter: { kind: cluster, url, tokenFile: token.replace('consul', cluster) },
+    },
+  },
+});
+
+class PaperMachine {
+  readonly files: Record<string, string> = {};
+  keys = [orders];
+  /** What its files do not tell. */
+  facts: Partial<Survey> = {};
+
+  get survey(): Survey {
+    const { files } = this;
+    const user = /^User=(.*)/m.exec(files[unitPath('agent')] ?? '')?.[1];
+    const lines = (files['/etc/quorumshift/keys/trusted-keys'] ?? '').matchAll(
+      /^(orders|machine) (\S+) (\S+)/gm,
+    );
+    const trusted = [...lines].map(
+      ([, role, name, key]) => ({ role, name, key, isRevoked: false }) as TrustedKey,
+    );
+    return {
+      hostname: 'm1',
+      files: { ...files },
+      config: config in files ? agentConfigSchema.parse(parse(files[config] ?? '')) : null,
+      receipts: ['consul', 'nomad']
+        .filter((cluster) => receiptPath(cluster) in files)
+        .map((cluster) => ({
+          ...receiptSchema.parse(parse(files[receiptPath(cluster)] ?? '')),
+          cluster,
+        })),
+      agent: user === undefined ? null : { ...running, user },
+      agentId: null,
+      storageHost: null,
+      version: launcher in files ? '1.9.0' : null,
+      key: trusted.findLast(({ role }) => role === 'machine')?.key ?? null,
+      trusted,
+      records: [],
+      busy: null,
+      hasPolkit: true,
+      ...this.facts,
+    };
+  }
+
+  plan(
+    wanted: Partial<WantedMachine> = {},
+    { cluster = 'consul', ...terms }: Partial<Terms> = {},
+  ): MachinePlan {
+    const usual: WantedMachine = {
+      survey: this.survey,
+      name: 'n1',
+      host: 'm1',
+      members: [memberOf(cluster)],
+      isDiscovered: true,
+      owner: { user: cluster, whyRoot: null, mayConfigure: true },
+      roots: [`/opt/${cluster}`],
+      settings: entryOf(cluster, 'http://m1:1'),
+      scripts: { [hooks.replace('consul', cluster)]: 'first' },
+      secrets: { tokenFile: 'secret' },
+      units: [cluster],
+      overrides: {},
+      storageHost: null,
+    };
+    const temporal = { variables: { TEMPORAL_ADDRESS: 'control:7233' }, files: {} };
+    return planMachine(
+      { ...usual, ...wanted },
+      {
+        cluster,
+        options: {},
+        addresses: { n1: 'm1' },
+        temporal,
+        keys: this.keys,
+        digest: '1'.repeat(64),
+        version: '1.9.0',
+        ...terms,
+      },
+    );
+  }
+
+  removal(cluster = 'consul'): MachinePlan {
+    return removalOf(this.survey, cluster, { inventory: noClusters, keys: this.keys });
+  }
+
+  /** @param count of the files that are written before an interruption */
+  apply({ renewed, change, keys } = this.plan(), count?: number): this {
+    for (const { path, text } of [...renewed, ...change.files].slice(0, count))
+      if (text === null) delete this.files[path];
+      else this.files[path] = text;
+    if (count === undefined) this.keys.push(...keys);
+    return this;
+  }
+
+  edit(path: string, from: string | RegExp, to: string): void {
+    this.files[path] = this.files[path]?.replace(from, to) ?? '';
+  }
+}
+
+const enrolled = () => new PaperMachine().apply();
+
+describe('a machine', () => {
+  test('converges after an interruption at any file, and can be removed from there [ENROLL-1]', () => {
+    const paths = Object.keys(enrolled().files).toSorted();
+    for (let count = 0; count <= paths.length; count += 1) {
+      const machine = new PaperMachine().apply(undefined, count).apply();
+      expect(Object.keys(machine.files).toSorted()).toEqual(paths);
+      expect(machine.survey.config).toEqual(enrolled().survey.config);
+      expect(machine.plan()).toMatchObject({
+        renewed: [],
+        keys: [],
+        notes: [],
+        change: { files: [], agent: 'keep' },
+      });
+      machine.apply(machine.removal(), count);
+      for (const half of [machine, new PaperMachine().apply(undefined, count)])
+        expect(half.apply(half.removal()).files).toEqual({});
+    }
+  });
+
+  test('keeps edits and comments, and gets the changes that do not touch them [ENROLL-5]', () => {
+    const machine = enrolled();
+    machine.files[config] =
+      `# ours\nreserveBytes: 5\n${stringify(parse(machine.files[config] ?? ''))}`;
+    machine.edit(config, 'm1:1', 'm1:2');
+    machine.edit(hooks, 'first', 'edited');
+    machine.edit(unitPath('agent'), 'RestartSec=5', 'RestartSec=9');
+    const wanted = {
+      settings: entryOf('consul', 'http://m1:3', ['wal']),
+      scripts: { [hooks]: 'second' },
+    };
+    for (const digit of '23')
+      machine.apply(machine.plan(wanted, { digest: digit.repeat(64), options: { user: 'root' } }));
+    expect(machine.survey.config).toMatchObject({
+      reserveBytes: 5,
+      signing: { enforce: true },
+      ...entryOf('consul', 'http://m1:2', ['wal']),
+    });
+    expect(machine.files[config]).toContain('# ours');
+    expect(machine.files[unitPath('agent')]).toMatch(/User=root.*RestartSec=9/s);
+    expect(machine.files[hooks]).toBe('edited');
+    expect(enrolled().apply(enrolled().plan(wanted)).files[hooks]).toBe('second');
+  });
+
+  test('gets a token and the revocation of a key without a restart [ENROLL-2]', () => {
+    const machine = enrolled();
+    machine.keys[0] = { ...orders, isRevoked: true };
+    const { renewed, change } = machine.plan({ secrets: { tokenFile: 'new' } });
+    expect(renewed).toMatchObject([
+      { text: expect.stringContaining('revoked api') },
+      { path: token, text: 'new', owner: 'consul' },
+    ]);
+    expect(changesMachine(change)).toBe(false);
+  });
+
+  test('is upgraded, but not downgraded, and not beyond a control worker [ENROLL-2]', () => {
+    const plan = (version: string) =>
+      enrolled().plan({}, { version, digest: '2'.repeat(64) }).change;
+    expect(plan('1.10.0')).toMatchObject({ agent: 'restart', files: [{ path: launcher }] });
+    expect(changesMachine(plan('1.8.0'))).toBe(false);
+    const worker = (version: string) => controlPoller(version, { pid: 1, hostname: 'c' });
+    expect(whyAhead([worker('1.10.0'), worker('2.0.0')], '1.10.0')).toBeNull();
+    expect(whyAhead([worker('1.10.0'), worker('1.9.0'), '2@d'], '1.10.0')).toContain(
+      'older: 1@c (1.9.0), 2@d;',
+    );
+  });
+
+  test('gets root only with a reason, and never under its storage host', () => {
+    const machine = new PaperMachine();
+    machine.facts = { hasPolkit: false };
+    expect(machine.plan()).toMatchObject({
+      change: { user: 'root' },
+      notes: [expect.stringContaining('polkit')],
+    });
+    expect(() => machine.plan({}, { options: { user: 'consul' } })).toThrow('cannot run as consul');
+    machine.facts = { storageHost: { ...running, user: 'kv', isEmpty: false } };
+    expect(() => machine.plan()).toThrow('never restarts');
+  });
+
+  test('keeps an agent or a storage host that is in use [ENROLL-6]', () => {
+    const machine = enrolled();
+    machine.apply(machine.plan({ storageHost: { roots: ['/opt/nomad'] } }, { cluster: 'nomad' }));
+    machine.apply(machine.removal());
+    expect(machine.survey.config?.roots).toEqual(['/opt/nomad']);
+    expect(JSON.stringify(machine.files)).not.toContain('consul');
+    machine.facts = { agent: { ...running, user: 'root', isOurs: false } };
+    expect(machine.removal('nomad')).toMatchObject({ change: { agent: 'restart' }, keys: [] });
+    machine.facts = { storageHost: { ...running, user: 'root', isEmpty: true } };
+    expect(machine.removal('nomad').change).toMatchObject({
+      agent: 'remove',
+      storageHost: 'remove',
+    });
+    machine.facts = { storageHost: { ...running, user: 'root', isEmpty: false } };
+    expect(Object.keys(machine.apply(machine.removal('nomad')).files)).toEqual([
+      launcher,
+      '/usr/local/bin/quorumshift',
+      configPath('host'),
+      unitPath('host'),
+    ]);
+  });
+
+  test('with an agent from setup keeps its program and hooks, also through a removal [ENROLL-5]', () => {
+    const machine = new PaperMachine();
+    const own = {
+      host: 'm1',
+      roots: ['/opt/consul'],
+      hooks: { stop: { exec: ['drain'] } },
+      clusters: { consul: { adapter: { kind: 'consul', url: 'http://own' } } },
+    };
+    machine.files[config] = JSON.stringify(own);
+    machine.facts = { agent: { ...running, user: 'consul', isOurs: false } };
+    expect(machine.apply().apply().survey.config?.replicas).toEqual({
+      'consul/n1': { adapter: expect.objectContaining({ url: 'http://own', tokenFile: token }) },
+    });
+    expect([launcher, hooks].filter((path) => path in machine.files)).toEqual([]);
+    expect(machine.apply(machine.removal()).survey.config).toMatchObject(own);
+    expect(machine.files[config]).not.toContain(token);
+  });
+
+  test('gains no trust or rights in a routine run, and obeys only its own control plane', () => {
+    const machine = enrolled();
+    expect(
+      machine.plan({ owner: { user: 'root', whyRoot: 'unmounted', mayConfigure: true } }).change
+        .user,
+    ).toBe('consul');
+    machine.keys = machine.keys.map((key) => ({ ...key, isRevoked: key.role === 'machine' }));
+    expect(() => machine.plan()).toThrow('its key is revoked');
+    machine.keys = [{ ...orders, key: 'b' }];
+    expect(() => machine.removal()).toThrow('another control plane');
+  });
+
+  test('in a migration gets new credentials for Temporal, and a dead agent starts as it was [ENROLL-2]', () => {
+    const machine = enrolled();
+    machine.facts = { busy: 'it copies' };
+    const temporal = { variables: { TEMPORAL_API_KEY: 'new' }, files: {} };
+    expect(machine.plan({}, { temporal })).toMatchObject({
+      renewed: [{ path: environmentPath }],
+      change: { agent: 'keep' },
+      notes: [expect.stringContaining('systemctl restart')],
+    });
+    machine.facts = { busy: 'it copies', agent: { ...running, user: 'consul', isActive: false } };
+    expect(machine.plan({}, { digest: '2' }).change).toMatchObject({ files: [], agent: 'restart' });
+  });
+
+  test('sets a record of its storage aside only if that migration has ended', () => {
+    const machine = new PaperMachine();
+    const record = { replica: { cluster: 'old', member: 'n1' }, uris: memberOf('consul').source };
+    machine.facts = { records: [{ ...record, phase: null }] };
+    expect(machine.plan().change.former).toEqual([record.replica]);
+    expect(() => machine.plan({ settings: { stateDir: '/other' } })).toThrow(
+      '"stateDir" must stay',
+    );
+    machine.facts = { records: [{ ...record, phase: 'soak' }] };
+    expect(() => machine.plan()).toThrow('belongs to the replica old/n1');
+  });
+
+  test('with a receipt of format 1 needs no change', () => {
+    const machine = enrolled();
+    machine.files[receiptPath('consul')] = readFileSync('test/golden/enrollment-1.json', 'utf8');
+    expect(machine.plan()).toMatchObject({ notes: [], change: { files: [] } });
+  });
+});
+
+test('no name of a machine or a cluster is given twice [ENROLL-4]', async () => {
+  const { keys, survey: own } = enrolled();
+  const inventory = {
+    version: 1,
+    clusters: [{ cluster: 'consul', labels: {}, members: [memberOf('consul')] }],
+  } as const;
+  const fresh = new PaperMachine().survey;
+  const names = async (cluster: string, surveys: Survey[], pollers: string[] = []) => {
+    const machines = surveys.map((survey, i) => ({
+      survey,
+      member: `n${i + 1}`,
+      link: { name: 'ssh' },
+    }));
+    const control = { keys, inventory, agentsOf: async () => pollers };
+    return (await withNames({ cluster, control }, machines)).map(({ host }) => host);
+  };
+  expect(await names('other', [fresh, own, { ...fresh, hostname: 'm3' }])).toEqual([
+    'other-n1',
+    'm1',
+    'm3',
+  ]);
+  await expect(names('consul', [fresh])).rejects.toThrow(
+    'a cluster of that name on other machines',
+  );
+  await expect(names('consul', [own, own])).rejects.toThrow('Cloned machines');
+  await expect(names('other', [{ ...own, key: 'b' }])).rejects.toThrow('has its key');
+  expect(await names('consul', [{ ...own, key: null }])).toEqual(['m1']);
+  await expect(names('consul', [{ ...own, key: null }], ['another'])).rejects.toThrow('stop it');
+});
+
+test('agents get the way to Temporal, and only the credentials that are named [ENROLL-3]', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('TEMPORAL_API_KEY', 'ours');
+  vi.stubEnv('TEMPORAL_GRPC_META_AUTHORIZATION', 'ours');
+  const options = {
+    controlConfig: '',
+    output: 'text',
+    address: 'control:1',
+    namespace: 'n',
+  } as const;
+  const machine = new PaperMachine();
+  const settings = (more = {}) =>
+    agentTemporal({ ...options, ...more }, { host: 'm1', survey: machine.survey });
+  expect(await settings()).toEqual({
+    variables: { TEMPORAL_ADDRESS: 'control:1', TEMPORAL_NAMESPACE: 'n', TEMPORAL_TLS: 'true' },
+    files: {},
+  });
+
+  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-enroll-'));
+  await writeFile(join(directory, 'a key'), 'theirs');
+  await writeFile(
+    join(directory, 'm1'),
+    "\ufeff# agents\r\nexport TEMPORAL_TLS_CLIENT_KEY_PATH='a key'\r\n",
+  );
+  const present = '# near\nTEMPORAL_API_KEY=old\nTEMPORAL_ADDRESS=near:1';
+  machine.files[environmentPath] = present;
+  const { variables, files } = await settings({ temporalEnv: `${directory}/{host}` });
+  const path = '/etc/quorumshift/temporal/client-key.pem';
+  expect(files).toEqual({ [path]: 'theirs' });
+  expect(withVariables(present, variables)).toBe(
+    `# near\nTEMPORAL_ADDRESS=near:1\nTEMPORAL_TLS_CLIENT_KEY_PATH="${path}"\n`,
+  );
+  expect(variablesIn(withVariables('', { A: '$"\\\nB=1' }))).toEqual({ A: '$"\\\nB=1' });
+  await expect(settings({ temporalEnv: `${directory}/a key` })).rejects.toThrow('must have lines');
+});
+
+test('enrollments at the same time keep each other’s clusters, in an inventory that a file can hold', async () => {
+  const store = await openControlStore({
+    controlDir: await mkdtemp(join(tmpdir(), 'quorumshift-enroll-')),
+  });
+  onTestFinished(() => store.close());
+  const add = (name: string, member: object) =>
+    store.inventories.replaceCluster({
+      name,
+      before: null,
+      after: { cluster: name, labels: { on: 'true' }, members: [{ ...memberOf(name), ...member }] },
+      by: 'test',
+    });
+  await Promise.all([
+    add('b', { host: 'm2', agentId: crypto.randomUUID() }),
+    add('a', { process: 'p' }),
+  ]);
+  await expect(add('a', { host: 'm3' })).rejects.toMatchObject({ code: 'inventory.changed' });
+  const inventory = (await store.inventories.current())?.inventory ?? noClusters;
+  expect(inventory.clusters.map(({ cluster }) => cluster)).toEqual(['b', 'a']);
+  expect(parseInventory(families, stringify(writtenInventory(inventory)), 'file')).toEqual(
+    inventory,
+  );
+});
