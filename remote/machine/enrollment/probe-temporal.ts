@@ -16,9 +16,10 @@ export const probeTemporal: EnrollmentCalls['probeTemporal'] = async ({ variable
   // Neither root's profile nor a proxy applies to the agent.
   const own = process.env;
   process.env = { TEMPORAL_CONFIG_FILE: '/nonexistent', ...Object.fromEntries(given) };
+  let isListening = false;
   try {
     const target = temporalTarget();
-    await requireListening(target.address);
+    isListening = await requireListening(target.address);
     const client = await connectClient(target, answerMs);
     const { namespaceInfo } = await client
       .withDeadline(Date.now() + answerMs, () =>
@@ -27,7 +28,9 @@ export const probeTemporal: EnrollmentCalls['probeTemporal'] = async ({ variable
       .finally(() => void client.connection.close());
     return { id: namespaceInfo?.id ?? '' };
   } catch (error) {
-    return { problem: messageOf(error) };
+    // gRPC reports a refused handshake as a time-out.
+    const hint = isListening ? '; the port is open, so check TLS and the credentials' : '';
+    return { problem: `${messageOf(error)}${hint}` };
   } finally {
     process.env = own;
   }
