@@ -47,7 +47,9 @@ export async function changeFiles(files: readonly FileChange[], undos: Undo[] = 
   for (const { path, before } of files)
     if ((await textAt(path)) !== before) throw new Error(`${path} has changed since the plan`);
   process.umask(0o022);
-  for (const { path, before, text, mode, owner, groupOf } of files) {
+  for (const { path, text, mode, owner, groupOf } of files) {
+    // A receipt is written twice, and its first version must be the last file to go.
+    const before = await textAt(path);
     const found = statSync(path, { throwIfNoEntry: false });
     const access = { uid: found?.uid ?? 0, gid: found?.gid ?? 0, mode: found?.mode ?? mode };
     undos.push(() => put(path, before, access));
