@@ -44,6 +44,7 @@ export async function packUpload(say: Log): Promise<Upload> {
   const own = [
     'package.json',
     'bin/quorumshift.mjs',
+    'examples/systemd',
     ...modules.filter((path) => existsSync(join(root, path))),
   ];
   const archives = await Promise.all([runtimeArchive(say), archive(root, own)]);

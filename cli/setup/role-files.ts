@@ -1,5 +1,5 @@
 /** The files that a role needs on its machine. The units are those of examples/systemd. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { stringify } from 'yaml';
 
+import { launcher, programDirectory } from '../../remote/enrollment.ts';
 import {
   configPath,
   environmentPath,
@@ -140,11 +141,18 @@ export function inPackage(path: string): string {
   return fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 }
 
+/** An upgrade by `enroll` deletes this build, but keeps its launcher. */
+function ownCommand(): string[] {
+  const isEnrolled =
+    existsSync(launcher) && process.execPath.startsWith(`${realpathSync(programDirectory)}/`);
+  return isEnrolled ? [launcher] : [process.execPath, inPackage('bin/quorumshift.mjs')];
+}
+
 /** @param command runs Quorumshift on the unit's machine */
 export function unitText(
   role: Role,
   { user, listen }: RoleOptions,
-  command = [process.execPath, inPackage('bin/quorumshift.mjs')],
+  command = ownCommand(),
 ): string {
   const template = readFileSync(inPackage(`examples/systemd/quorumshift-${role}.service`), 'utf8');
   const program = command.map(unitWord).join(' ');

@@ -121,6 +121,6 @@ export function shown(
 /** Everything of ours but the records. */
 export function installedOn(machine: Machine): Promise<string> {
   return machine.run(
-    'find /etc /usr/local/bin /opt/quorumshift-* /run/quorumshift-* -name "*quorumshift*" -prune 2>/dev/null || true',
+    'find /etc /usr/local /opt/quorumshift-* /run/quorumshift-* -name "*quorumshift*" -prune 2>/dev/null || true',
   );
 }

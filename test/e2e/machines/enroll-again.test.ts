@@ -171,7 +171,18 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
     );
     const pids = await agentPids();
     await consul.add(spare);
-    const grown = await shell.enroll(first);
+    const grown = await shell.enroll(
+      `${first} --remote-dir /usr/local/lib --listen 127.0.0.1:9465`,
+    );
+    await spare.until('test -d /usr/local/lib/quorumshift-agent && curl -sf localhost:9465/readyz');
+    await spare.attempt(
+      'quorumshift setup host --user consul --storage /opt/consul --root /tmp/image',
+    );
+    await spare.run('grep -r "ExecStart=/opt/quorumshift-agent/quorumshift host" /tmp/image');
+    await spare.run(
+      `systemctl stop ${agent}; rm -r /etc/quorumshift /usr/local/lib/quorumshift-agent/*`,
+    );
+    expect((await shell.enroll(first)).machines[3]?.notes.join()).toContain('that key is revoked');
     expect(grown.added).toEqual(['consul-4']);
     expect(grown.notes.join()).toContain('the schedule weekly still has the previous members');
     await consul.call(spare.name, 'agent/leave', {});
@@ -285,6 +296,20 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
     await spare.until(`curl -sf -X PUT -d again ${spare.address}:8102/kv/second`);
   });
 
+  test('adds a cluster to an agent from setup, which it does not remove [ENROLL-6]', async () => {
+    await spare.attempt(
+      '/srv/node /srv/quorumshift/bin/quorumshift.mjs setup agent --user kv --host m1 --storage /opt/kv',
+    );
+    await shell.run('echo TEMPORAL_TLS_SERVER_CA_CERT_PATH=ca.pem >>agents.env');
+    const words = '--inventory kv/inventory.yaml --ssh m1=admin@consul-4 --temporal-env agents.env';
+    const { out } = await shell.start(
+      `quorumshift enroll ${words} --agent-address control:7443 --yes`,
+    ).ended;
+    expect(out).toMatch(/installed by hand.*problem release of m1.*kv is enrolled, but/s);
+    await shell.enroll(`${words} --remove`);
+    expect(await shown([spare], agent, 'ActiveState')).toEqual(['active']);
+  });
+
   test('removes the agents with their last cluster, and migrate works again [ENROLL-6]', async () => {
     const removal = '--remove --cluster catalog --ssh admin@consul-2';
     await servers[2].run('systemctl stop ssh');
@@ -295,6 +320,13 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
     await servers[2].run('systemctl start ssh');
     for (const name of ['catalog', 'nomad'])
       await shell.enroll(`--remove --cluster ${name} --ssh admin@consul-3`);
+    await shell.run('sed -i "s/m1/consul-1/; s,/opt/kv,/opt/consul/kv," kv/*; rm kv/host.json');
+    await servers[0].run('install -d -o consul /opt/consul/kv');
+    await shell.enroll(
+      '--inventory kv/inventory.yaml --ssh admin@consul-1 --live --temporal-env agents.env',
+    );
+    await servers[0].run('quorumshift replica list');
+    await shell.enroll('--remove --cluster kv --ssh admin@consul-1');
     for (const server of servers) expect(await installedOn(server)).toBe('');
     expect((await shell.enroll('nomad --remove --ssh admin@consul-2')).outcome).toBe('unchanged');
     await startMigrate(
