@@ -2,8 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { startOwnServer } from '../../worker/dev/own-server.ts';
+import { createWorker } from '../../worker/temporal/create-worker.ts';
+import { connectWorker } from '../../worker/temporal/worker-connection.ts';
 import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -91,3 +94,32 @@ test('a program that is not there fails to start at once, by name', async () => 
     message: expect.stringContaining('ENOENT'),
   });
 });
+
+test.skipIf(missing('temporal'))(
+  'a server that exits while its workers are created is restarted, but not later',
+  async () => {
+    let pid = 0;
+    const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
+    const lines: string[] = [];
+    const log = (line: string) => void lines.push(line);
+    const server = await startOwnServer(
+      { bin, dbFile: join(scratch, 'own.db'), onSpawn: (spawned) => (pid = spawned) },
+      log,
+    );
+    onTestFinished(() => server.stop());
+    const connection = await connectWorker(server, log);
+    process.kill(pid, 'SIGKILL');
+    const worker = await createWorker({
+      connection,
+      taskQueue: 'any',
+      activities: { none: async () => {} },
+    });
+    await worker.runUntil(async () => {});
+    await connection.close();
+    expect(lines.join()).toContain('is restarting');
+
+    server.endStartup?.();
+    process.kill(pid, 'SIGKILL');
+    await expect(server.failed).rejects.toThrow('has exited');
+  },
+);

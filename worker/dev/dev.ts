@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 
+import { startOwnServer, type RunningServer } from './own-server.ts';
 import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
@@ -18,7 +19,7 @@ import { temporalTarget, type TemporalTarget } from '../temporal/temporal-connec
 import { connectWorker } from '../temporal/worker-connection.ts';
 import { holdStateDir } from './state-dir-lock.ts';
 import { findTemporalBinary, resolveTemporalServer } from './temporal-server-source.ts';
-import { endLeftServer, isFreePort, startTemporalServer } from './temporal-server.ts';
+import { endLeftServer, isFreePort } from './temporal-server.ts';
 
 export interface DevEnvironment extends TemporalTarget {
   /** Where the web UI is; null for a server that somebody else runs. */
@@ -64,6 +65,7 @@ export async function startDev(options: DevOptions): Promise<DevEnvironment> {
     const server = await startServer(options);
     try {
       const workers = await startWorkers(server, options);
+      server.endStartup?.();
       return {
         ...workers,
         stop: async () => {
@@ -133,13 +135,6 @@ function startAgent({ address, namespace }: TemporalTarget, options: DevOptions)
   });
 }
 
-interface RunningServer extends TemporalTarget {
-  readonly uiUrl: string | null;
-  /** Rejects when it ends before it is stopped. */
-  readonly failed: Promise<never>;
-  stop(): Promise<void>;
-}
-
 /**
  * Whether the configured address is the one where this `dev` should start its own server. `dev`
  * tells users to set that address in other shells, and may itself be restarted from such a shell.
@@ -173,31 +168,15 @@ async function startServer({
   const left = port === undefined ? null : await endLeftServer({ dbFile, port });
   if (left !== null)
     log(`stopped the Temporal server (process ${left}) that a killed dev left behind`);
-  const server = await startTemporalServer({
-    bin: found.binary,
-    dbFile,
-    isPrivate,
-    namespace,
-    ...(port !== undefined && { port }),
-    ...(uiPort !== undefined && { uiPort }),
-  });
-  const { address, uiUrl } = server;
-  let isStopping = false;
-  const failed = server.exited.then(() => {
-    if (isStopping) return new Promise<never>(() => {});
-    const reason = `the Temporal server that dev started (process ${server.pid}) has exited; see ${dbFile}.log`;
-    throw fail('temporal.unavailable', { address, reason });
-  });
-  // There may be no waiter yet.
-  failed.catch(() => {});
-  return {
-    address,
-    namespace,
-    uiUrl,
-    failed,
-    stop: async () => {
-      isStopping = true;
-      await server.stop();
+  return startOwnServer(
+    {
+      bin: found.binary,
+      dbFile,
+      isPrivate,
+      namespace,
+      ...(port !== undefined && { port }),
+      ...(uiPort !== undefined && { uiPort }),
     },
-  };
+    log,
+  );
 }

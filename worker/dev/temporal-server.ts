@@ -200,7 +200,7 @@ function serverArguments(
 }
 
 /** The end of the server's output, for an error message. */
-async function lastWordsOf(path: string): Promise<string> {
+export async function lastWordsOf(path: string): Promise<string> {
   const text = await readFile(path, 'utf8').catch(() => '');
   return text.slice(-lastWordsBytes).trim();
 }
