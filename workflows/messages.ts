@@ -240,6 +240,8 @@ export interface ClusterStanding {
   readonly mayFinalize: boolean;
   /** The members that have failed or were rolled back. */
   readonly undecided: readonly Pick<MemberStatus, 'member' | 'migrationId'>[];
+  /** Those of them that a resume will try again, as soon as they report their rollback. */
+  readonly retried?: readonly string[];
 }
 
 export const clusterStandingQuery = defineQuery<ClusterStanding>('clusterStanding');

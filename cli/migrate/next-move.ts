@@ -59,7 +59,7 @@ export function nextMove(sight: Sight, wish: Wish): Move {
   if (wish.decision === 'rollback' && !standing.isRollingBack) return { do: 'rollback' };
   const { waitsFor, mayFinalize } = standing;
   if (waitsFor === 'failed' || waitsFor === 'stopped' || waitsFor === 'step-downs') {
-    if (isRecovering(sight)) return wait;
+    if (isRecovering(sight) || awaitsReport(sight, standing)) return wait;
     if (wish.retry !== null || isOnlyRescued(sight, standing)) return { do: 'resume' };
     return waitsFor === 'step-downs' ? { do: 'ask', question: waitsFor } : stuck;
   }
@@ -118,6 +118,16 @@ function isRecovering(sight: Sight): boolean {
     if (waitsFor === 'soak' || waitsFor === 'finalize') return failsProbes(sight, member);
     return (waitsFor === null || waitsFor === 'host-unreachable') && !unreachable.includes(member);
   });
+}
+
+/** A resumed rollback has ended, and the rollout had not heard of that when it was asked. */
+function awaitsReport({ migrations, records }: Sight, { retried = [] }: ClusterStanding): boolean {
+  return records.some(
+    ({ member, state }) =>
+      state === 'rolled-back' &&
+      retried.includes(member) &&
+      !migrations.some((one) => one.member === member),
+  );
 }
 
 function failsProbes({ records, unreachable, isProbed }: Sight, name: string): boolean {

@@ -91,6 +91,12 @@ test.for<readonly [string, string, Sight, Wish]>([
   ['a request that has not taken effect', 'wait', waiting(null), again],
   ['a failure', 'stuck', { ...stopped, ...member('failed') }, none],
   ['the first run after a repair', 'resume', { ...stopped, ...member('failed') }, again],
+  [
+    'a resumed rollback that has just ended',
+    'wait',
+    { ...waiting('stopped', { retried: ['n1'] }), ...recorded({ state: 'rolled-back' }) },
+    none,
+  ],
   ['a member that is being brought back', 'wait', { ...stopped, ...member(null) }, again],
   [
     'the same on an unreachable machine',

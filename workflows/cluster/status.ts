@@ -2,7 +2,7 @@
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
-import { canBeSkipped, canGoBack, isWaitingPaused, memberStatus } from './members.ts';
+import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
 import { isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
@@ -35,6 +35,7 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
       member: spec.member,
       migrationId,
     })),
+    retried: state.members.filter(isRetrying).map(({ spec }) => spec.member),
   };
 }
 
