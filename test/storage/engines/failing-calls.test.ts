@@ -13,6 +13,7 @@ import {
   expectUnfinishedCreation,
   inPlace,
   lacksManifest,
+  nameOlderManifest,
   openedAt,
   resumeImport,
   spread,
@@ -148,7 +149,7 @@ describe.skipIf(missing('cc')).each(['rocksdb', 'sqlite'])('a failing call under
       const allowed = allowedAfterLife(run.fault, run.told, models);
       const dead = scheme === 'rocksdb' && run.fault.kind === 'sync' && run.fault.always;
       await eachRemainder(scheme, run, async (uri) => {
-        if (dead && (await lacksManifest(uri))) return;
+        if (dead && (await lacksManifest(uri))) nameOlderManifest(uri);
         if (allowed === null) await expectUnfinishedCreation(uri, emptyModel);
         else expectOneOf(await openedAt(uri), allowed);
       });

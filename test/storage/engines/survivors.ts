@@ -1,5 +1,7 @@
 /** Looking at what a power loss or a failure left, through the public surface. */
 import { deepStrictEqual } from 'node:assert/strict';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 
 import { QuorumshiftError, type ErrorCode } from '../../../core/errors.ts';
 import type { OpenMode } from '../../../storage/contracts.ts';
@@ -43,6 +45,16 @@ export async function lacksManifest(uri: string): Promise<boolean> {
   } catch (error) {
     return error instanceof Error && /MANIFEST-\d+: No such file/.test(error.message);
   }
+}
+
+/** The remedy in docs/troubleshoot/. */
+export function nameOlderManifest(uri: string): void {
+  const root = new URL(uri).pathname;
+  const [older = ''] = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.includes('MANIFEST-'))
+    .map((name) => join(root, name))
+    .toSorted();
+  writeFileSync(join(dirname(older), 'CURRENT'), `${basename(older)}\n`);
 }
 
 /** The state must be one of these, from the first to the last bit. */
