@@ -85,11 +85,18 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
  * A new run of a failed member would retry its step, although the fleet has given the cluster's
  * slot away. It is therefore started only after a resume, or for a rollback.
  */
-function membersToReach(state: ClusterState): Member[] {
-  const awaitsDecision = ({ stage, back, report }: Member) =>
-    stage === 'failed' && back === null && needsOperator.includes(report?.waiting?.kind ?? '');
+function isLeftFailed(state: ClusterState, { stage, back, report }: Member): boolean {
   const needsSlot = state.fleet.coordinator !== null && rules.leavesFailedMember(state);
-  return state.members.filter((one) => isOpen(one) && !(needsSlot && awaitsDecision(one)));
+  return (
+    needsSlot &&
+    stage === 'failed' &&
+    back === null &&
+    needsOperator.includes(report?.waiting?.kind ?? '')
+  );
+}
+
+function membersToReach(state: ClusterState): Member[] {
+  return state.members.filter((one) => isOpen(one) && !isLeftFailed(state, one));
 }
 
 /** When a member is to be asked again whether its migration still runs; Infinity: never. */
@@ -124,7 +131,9 @@ function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
   const silent = members
     .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
     // A last report may come before the server has confirmed the question.
-    .filter((one) => one.report === null || isOpen(one) || !rules.acceptsEarlyLastReport(state));
+    .filter((one) => one.report === null || isOpen(one) || !rules.acceptsEarlyLastReport(state))
+    // So may that of a failure, and such a member is not asked again.
+    .filter((one) => !isLeftFailed(state, one) || !rules.takesFailureAsFound(state));
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the earlier migrations have not reported yet';
   // A migration that does not belong to the rollout may end without a report.

@@ -13,6 +13,7 @@ export class ReplayedRules {
   hasThirdRules = false;
   hasFourthRules = false;
   restartsFailedMember = false;
+  awaitsFailedMember = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -49,6 +50,7 @@ export const rules = {
   keepsOwnRollback: fifth,
 
   leavesFailedMember: (state: ReplayedRules): boolean => !state.restartsFailedMember,
+  takesFailureAsFound: (state: ReplayedRules): boolean => !state.awaitsFailedMember,
 
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
@@ -70,6 +72,7 @@ export function chooseRules(state: ReplayedRules): void {
   chooseReportRules(state);
   state.hasFourthRules = !patched('cluster-rules-5');
   state.restartsFailedMember = !patched('failed-member-waits');
+  state.awaitsFailedMember = !patched('failed-member-is-found');
 }
 
 /** The same for the rules that apply to a member's report. */
