@@ -275,7 +275,7 @@ class Planning {
   /** @returns the digests of those that are ours */
   #hooksAndRules(): Record<string, string> {
     const { scripts, units } = this.#wanted;
-    const { files, receipts } = this.#survey;
+    const { agent, files, receipts } = this.#survey;
     const rules = this.#user === 'root' ? [] : units.map((unit) => polkitRule(this.#user, unit));
     const digests = { ...this.#receipt?.digests };
     for (const { path, text, mode } of [
@@ -289,7 +289,8 @@ class Planning {
       const present = files[path];
       const known = receipts.flatMap((receipt) => receipt.digests[path] ?? []);
       // A rule of `setup` stays the operator's.
-      if (present === text && known.length === 0 && !(path in scripts)) continue;
+      if (agent?.isOurs === false && present === text && known.length === 0 && !(path in scripts))
+        continue;
       if (present === undefined || present === text || known.includes(sha256(present))) {
         this.#write(path, text, mode);
         digests[path] = sha256(text);

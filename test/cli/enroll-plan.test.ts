@@ -161,6 +161,12 @@ describe('a machine', () => {
     }
   });
 
+  test('that has lost its receipt is enrolled again, and then removed whole', () => {
+    const machine = enrolled();
+    delete machine.files[receiptPath('consul')];
+    expect(machine.apply().apply(machine.removal()).files).toEqual({});
+  });
+
   test('keeps edits and comments, and gets the changes that do not touch them [ENROLL-5]', () => {
     const machine = enrolled();
     machine.files[config] =
