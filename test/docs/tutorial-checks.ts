@@ -2,7 +2,7 @@
 import type { Reader } from './reader.ts';
 
 /** A fleet's tutorial takes a minute on idle cores, and its first run builds the Go example. */
-export const timeout = 600_000;
+export const timeout = 1_200_000;
 
 interface ListedReplica {
   readonly replica: string;

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 
 import type { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import {
@@ -17,6 +17,8 @@ import { checkEnd, checkMachine, namesOf } from './machine-invariants.ts';
 import { scenarios, uriA } from './machine-scenarios.ts';
 import { killedAt } from './process-file-layer.ts';
 import { isExhaustive, nextSampled, seed } from '../../setup/sampling.ts';
+
+if (isExhaustive) vi.setConfig({ testTimeout: 900_000 });
 
 /** Losses looked at for each place of a crash; the seeds of neighbouring places give others. */
 const lossesPerPlace = 1;

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
+import { eventually } from '../support/eventually.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
@@ -52,7 +53,10 @@ async function compactWeekly(environment: ServerEnvironment): Promise<void> {
     expect(plan.match(/used, .* reclaimable/g), plan).toHaveLength(3);
     await environment.succeed(['schedule', 'trigger', 'weekly']);
     const notice = await environment.endNotice(week);
-    const status = await environment.succeed(['cluster', 'status', 'consul']);
+    const status = await eventually('a status with details', async () => {
+      const text = await environment.succeed(['cluster', 'status', 'consul']);
+      return !text.includes('query timed out') && text;
+    });
     const ofMember = hasGrown ? /MiB freed, downtime \d/g : /below the threshold of 6.0 MiB/g;
     expect(status.match(ofMember), status).toHaveLength(3);
     expect(notice).toMatch(hasGrown ? /finalized; .* MiB freed, longest downtime/ : /finalized$/);
