@@ -26,10 +26,6 @@ export async function storeLocationOf(options: ControlStoreOptions): Promise<Sto
   return { controlDir, postgres };
 }
 
-export function namesStore({ controlDir, controlConfig }: ControlStoreOptions): boolean {
-  return (controlDir ?? controlConfig) !== undefined;
-}
-
 /** @throws `store.unusable`; `usage.invalid` if it has none */
 export async function storedInventory(options: ControlStoreOptions): Promise<DeclaredInventory> {
   const found = await withControlStore(options, { create: false }, (store) =>

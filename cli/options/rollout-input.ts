@@ -69,8 +69,8 @@ export async function withRollouts<T>(
 async function givenInventory(options: RolloutInputOptions): Promise<DeclaredInventory | null> {
   if (options.inventory !== undefined) return readInventory(families, options.inventory);
   if (byApi(options) !== null) return null;
-  const { namesStore, storedInventory } = await import('./control-store-options.ts');
-  if (namesStore(options)) return storedInventory(options);
+  const { storedInventory } = await import('./control-store-options.ts');
+  if (options.controlConfig !== undefined) return storedInventory(options);
   throw fail('usage.invalid', {
     reason: '--inventory is required without --api or --control-config',
   });
