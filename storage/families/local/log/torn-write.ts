@@ -27,10 +27,11 @@ export async function isTornWrite(
 ): Promise<boolean> {
   const { end } = offsets;
   const hasSpace = fileBytes % reservedBytes === 0;
-  if (hasSpace && (await isEndMarkCut(file, end))) return true;
   // A part of a header may be there, or the remains of an end mark.
   const from = hasSpace ? end + recordHeaderBytes : end;
-  if (from >= fileBytes || !(await isZeroTail(file, from, fileBytes))) return false;
+  // Zeros come first, because an end mark begins with them too.
+  if (from >= fileBytes || !(await isZeroTail(file, from, fileBytes)))
+    return hasSpace && isEndMarkCut(file, end);
   if (hasSpace) await dropTorn(file, offsets);
   return true;
 }

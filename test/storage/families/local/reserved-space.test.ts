@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { hasCode } from '../../../../core/errors.ts';
 import { createLocalFamily } from '../../../../storage/families/local/family.ts';
 import { recordHeaderBytes } from '../../../../storage/families/local/format/record.ts';
-import { readWhole } from '../../../../storage/files/durable-files.ts';
+import { readWhole, writeSynced } from '../../../../storage/files/durable-files.ts';
 import { appendOf } from '../../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../../storage/testing/crash-file-layer.ts';
 import { allowedStates, modelAfter } from '../../../../storage/testing/crash-situations.ts';
@@ -81,6 +81,16 @@ describe('a log that grows by single entries', () => {
     expect((await bytesOf(files)).length).toBeGreaterThan(recordBytes + 29 * 324);
     await instance.close();
     expect((await bytesOf(files)).length).toBe(recordBytes + 29 * 324);
+  });
+
+  test('drops a torn record that would have ended 8 bytes before a sector [LOG-1]', async () => {
+    const files = new CrashFileLayer(seed);
+    const lostFrom = 4 * pageBytes;
+    const payloadBytes = lostFrom + 504 - 40 * 324 - recordHeaderBytes;
+    await grown(files, [...singly(40), entryOf(40n, payloadBytes)]);
+    const survivor = files.afterCrash(seed);
+    await writeSynced(survivor, segment, (await bytesOf(survivor)).fill(0, lostFrom));
+    expect(await dumped(survivor, 'read-write')).toEqual(dumpModel(modelAfter(singly(40))));
   });
 
   test('goes on without space on a disk that has no room for it', async () => {
