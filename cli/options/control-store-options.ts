@@ -33,7 +33,7 @@ export async function storedInventory(options: ControlStoreOptions): Promise<Dec
   );
   if (found !== null) return found.inventory;
   const reason =
-    'the control store has no inventory yet: name a file with --inventory, or add a cluster with "quorumshift enroll"';
+    'the control store has no inventory yet: add a cluster with "quorumshift enroll", or store a file with "quorumshift inventory put"';
   throw fail('usage.invalid', { reason });
 }
 
