@@ -57,7 +57,11 @@ async function contentOf(source: string, env: NodeJS.ProcessEnv): Promise<string
   const paths = (await readdir(value, { recursive: true })).map((name) => join(value, name));
   const files = paths.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   const texts = await Promise.all(files.map((file) => readFile(file, 'utf8')));
-  // The directory may hold private keys too.
-  const certificates = texts.join('\n').match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
+  return certificatesIn(texts.join('\n'));
+}
+
+/** Without the private keys that may be stored beside them. */
+export function certificatesIn(text: string): string {
+  const certificates = text.match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
   return [...new Set(certificates)].join('\n');
 }

@@ -1,6 +1,7 @@
 /** The agents' connection to Temporal. No credential of this machine is a default (ENROLL-3). */
 import { dirname, resolve } from 'node:path';
 
+import { certificatesIn } from '../../remote/shell-credentials.ts';
 import { fail } from '../../core/errors.ts';
 import { environmentPath } from '../../core/installed-paths.ts';
 import { oneLine } from '../../core/text/one-line.ts';
@@ -74,12 +75,7 @@ function publicSettings(options: EnrollOptions): TemporalSettings {
   const { address, namespace } = targetOf(options);
   const { tls, apiKey } = connectConfig().connectionOptions;
   const { serverNameOverride: name, serverRootCACertificate: ca } = (tls !== true && tls) || {};
-  // The file may hold a private key too.
-  const certificates =
-    ca &&
-    Buffer.from(ca)
-      .toString()
-      .match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
+  const certificates = ca && certificatesIn(Buffer.from(ca).toString());
   return {
     variables: {
       TEMPORAL_ADDRESS: address,
@@ -88,7 +84,7 @@ function publicSettings(options: EnrollOptions): TemporalSettings {
       ...(name && { TEMPORAL_TLS_SERVER_NAME: name }),
       ...(certificates && { [caVariable]: placeOf(caVariable) }),
     },
-    files: certificates ? { [placeOf(caVariable)]: `${certificates.join('\n')}\n` } : {},
+    files: certificates ? { [placeOf(caVariable)]: `${certificates}\n` } : {},
   };
 }
 
