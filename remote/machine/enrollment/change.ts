@@ -44,6 +44,8 @@ export async function settleChange({ storageHost, former }: MachineChange): Prom
   undos.length = 0;
   for (const replica of former) await setAside(replica);
   if (storageHost === 'start') await startStorageHost();
+  // The links that enable the units must survive a power loss too.
+  await run('sync', '-f', '/etc/systemd/system');
   await pruneBuilds();
 }
 
