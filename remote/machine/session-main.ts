@@ -3,6 +3,7 @@
  * command, and relays the agent's calls. If it ends before a migration was confirmed, it removes
  * the installation, of which `enroll` has made its own copy.
  */
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile, realpath, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -150,6 +151,8 @@ for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => o
 await operator.closed;
 await lastChange;
 // Nobody has seen the changed agent answer.
-await undoChange().catch(() => {});
+await undoChange().catch((error: unknown) =>
+  spawnSync('logger', ['-t', 'quorumshift', '--', String(error)]),
+);
 if (held.lock !== undefined && (await readJob()) === null) await uninstall();
 process.exit();
