@@ -131,7 +131,12 @@ export type MemberOrder = Operation & {
   // permission.
   (
     | { readonly order: 'begin'; readonly notAfterMs?: number }
-    | { readonly order: 'pause' | 'resume' | 'complete' }
+    | { readonly order: 'pause' | 'complete' }
+    | {
+        readonly order: 'resume';
+        /** A failure from this time on is not retried, because its fleet gives the slot away. */
+        readonly keepsFailuresFromMs?: number;
+      }
     | {
         readonly order: 'approveCutover';
         readonly proof: ProofName;

@@ -219,12 +219,15 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const { by, reason } = back;
     log.add(rollbackLine(state, member, back));
     member.reason = back.next === 'again' ? null : reason;
-    member.back = { ...(member.back ?? back), sentMs: Date.now() };
+    const sentMs = Date.now();
+    member.back = { ...(member.back ?? back), sentMs };
     if (!isOpen(member)) await migrations.attach(member);
     // If it were resumed before it has begun to roll back, it would take another step forward.
     if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
-    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
+    const inSlot = state.fleet.coordinator !== null && { keepsFailuresFromMs: sentMs };
+    if (rules.resumesAfterRollbackOrder(state))
+      sendOrder(state, member, { order: 'resume', by, ...inSlot });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {

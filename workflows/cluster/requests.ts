@@ -68,7 +68,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (!state.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
       state.paused = true;
       state.pauses += 1;
-      state.problem = null;
+      checkAgain(state);
     },
   },
   resume: {
@@ -114,7 +114,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         sendToAll(state, isUnderWay, { order: 'throttle', by, bytesPerSecond });
       }
       state.bytesPerSecond = bytesPerSecond;
-      state.problem = null;
+      checkAgain(state);
     },
   },
   skip: {
@@ -150,6 +150,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, { member, by, reason }) => {
       rollBack(state, member, { by, reason });
       state.problem = null;
+      // A fleet would take the earlier failure for one of the rollback, and give its slot away.
+      if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) state.waiting = null;
     },
   },
   amend: {
@@ -280,6 +282,14 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });
   else accept(state, log, { name: order.order, given: order });
+}
+
+/**
+ * Repeats a preflight early. One that has failed waits for a resume, because it would otherwise
+ * begin to stop members unasked, and without a slot in its fleet.
+ */
+function checkAgain(state: ClusterState): void {
+  if (state.problem?.untilMs !== null || !rules.keepsFailedPreflight()) state.problem = null;
 }
 
 /** Begun, or about to begin. Excludes a member that another migration owns. */

@@ -64,6 +64,8 @@ export const rules = {
   notifiesInFleet: (): boolean => patched('waits-in-fleets'),
   verifiesKeysInPlan: (): boolean => patched('signed-plan'),
   listsPause: (): boolean => patched('pause-is-listed'),
+  endsFailureAtRollback: (): boolean => patched('rollback-ends-failure'),
+  keepsFailedPreflight: (): boolean => patched('failed-preflight-is-kept'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */

@@ -127,8 +127,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const retryOne = async (member: FleetCluster) => {
       Object.assign(member, { retry: false, standing: 'under-way' });
       if (member.absent) return rollouts.start(member);
-      nameSlot(member);
-      sendOrder(state, member, { order: 'resume' });
+      resumeInSlot(state, member);
     };
     await Promise.all(named(state, clusters).map(retryOne));
   },
@@ -162,12 +161,14 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         const changes = { rollingBack: true, retry: false, counts: false, standing: 'under-way' };
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
-        nameSlot(member);
+        // It has failed, or was paused until its turn. Only the resume names the slot then, because
+        // the report that answers the order before it may still say that the cluster has failed.
+        const needsResume = isAgain || standing === 'under-way';
+        if (!needsResume) nameSlot(member);
         // A run that is newly started knows of no rollback, and an operator may have cancelled it.
         const isKnown = isAgain && !absent && !rules.repeatsRollback(state);
         if (!isKnown) sendOrder(state, member, { order: 'rollback', reason });
-        // It was paused until its turn.
-        if (isAgain || standing === 'under-way') sendOrder(state, member, { order: 'resume' });
+        if (needsResume) resumeInSlot(state, member);
       }),
     );
   },
@@ -176,6 +177,11 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 /** It keeps the slot that it is given now, whatever it has reported before it learns of that. */
 function nameSlot(member: FleetCluster): void {
   if (rules.namesSlot()) member.namedSlotMs = Date.now();
+}
+
+function resumeInSlot(state: FleetState, member: FleetCluster): void {
+  nameSlot(member);
+  sendOrder(state, member, { order: 'resume' });
 }
 
 function named(state: FleetState, names: readonly string[]): FleetCluster[] {

@@ -240,7 +240,15 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     // Only an operator's own request takes the place of a rollback.
     const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
+  } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
+    pause(state, false);
   } else replicaRequests[order.order].apply(state, order);
+}
+
+/** It has failed while a resume was on its way. */
+function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boolean {
+  const hasFailed = problem !== null && waiting?.kind === problem.kind;
+  return hasFailed && waiting.sinceMs >= fromMs && rules.keepsLaterFailure();
 }
 
 /**

@@ -30,6 +30,7 @@ export const rules = {
   writesAuditLog: (): boolean => patched('replica-audit'),
   listsPause: (): boolean => patched('pause-is-listed'),
   reportsSetting: (): boolean => patched('reverted-setting'),
+  keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */
