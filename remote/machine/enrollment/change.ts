@@ -7,6 +7,7 @@ import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import type { HealthCheck } from '../../../client/temporal/health-checks.ts';
+import { messageOf } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { Role } from '../../../core/installed-paths.ts';
 import { namingAlone } from '../../../storage/binding/record/named-instances.ts';
@@ -26,7 +27,9 @@ export async function applyChange(change: MachineChange): Promise<void> {
   try {
     await apply(change);
   } catch (error) {
-    await undoChange();
+    await undoChange().catch((failure: unknown) => {
+      throw new Error(`${messageOf(error)}; ${messageOf(failure)}`);
+    });
     throw error;
   }
 }
