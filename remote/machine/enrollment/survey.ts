@@ -18,6 +18,7 @@ import {
   environmentPath,
   keyDir,
   polkitDirectory,
+  unitName,
   unitPath,
 } from '../../../core/installed-paths.ts';
 import { agentConfigSchema, type AgentConfig } from '../../../schemas/agent-config.ts';
@@ -56,7 +57,7 @@ export async function survey(): Promise<Survey> {
     config,
     receipts: await receipts(),
     agent: await serviceOf('agent'),
-    agentId: (await textAt(join(await stateDirectory(), 'agent-id')))?.trim() ?? null,
+    agentId: await agentId(),
     storageHost: storageHost && { ...storageHost, isEmpty: (await hostedReplicas()) === 0 },
     version: manifest ? (JSON.parse(manifest) as { version: string }).version : null,
     key: signingKeyFile(keys) in files ? publicKeyOf(await readSigningKey(keys)) : null,
@@ -87,7 +88,16 @@ export async function receipts(): Promise<Survey['receipts']> {
   );
 }
 
-export async function records(): Promise<KnownReplica[]> {
+async function agentId(): Promise<string | null> {
+  return (await textAt(join(await stateDirectory(), 'agent-id')))?.trim() ?? null;
+}
+
+/** @throws if the state directory is not the one that the agent has used */
+async function records(): Promise<KnownReplica[]> {
+  if ((await agentId()) === null && (await serviceOf('agent'))?.isEnabled === true)
+    throw new Error(
+      `its state directory ${await stateDirectory()} lacks "agent-id", so the records of an open migration may be missing too; mount its disk, or if that is lost, run "systemctl disable --now ${unitName('agent')}" there and try again`,
+    );
   const known: KnownReplica[] = [];
   for (const store of await knownReplicas(nodeFileLayer, await stateDirectory())) {
     const record = await store.read();

@@ -165,6 +165,18 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
     await expect.poll(() => consul.lostKeys()).toEqual([]);
   });
 
+  test('is refused while a state directory is missing, until the operator gives it up [ENROLL-2]', async () => {
+    const pids = await agentPids();
+    await servers[1].run('mount -t tmpfs none /var/lib/quorumshift');
+    for (const words of [again, `${again} --remove`])
+      expect(await shell.refusal(words)).toMatch(/admin@consul-2.*lacks "agent-id"/);
+    expect(await agentPids()).toEqual(pids);
+    await servers[1].run(`systemctl disable --now ${agent}`);
+    expect((await shell.enroll(again)).machines[1]?.actions).toEqual(['start the agent']);
+    await servers[1].run(`systemctl stop ${agent}; umount /var/lib/quorumshift`);
+    expect(await shell.enroll(again)).toMatchObject({ ok: true });
+  });
+
   test('adds a new server, and reports and removes one that has left', async () => {
     await shell.run(
       'quorumshift schedule create weekly --fleet all --every 7d --paused --policy policy.yaml',
