@@ -225,7 +225,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     // If it were resumed before it has begun to roll back, it would take another step forward.
     if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
-    const inSlot = state.fleet.coordinator !== null && { keepsFailuresFromMs: sentMs };
+    // A failure that is known already is retried, whatever its time (see `noteResume`).
+    const keepsFailuresFromMs = Math.max(sentMs, (member.report?.waiting?.sinceMs ?? 0) + 1);
+    const inSlot = state.fleet.coordinator !== null && { keepsFailuresFromMs };
     if (rules.resumesAfterRollbackOrder(state))
       sendOrder(state, member, { order: 'resume', by, ...inSlot });
   },

@@ -172,7 +172,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
     apply: (state, { by }) => {
       for (const member of membersAt(state, 'soaking')) member.final ??= { by, sentMs: null };
-      state.problem = null;
+      checkAgain(state);
     },
   },
   abandon: {
