@@ -28,7 +28,7 @@ export async function applyChange(change: MachineChange): Promise<void> {
     await apply(change);
   } catch (error) {
     await undoChange().catch((failure: unknown) => {
-      throw new Error(`${messageOf(error)}; ${messageOf(failure)}`);
+      throw new Error(`${messageOf(error)}; ${messageOf(failure)}`, { cause: error });
     });
     throw error;
   }

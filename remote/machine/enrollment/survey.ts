@@ -92,11 +92,11 @@ async function agentId(): Promise<string | null> {
   return (await textAt(join(await stateDirectory(), 'agent-id')))?.trim() ?? null;
 }
 
-/** @throws if the state directory is not the one that the agent has used */
+/** @throws if an enabled agent has lost its state directory, and has not started since */
 async function records(): Promise<KnownReplica[]> {
   if ((await agentId()) === null && (await serviceOf('agent'))?.isEnabled === true)
     throw new Error(
-      `its state directory ${await stateDirectory()} lacks "agent-id", so the records of an open migration may be missing too; mount its disk, or if that is lost, run "systemctl disable --now ${unitName('agent')}" there and try again`,
+      `its state directory ${await stateDirectory()} lacks "agent-id", so the records of an open migration may be missing too; mount its disk, or if that is lost or the agent has never run, run "systemctl disable --now ${unitName('agent')}" there and try again`,
     );
   const known: KnownReplica[] = [];
   for (const store of await knownReplicas(nodeFileLayer, await stateDirectory())) {

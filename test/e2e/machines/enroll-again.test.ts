@@ -167,7 +167,9 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
 
   test('is refused while a state directory is missing, until the operator gives it up [ENROLL-2]', async () => {
     const pids = await agentPids();
-    await servers[1].run('mount -t tmpfs none /var/lib/quorumshift');
+    await servers[1].run(
+      'mkdir /var/empty-disk; mount --bind /var/empty-disk /var/lib/quorumshift',
+    );
     for (const words of [again, `${again} --remove`])
       expect(await shell.refusal(words)).toMatch(/admin@consul-2.*lacks "agent-id"/);
     expect(await agentPids()).toEqual(pids);
