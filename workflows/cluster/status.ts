@@ -3,7 +3,7 @@ import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
-import { isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
+import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
@@ -39,10 +39,9 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
   };
 }
 
-function holdsLeader({ transfer: { round }, waiting, rollback }: ClusterState): boolean {
-  return (
-    round?.isHeld === true && waiting?.kind === 'failed' && (round.isRollback || rollback === null)
-  );
+function holdsLeader(state: ClusterState): boolean {
+  const { round } = state.transfer;
+  return round?.isHeld === true && (round.isRollback || goingBack(state).length === 0);
 }
 
 export function clusterEffect({ members }: ClusterState): WithEffect {
@@ -76,7 +75,7 @@ function actionsOf(state: ClusterState): string[] {
   const isChecking = !isChecked(state) && membersAt(state, 'moving').length === 0;
   return [
     ...(paused ? [] : ['pause']),
-    ...(stands || isChecking || holdsLeader(state) ? ['resume'] : []),
+    ...(stands || isChecking || state.waiting?.kind === 'failed' ? ['resume'] : []),
     ...(state.approvedBy === null ? ['approve'] : []),
     ...(members.some(canBeSkipped) ? ['skip'] : []),
     ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),
