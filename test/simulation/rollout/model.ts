@@ -190,6 +190,8 @@ export class Model {
     // An order that is still on its way counts as a later request.
     if (name === 'decideForward') seen.isKept = answer !== null && this.#server.inFlight === 0;
     if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;
+    // A run that follows a terminated one has failed before its first step.
+    if (name === 'own' && answer === null) seen.moves = null;
     if (!isForward(name) && !isRollback(name)) return;
     if (answer === null) seen.failedMs = this.#world.nowMs;
     if (answer === null || name.startsWith('probe')) seen.moves = null;
