@@ -1,5 +1,5 @@
 /** Carries out what a fleet's rollout does next. */
-import type { ClusterResult } from '../../activities/contract.ts';
+import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import type { ActionTable } from '../shared/actions.ts';
 import { untilStored } from '../shared/audit-log.ts';
@@ -10,7 +10,7 @@ import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
 import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
-import { countEnded, endCluster } from './results.ts';
+import { countEnded, endCluster, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
 import { rules } from './rules.ts';
 import {
@@ -55,18 +55,24 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
    * Finds the clusters that are running for this rollout, whoever started them, or that have ended.
    */
   async adopt({ state, rollouts }, { from }) {
-    const { rolloutId } = state.request;
     const { clusters, next } = await readPage(state, from);
     const runs = await rollouts.describe(clusters);
-    const ours = new Set(
-      runs.flatMap((run) =>
-        run.state === 'running' && run.rolloutId === rolloutId ? run.workflowId : [],
-      ),
+    const running = begunAmong(
+      state,
+      clusters,
+      runs.filter((one) => one.state === 'running'),
     );
-    const running = clusters.filter(({ cluster }) => ours.has(clusterWorkflowId(cluster)));
     await rollouts.coordinate(running.map((one) => add(state, one)));
     state.adoptFrom = next;
     state.settledMs = Date.now() + firstReportsMs;
+  },
+
+  async 'adopt-lost'({ state, rollouts }, { from }) {
+    const { clusters, next } = await readPage(state, from);
+    const lost = begunAmong(state, clusters, await rollouts.describe(clusters));
+    for (const one of lost)
+      if (!state.skip.includes(one.cluster)) startAgain(state, add(state, one));
+    state.lostFrom = next;
   },
 
   async 'read-clusters'({ state }, { from }) {
@@ -215,6 +221,17 @@ async function readPage(
     return false;
   });
   return { clusters, next: page.next };
+}
+
+/** The clusters that have one of these runs, if it is of this rollout. */
+function begunAmong(
+  { request }: FleetState,
+  clusters: readonly Candidate[],
+  runs: readonly RunAnswer[],
+): Candidate[] {
+  const ours = runs.filter(({ rolloutId }) => rolloutId === request.rolloutId);
+  const ids = new Set(ours.map(({ workflowId }) => workflowId));
+  return clusters.filter(({ cluster }) => ids.has(clusterWorkflowId(cluster)));
 }
 
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {

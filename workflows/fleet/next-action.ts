@@ -32,6 +32,8 @@ export interface FleetActions {
   open: object;
   /** Finds clusters that an earlier run has begun, from this position on. */
   adopt: { readonly from: number };
+  /** The same for clusters whose workflows have stopped without a recorded result. */
+  'adopt-lost': { readonly from: number };
   /** Records results. */
   record: object;
   'read-clusters': { readonly from: number };
@@ -66,6 +68,7 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
   if (state.abandon !== undefined) return { do: 'end', outcome: 'abandoned' };
   return (
     toBegin(state, nowMs) ??
+    toAdoptLost(state, nowMs) ??
     toEnd(state, nowMs) ??
     toAsk(state, nowMs) ??
     (isHeld(state) ? null : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
@@ -80,6 +83,16 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   if (state.total === 0 && state.nextPage !== null) return { do: 'read-clusters', from: 0 };
   const isUnheard = clustersAt(state, 'under-way').some(({ report }) => report === null);
   return isUnheard && nowMs < state.settledMs ? { do: 'wait', untilMs: state.settledMs } : null;
+}
+
+/**
+ * A cluster whose workflow was lost with the fleet's begins again in its turn. A rollback or the
+ * deadline ends the turns, and would leave its migrations open.
+ */
+function toAdoptLost(state: FleetState, nowMs: number): FleetAction | null {
+  const { isResumed, rollback, lostFrom: from = 0 } = state;
+  if (!isResumed || from === null || !rules.adoptsLostClusters(state)) return null;
+  return rollback !== null || nowMs >= deadlineMsOf(state) ? { do: 'adopt-lost', from } : null;
 }
 
 function toEnd(state: FleetState, nowMs: number): FleetAction | null {

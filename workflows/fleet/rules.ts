@@ -8,6 +8,7 @@ import { patched } from '@temporalio/workflow';
 export class ReplayedRules {
   hasOldRules = false;
   hasSecondRules = false;
+  overlooksLostClusters = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -24,6 +25,8 @@ export const rules = {
   reportsStuckRollback: third,
   failsAbandonedRollback: third,
 
+  adoptsLostClusters: (state: ReplayedRules): boolean => !state.overlooksLostClusters,
+
   handsReportsOver: (): boolean => patched('reports-handed-over'),
   keepsShownWave: (): boolean => patched('wave-is-kept'),
   namesSlot: (): boolean => patched('slot-is-named'),
@@ -39,6 +42,7 @@ export const rules = {
 export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('fleet-rules-2');
   chooseReportRules(state);
+  state.overlooksLostClusters = !patched('lost-clusters-are-adopted');
 }
 
 /** The same for the rules that apply to a cluster's report. */

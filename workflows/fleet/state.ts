@@ -72,6 +72,8 @@ export class FleetState extends ReplayedRules {
    * known.
    */
   adoptFrom: number | null = null;
+  /** The same for clusters whose workflows have stopped; absent before that search. */
+  lostFrom?: number | null;
   /** The store knows of the rollout. `isResumed` means that it did before this chain of runs. */
   isOpened = false;
   isResumed = false;
