@@ -219,17 +219,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const { by, reason } = back;
     log.add(rollbackLine(state, member, back));
     member.reason = back.next === 'again' ? null : reason;
-    const sentMs = Date.now();
-    member.back = { ...(member.back ?? back), sentMs };
+    member.back = { ...(member.back ?? back), sentMs: Date.now() };
     if (!isOpen(member)) await migrations.attach(member);
     // If it were resumed before it has begun to roll back, it would take another step forward.
     if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
-    // A failure that is known already is retried, whatever its time (see `noteResume`).
-    const keepsFailuresFromMs = Math.max(sentMs, (member.report?.waiting?.sinceMs ?? 0) + 1);
-    const inSlot = state.fleet.coordinator !== null && { keepsFailuresFromMs };
-    if (rules.resumesAfterRollbackOrder(state))
-      sendOrder(state, member, { order: 'resume', by, ...inSlot });
+    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {

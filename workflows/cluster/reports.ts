@@ -32,6 +32,8 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
       if (fleet.coordinator === null) return;
       fleet.reports += 1;
       const report = clusterReport(state, fleet.reports, Date.now());
+      const hasFailed = report.stage === 'failed' || report.waiting?.kind === 'failed';
+      fleet.lostSlotMs = hasFailed ? report.slotMs : undefined;
       const { asked } = fleet;
       const isThere = await outbox.send(fleet.coordinator, clusterReportSignal, report);
       // Unless the fleet has been started again meanwhile.

@@ -272,6 +272,9 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.isOver || !isNew(state, order)) return;
   // A fleet repeats the approval of its wave, which was given for other members.
   if (order.order === 'approve' && state.isAmended === true) return;
+  // It was sent to end a pause, and has crossed the report of a failure. A retry names a new slot.
+  const lacksSlot = state.fleet.lostSlotMs === (state.fleet.slotMs ?? 0);
+  if (order.order === 'resume' && lacksSlot && rules.retriesOnlyInSlot()) return;
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
     state.needsSlot = false;

@@ -65,6 +65,8 @@ export const rules = {
   verifiesKeysInPlan: (): boolean => patched('signed-plan'),
   listsPause: (): boolean => patched('pause-is-listed'),
   endsFailureAtRollback: (): boolean => patched('rollback-ends-failure'),
+  retriesOnlyInSlot: (): boolean => patched('retry-needs-slot'),
+  keepsShowingHold: (): boolean => patched('hold-stays-shown'),
   keepsFailedPreflight: (): boolean => patched('failed-preflight-is-kept'),
 };
 

@@ -200,6 +200,8 @@ export interface FleetLink {
   reports: number;
   /** The slot of the last order that named one; absent if none has. */
   slotMs?: number;
+  /** Its last report was of a failure, so the fleet has given this slot away. */
+  lostSlotMs?: number | undefined;
   /** The fleet has ended or skipped the cluster, so it no longer notifies for it. */
   isUnfollowed?: boolean;
 }
@@ -301,8 +303,12 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   if (order.order === 'pause') member.isPaused = true;
   if (order.order === 'resume') member.isPaused = false;
   if (order.order === 'rollback') member.isOrderedBack = true;
+  // A failure that is known already is retried, whatever its time.
+  const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
+  const inSlot = order.order === 'resume' && state.fleet.coordinator !== null;
   if (order.order === 'resume' && rules.ignoresResumedFailure(state)) noteResume(member);
-  state.orders = [...state.orders, { to: member.spec.member, order }];
+  const sent = inSlot ? { ...order, keepsFailuresFromMs } : order;
+  state.orders = [...state.orders, { to: member.spec.member, order: sent }];
 }
 
 /** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */

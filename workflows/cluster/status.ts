@@ -39,7 +39,7 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
   };
 }
 
-function holdsLeader(state: ClusterState): boolean {
+export function holdsLeader(state: ClusterState): boolean {
   const { round } = state.transfer;
   return round?.isHeld === true && (round.isRollback || goingBack(state).length === 0);
 }

@@ -37,7 +37,7 @@ import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
 import { ClusterState, stageOf, unreadRollout } from './state.ts';
-import { clusterEffect, clusterStanding, waitingOf } from './status.ts';
+import { clusterEffect, clusterStanding, holdsLeader, waitingOf } from './status.ts';
 
 export async function migrateCluster(
   request: MigrateClusterRequest | { readonly state: ClusterState },
@@ -107,6 +107,10 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Checks are part of a wait, and so is whatever ends it.
   if (!('waiting' in action)) return;
   const { waiting } = action;
+  // A fleet would count the cluster as in progress again, although it has no slot.
+  const hidesFailure =
+    state.waiting?.kind === 'failed' && ['paused', 'window'].includes(waiting.kind);
+  if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
   state.waiting = { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) };
 }
 
