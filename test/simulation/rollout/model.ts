@@ -44,6 +44,11 @@ interface Seen {
   isOpen: boolean;
 }
 
+/** The late attempt of a terminated run, whose successor has taken a step since. */
+function isOvertaken({ scheduledMs }: ActivityTask, { task }: Seen): boolean {
+  return scheduledMs < (task?.scheduledMs ?? 0);
+}
+
 export class Model {
   readonly #server: Server;
   readonly #world: World;
@@ -162,7 +167,7 @@ export class Model {
     const seen = this.#seenOf(node);
     const { name } = task;
     if (name === 'decideRollback') this.#decidesRollback(node, task);
-    if (!isForward(name) && !isRollback(name)) return;
+    if ((!isForward(name) && !isRollback(name)) || isOvertaken(task, seen)) return;
     const isOrdered = isForward(name) || seen.backBy?.startsWith('fleet/') === true;
     const moves = isForward(name) ? 'forward' : 'back';
     // A cutover that came too late is approved again.
@@ -182,8 +187,10 @@ export class Model {
   }
 
   /** @param answer null: the attempt has failed */
-  afterTask(node: RaftNode, { name }: ActivityTask, answer: unknown): void {
+  afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void {
     const seen = this.#seenOf(node);
+    if (answer === null && isOvertaken(task, seen)) return;
+    const { name } = task;
     const { view } = (answer ?? {}) as Partial<StepAnswer>;
     if (view !== undefined) seen.isOpen = view.migrationId !== null && view.phase !== 'ended';
     if (name === 'finalize' && answer !== null) this.#finalized.add(node);
