@@ -51,8 +51,11 @@ type Look = Sight & Servers & Pick<Ending, 'report'>;
 export async function follow(run: Followed, given: Wish): Promise<Ending> {
   const { watch, signal } = run;
   const shownLogs = new Set<string>();
+  let hasOverrides = false;
   for (let wish = given; ; await delay(lookEveryMs, null, { signal })) {
     try {
+      if (!hasOverrides) await passOverrides(run);
+      hasOverrides = true;
       let seen = await look(run);
       if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
       if (nextMove(seen, wish).do === 'finalize')
@@ -78,6 +81,16 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       if (hasCode(error, 'control.unreachable')) run.display.say('waiting for the control plane');
     }
   }
+}
+
+/** A rollout that is not running gets them with its start. */
+async function passOverrides({ client, job }: Followed): Promise<void> {
+  const { allow } = allowing(job);
+  if (allow.length === 0) return;
+  await client.allow(job.rollout.cluster, allow).catch((error: unknown) => {
+    if (!hasCode(error, 'rollout.not-found') && !hasCode(error, 'rollout.illegal-action'))
+      throw error;
+  });
 }
 
 async function look({ client, job, watch }: Followed): Promise<Look> {

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { exitCodes } from '../../core/error-registry.ts';
-import { hasCode, messageOf } from '../../core/errors.ts';
+import { messageOf } from '../../core/errors.ts';
 import { allowing, strictTerms } from '../../core/migration/overrides.ts';
 import type { Job, MemberRecord } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
@@ -149,10 +149,7 @@ async function confirm(running: Running, { inventory, notes }: Draft): Promise<b
 async function carryOut(running: Running, isContinued: boolean): Promise<boolean> {
   const { options, machines, display, job, plane } = running;
   const { cluster, rolloutId } = job.rollout;
-  if (isContinued) {
-    for (const note of plane.notes) display.write(note);
-    await passOverrides(running);
-  }
+  if (isContinued) for (const note of plane.notes) display.write(note);
   display.say(`web page: ${plane.page}`);
   const watch = new ServerWatch(machines, job.rollout);
   const ending = await followToEnd(running, watch, isContinued);
@@ -179,16 +176,6 @@ async function carryOut(running: Running, isContinued: boolean): Promise<boolean
     stuck: exitCodes.needsOperator,
   }[outcome];
   return ending.question === null;
-}
-
-/** A rollout that is not running gets them with its start. */
-async function passOverrides({ client, job }: Running): Promise<void> {
-  const { allow } = allowing(job);
-  if (allow.length === 0) return;
-  await client.allow(job.rollout.cluster, allow).catch((error: unknown) => {
-    if (!hasCode(error, 'rollout.not-found') && !hasCode(error, 'rollout.illegal-action'))
-      throw error;
-  });
 }
 
 async function followToEnd(
