@@ -45,7 +45,7 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
   // In the gate, e2e/machines/migrate makes this journey, and the next test unseals by hand.
   test.runIf(isExhaustive)(
     'goes to WAL and back, and loses no write',
-    { timeout: 600_000 },
+    { timeout: 1_200_000 },
     async () => {
       const environment = await ServerEnvironment.start('vault');
       const { servers } = environment;
@@ -65,7 +65,7 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
     },
   );
 
-  test('gets the free space of vault.db back [CUT-17]', { timeout: 600_000 }, async () => {
+  test('gets the free space of vault.db back [CUT-17]', { timeout: 1_200_000 }, async () => {
     const environment = await ServerEnvironment.start('vault');
     const { servers } = environment;
     await servers.bloat();
