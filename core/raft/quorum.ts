@@ -48,6 +48,8 @@ export interface GroupHealth {
   readonly voters?: number;
   /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
   readonly isLiteral?: boolean;
+  /** For replays of earlier releases, which took every member that is under way for stopped. */
+  readonly assumesStop?: boolean;
 }
 
 export interface Candidate {
@@ -106,8 +108,10 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
   const group = asDeclared(given);
   const others = group.members.filter(({ member }) => member !== candidate.member);
   const { isUnderWay, staysUp } = candidate;
-  // A stopped member cannot respond.
-  const asked = isUnderWay && !staysUp ? others : group.members;
+  // A stopped member cannot respond. One whose stop has failed may have been elected since.
+  const isLeading = !group.assumesStop && leaderAmong(group.members)?.member === candidate.member;
+  const isStopped = isUnderWay && !staysUp && !isLeading;
+  const asked = isStopped ? others : group.members;
   const leader = leaderAmong(asked);
   const refusals: Refusal[] = asked.flatMap((seen) => ofMember(seen, leader, group));
   for (const { member, halfWay } of isUnderWay ? others : group.members) {
@@ -122,7 +126,7 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
     return refusals;
   }
   // A stopped member that autopilot has removed is added again only after its cutover.
-  const mayBeOut = isUnderWay && !staysUp && hasTrait(leader.raft, 'removesStopped');
+  const mayBeOut = isStopped && hasTrait(leader.raft, 'removesStopped');
   refusals.push(...ofConfiguration(leader, group.members, mayBeOut ? candidate.member : null));
   const short =
     quorumWithout({ group, leader, candidate }) ?? dataWithout({ group, leader, candidate });

@@ -119,6 +119,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
         if (!contact.isRecalled && rules.tracksRecords(state)) member.isRecorded = 'yes';
+        // If its run fails, a retry must read the outcome again, and not begin the migration anew.
+        if (contact.isRecalled && rules.recallsAgain()) member.isRecorded ??= 'maybe';
         // A report that arrived before the record was read was not kept, so request one at once.
         if (contact.sinceMs > 0 && rules.asksFoundMember()) contact.sinceMs = 0;
       } else if (contact.state !== 'heard') {

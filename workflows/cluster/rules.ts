@@ -58,6 +58,7 @@ export const rules = {
   countsStepDowns: (): boolean => patched('counted-step-downs'),
   skipsMigratedMember: (): boolean => patched('moved-already'),
   awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),
+  recallsAgain: (): boolean => patched('recall-is-retried'),
   abandonsUnread: (): boolean => patched('abandon-unread'),
   notesUnfollowed: (): boolean => patched('unfollowed-clusters'),
   notifies: (): boolean => patched('cluster-notices'),
@@ -92,7 +93,11 @@ export const chooseThirdRules: typeof chooseReportRules = (state) => chooseRepor
  * Marks a check of the group that an earlier release has decided on, while its history is replayed.
  */
 export function withRules<Check extends GroupHealth>(check: Check): Check {
-  const marked = { ...check, isLiteral: !patched('witnesses') };
+  const marked = {
+    ...check,
+    isLiteral: !patched('witnesses'),
+    assumesStop: !patched('unstopped-leader'),
+  };
   const hasProgram = check.members.some(({ raft }) => raft?.program !== undefined);
   if (!hasProgram || patched('program-rules')) return marked;
   return { ...marked, members: check.members.map(withoutProgram) };
