@@ -4,7 +4,7 @@
  */
 import { hasCode } from '../../../core/errors.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
-import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
+import { resultsOf, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
@@ -16,9 +16,10 @@ export function afterReadingSource(body: StepBody): StepBody {
   return async (step) => {
     const { results } = step.guard.migration;
     const isRead = results.some(({ did }) => did === 'rollback-digest');
-    if (isRead) return body(step);
+    // An admitted target is only parked. Any other is deleted, and the disk may have failed since.
+    if (isRead && wasAdmitted(step.guard.migration)) return body(step);
     // Even a part of a copy is better than none.
-    if (!wasCopied(step)) return ifSourceIsWhole(body)(step);
+    if (isRead || !wasCopied(step)) return ifSourceIsWhole(body)(step);
     const { fit, found } = await examineSource(step);
     return fit === 'proven' || fit === 'ahead' ? body(step) : sourceLost(step, found.join('. '));
   };
