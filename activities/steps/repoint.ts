@@ -6,11 +6,15 @@
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import type { Side } from '../../core/migration/losses.ts';
+import { sideOf, type Side } from '../../core/migration/losses.ts';
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
-import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import {
+  acceptedLosses,
+  resultsOf,
+  wasAdmitted,
+} from '../../storage/binding/migration/migration-history.ts';
 import { isAhead, outlineText } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
@@ -20,6 +24,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
 import { expectedOutline, recordedCopy } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
+import { hasSourceWrites, noteSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occupant.ts';
 
 /** @param to as the record names the sides */
@@ -27,10 +32,12 @@ export function repoint(to: Side): StepBody {
   const from = to === 'source' ? 'target' : 'source';
   return async (step) => {
     const ending = await unlessNeedless(hookStep('repoint', to))(step);
-    if (!(await isOpen(step, from))) return ending;
-    await hookStep('stop', from)(step);
-    const written = await writtenSince(step, from);
+    const mayRun = await isOpen(step, from);
+    if (mayRun) await hookStep('stop', from)(step);
+    const written =
+      (mayRun ? await writtenSince(step, from) : null) ?? (await writtenEarlier(step));
     if (written !== null) return turnBack(step, written);
+    if (!mayRun) return ending;
     const reason = `stopped again, because ${step.guard.migration[from].uris.log} is not fenced`;
     return { ...ending, info: { ...ending.info, reason } };
   };
@@ -47,6 +54,20 @@ async function isOpen({ context, guard: { migration } }: Step, side: Side): Prom
   return false;
 }
 
+/**
+ * For a rollback that was cancelled before any node ran on the target. It may have fenced the
+ * source again, so a fence does not show that the source is unchanged.
+ */
+async function writtenEarlier(step: Step): Promise<string | null> {
+  const { migration } = step.guard;
+  const isForward = step.phase === 'repoint' && migration.direction === 'forward';
+  if (!isForward || wasAdmitted(migration)) return null;
+  if (!migration.results.some(({ next }) => next === 'rollback-stop')) return null;
+  const written = await writtenSince(step, 'source');
+  const isGivenUp = acceptedLosses(migration.results).some((loss) => sideOf(loss) === 'source');
+  return written ?? (!isGivenUp && (await hasSourceWrites(step)) ? sourceWasWritten : null);
+}
+
 async function writtenSince(step: Step, side: Side): Promise<string | null> {
   const { migration } = step.guard;
   const copy = recordedCopy(migration, side);
@@ -60,9 +81,10 @@ async function writtenSince(step: Step, side: Side): Promise<string | null> {
 }
 
 /** @throws `target.damaged` in the forward direction, where an operator decides on the rollback */
-function turnBack(step: Step, reason: string): StepEnding {
+async function turnBack(step: Step, reason: string): Promise<StepEnding> {
   const { record, migration } = step.guard;
   if (migration.direction === 'back') return giveUp(step, reason);
   if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
+  await noteSourceWrites(step, reason);
   throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
 }

@@ -15,6 +15,7 @@ import { stampOf } from '../../storage/binding/record/generation-stamp.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
 import { examineBoth, type Examined } from './checks/examine-copies.ts';
+import { hasSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
 import { isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
@@ -30,10 +31,12 @@ export const rollbackDigest: StepBody = async (step) => {
   if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
-  const last = await ranOn(step);
+  const admitted = await ranOn(step);
+  const last = admitted ?? ((await hasSourceWrites(step)) ? 'source' : null);
   const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
   if (verdict.do === 'ask') {
-    const found = [...target.found, ...source.found, ...(last === 'source' ? [mayHaveRun] : [])];
+    const why = admitted === null ? sourceWasWritten : mayHaveRun;
+    const found = [...target.found, ...source.found, ...(last === 'source' ? [why] : [])];
     throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
   }
   if (verdict.do === 'copy-back') {

@@ -44,7 +44,7 @@ export const migrationErrors = {
     ...needsOperator,
     message:
       'Cannot start {replica}, because its target no longer holds the validated state: {found}',
-    remedy: 'Restore the missing data, then resume.',
+    remedy: 'Restore the missing data, then resume. If only the source has it, roll back.',
   },
   'migration.needs-choice': {
     ...needsOperator,

@@ -5,6 +5,7 @@ import { hasCode } from '../../../core/errors.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import type { CopyFinding } from '../../../core/migration/rollback-verdict.ts';
 import {
+  copiedOutline,
   firstValidation,
   recordedOutline,
 } from '../../../storage/binding/migration/migration-history.ts';
@@ -25,6 +26,7 @@ import {
   stampDoubt,
 } from './copy-findings.ts';
 import { asDamage, readAll, type Digested } from './read-copy.ts';
+import { hasSourceWrites } from './source-writes.ts';
 
 export interface Examined extends CopyFinding {
   /** Null if it cannot be read. */
@@ -51,9 +53,14 @@ export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Exa
 
 export async function examineSource(step: Step): Promise<Examined> {
   const expected = await expectedOutline(inspect(step), 'source');
-  return examine(step, 'source', (read) =>
-    judgeSource(read, { expected, digest: provenDigest(step) }),
-  );
+  const copied = copiedOutline(step.guard.migration);
+  const wasAhead = await hasSourceWrites(step);
+  return examine(step, 'source', (read) => {
+    const judgement = judgeSource(read, { expected, digest: provenDigest(step) }, copied);
+    return wasAhead && judgement === 'proven'
+      ? 'The source has gone back to the state that was copied'
+      : judgement;
+  });
 }
 
 /** Any other value describes a doubt. */
@@ -65,7 +72,11 @@ interface Expectation {
   readonly digest: string | null;
 }
 
-function judgeSource({ digest, outline }: Digested, wanted: Expectation): Judgement {
+function judgeSource(
+  { digest, outline }: Digested,
+  wanted: Expectation,
+  copied: StateOutline | null,
+): Judgement {
   const { expected } = wanted;
   if (isRecordedDigest(digest, wanted.digest)) return 'proven';
   if (expected === null) return wanted.digest === null ? 'proven' : differs;
@@ -73,7 +84,9 @@ function judgeSource({ digest, outline }: Digested, wanted: Expectation): Judgem
   if (lost !== null) return `The source has gone backwards: ${lost}`;
   if (isAhead(outline, expected)) return 'ahead';
   const isAsCopied = wanted.digest === null && outlineToJson(outline) === outlineToJson(expected);
-  return isAsCopied ? 'proven' : differs;
+  if (isAsCopied) return 'proven';
+  // An earlier pass of the rollback has recorded the node's writes, so they are expected by now.
+  return copied !== null && isAhead(outline, copied) ? 'ahead' : differs;
 }
 
 const differs = 'The source differs from the proof, although no node has written to it';

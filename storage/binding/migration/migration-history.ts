@@ -42,8 +42,13 @@ export function firstValidation(migration: MigrationState): ResultOf<'validate'>
  */
 export function recordedOutline(migration: MigrationState, side: Side): StateOutline | null {
   const own = migration.results.flatMap((result) => commonFactsOf(result)[`${side}State`] ?? []);
-  const [copied] = resultsOf(migration, 'copy').flatMap(({ info }) => info.sourceState ?? []);
-  const json = own.at(-1) ?? copied;
+  const json = own.at(-1);
+  return json === undefined ? copiedOutline(migration) : outlineFromJson(json);
+}
+
+/** The source's state when it was first copied; null as for {@link recordedOutline}. */
+export function copiedOutline(migration: MigrationState): StateOutline | null {
+  const [json] = resultsOf(migration, 'copy').flatMap(({ info }) => info.sourceState ?? []);
   return json === undefined ? null : outlineFromJson(json);
 }
 

@@ -37,6 +37,9 @@ export class Model {
   readonly #unseen = new Set<string>();
   /** Lost from a copy that a node may run on. The product cannot read that one. */
   readonly #lostWhileOpen = new Set<string>();
+  /** Written to the source after it was copied. */
+  readonly #onlyOnSource = new Set<string>();
+  #runsOn: Side = 'source';
   readonly #struck = new Set<string>();
   #isPublished = false;
   readonly #accepted = new Set<Loss>();
@@ -59,6 +62,8 @@ export class Model {
     }
     for (const token of dropped) this.#needed.delete(token);
     for (const token of added) this.#needed.add(token);
+    if (this.#proven === null || this.#runsOn === 'target') return;
+    for (const token of added) this.#onlyOnSource.add(token);
   }
 
   /** The product has read the whole source for the first time. */
@@ -115,6 +120,7 @@ export class Model {
   /** Checks that the product starts no node that finds nothing. */
   async beforeStart(directory: string, by: 'hook' | 'supervisor'): Promise<void> {
     const side = sideOf(directory);
+    this.#runsOn = side;
     // No fence is removed there, so the start itself is what lets the node in.
     if (directory === this.#disks.inMemory && by === 'hook') await this.#checkOpening(side);
     const found = await tokensAt(this.#disks, directory);
@@ -171,7 +177,10 @@ export class Model {
     );
     const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])));
     if (missing.length === 0) return;
-    if (this.#proven === null || this.#mayLose(side)) {
+    // With the source, the operator gives up what the node wrote there after the copy.
+    const isGivenUp =
+      this.#accepted.has('source-lost') && missing.every((token) => this.#onlyOnSource.has(token));
+    if (this.#proven === null || this.#mayLose(side) || isGivenUp) {
       for (const token of missing) this.#needed.delete(token);
     } else {
       this.#world.violate(

@@ -1,0 +1,28 @@
+/**
+ * Remembers that a node has written to its source after the cutover, when a fence was lost. The
+ * target is then behind, whatever becomes of the source (CUT-12). The step that finds this fails
+ * and has no result, so the journal keeps it.
+ */
+import { hasCode } from '../../../core/errors.ts';
+import { resultsOf, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
+import { readJournal } from '../../../storage/binding/record/journal.ts';
+import type { Step } from '../../step-runner/step.ts';
+
+const event = 'source-written';
+
+export const sourceWasWritten = 'The node has written to the source since it was copied';
+
+export function noteSourceWrites({ guard }: Step, reason: string): Promise<void> {
+  return guard.note({}, { event, by: guard.migration.claim, details: { reason } });
+}
+
+/** False once a node could start on another copy, because that one then has its latest state. */
+export async function hasSourceWrites({ guard: { migration }, store }: Step): Promise<boolean> {
+  if (wasAdmitted(migration) || resultsOf(migration, 'swap').length === 0) return false;
+  const lines = await readJournal(store.files, store.directory.journal).catch((error: unknown) => {
+    // A damaged journal must not keep a stopped node from its rollback.
+    if (hasCode(error, 'data.corrupt')) return [];
+    throw error;
+  });
+  return lines.some((line) => line['event'] === event && line['migration'] === migration.id);
+}
