@@ -22,6 +22,7 @@ import { LatencyWindow } from './latency-window.ts';
 import { entryTerm } from './log-match.ts';
 import { inTime } from './mirror-limit.ts';
 import { splitMutation, type PairWindow } from './pair-window.ts';
+import { AppendedTerms } from './recovery/appended-terms.ts';
 import type { LogPosition, NamedLogChange, Watermark } from './recovery/watermark.ts';
 import { SlowMirrorWatch, type SlowMirrorLimit } from './slow-mirror.ts';
 import { PairSnapshots, preparedOn, tagOf } from './snapshots/pair-snapshots.ts';
@@ -75,6 +76,7 @@ function keepsPartElsewhere({ next, append }: MutationPlan): boolean {
 export class PairEngine implements StoreEngine {
   readonly snapshots: PairSnapshots;
   readonly #options: PairOptions;
+  readonly #terms = new AppendedTerms();
   readonly #trackers = new Set<ChangeTracker>();
   readonly #latencies: PairLatencies;
   /** Watches the current mirror. */
@@ -195,6 +197,7 @@ export class PairEngine implements StoreEngine {
     }
     if (named !== null) await watermark.clearName();
     if (plan.snapshot !== undefined) this.snapshots.published(plan.snapshot);
+    for (const batch of plan.append) this.#terms.note(batch);
     const last = plan.append.at(-1);
     if (last !== undefined) {
       watermark.acknowledged({ index: lastIndexOf(last), term: termAt(last, last.count - 1) });
@@ -232,7 +235,8 @@ export class PairEngine implements StoreEngine {
     const { index, term } = lastAcknowledged ?? state;
     if (resetTo !== undefined) return { index: 0n, term: 0n };
     if (lastKept === undefined || lastKept >= index) return { index, term };
-    return { index: lastKept, term: (await entryTerm(this.#primary, lastKept)) ?? 0n };
+    const known = lastKept < this.#primary.state().firstIndex ? null : this.#terms.of(lastKept);
+    return { index: lastKept, term: known ?? (await entryTerm(this.#primary, lastKept)) ?? 0n };
   }
 
   async #apply(part: Mutation): Promise<void> {
