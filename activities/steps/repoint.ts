@@ -8,7 +8,7 @@ import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { sideOf, type Side } from '../../core/migration/losses.ts';
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
-import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 import {
   acceptedLosses,
@@ -43,13 +43,19 @@ export function repoint(to: Side): StepBody {
   };
 }
 
-async function isOpen({ context, guard: { migration } }: Step, side: Side): Promise<boolean> {
+async function isOpen(
+  { context, phase, guard: { migration } }: Step,
+  side: Side,
+): Promise<boolean> {
   if (resultsOf(migration, 'fence').length === 0) return false;
   for (const path of ownPaths(context.families, migration[side].uris)) {
     if ((await unlessFailing(() => lookAt(context.files, path)))?.kind !== 'directory') continue;
     if (!isInPlace(migration)) return true;
     const occupant = await occupantOf({ ...context, migration }, path);
     if (occupant === side || occupant === 'stranger') return true;
+    // A restore has put the source back, and the node may have started there as the target.
+    const wasRepointed = phase === 'repoint-back' && resultsOf(migration, 'repoint').length > 0;
+    if (wasRepointed && !isSame(migration.source, migration.target)) return true;
   }
   return false;
 }

@@ -9,7 +9,7 @@ import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
-import { outlineToJson } from '../../storage/binding/migration/state-outline.ts';
+import { isAhead, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { stampOf } from '../../storage/binding/record/generation-stamp.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
@@ -31,7 +31,7 @@ export const rollbackDigest: StepBody = async (step) => {
   if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
-  const admitted = await ranOn(step);
+  const admitted = hasOvertaken(target, source) ? 'target' : await ranOn(step);
   const last = admitted ?? ((await hasSourceWrites(step)) ? 'source' : null);
   const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
   if (verdict.do === 'ask') {
@@ -51,6 +51,14 @@ export const rollbackDigest: StepBody = async (step) => {
     } satisfies StepFacts['rollback-digest'],
   };
 };
+
+/** A restored disk can put the target back at its paths, whatever the record says. */
+function hasOvertaken(target: Examined, source: Examined): boolean {
+  if (target.outline === null || source.outline === null) return false;
+  return (
+    source.fit === 'proven' && target.fit === 'ahead' && isAhead(target.outline, source.outline)
+  );
+}
 
 async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
   if (isOnTarget(record, migration)) {

@@ -78,9 +78,11 @@ function judgeSource(
   copied: StateOutline | null,
 ): Judgement {
   const { expected } = wanted;
-  if (isRecordedDigest(digest, wanted.digest)) return 'proven';
+  const lost = expected && regression(outline, expected);
+  // A proof shows only that the copies were equal, and both may have lost the same entries.
+  const isBehindRecord = lost !== null && copied !== null;
+  if (!isBehindRecord && isRecordedDigest(digest, wanted.digest)) return 'proven';
   if (expected === null) return wanted.digest === null ? 'proven' : differs;
-  const lost = regression(outline, expected);
   if (lost !== null) return `The source has gone backwards: ${lost}`;
   if (isAhead(outline, expected)) return 'ahead';
   const isAsCopied = wanted.digest === null && outlineToJson(outline) === outlineToJson(expected);

@@ -1,10 +1,16 @@
 /**
  * Remembers that a node has written to its source after the cutover, when a fence was lost. The
- * target is then behind, whatever becomes of the source (CUT-12). The step that finds this fails
+ * target is then behind, whatever becomes of the source (CUT-12). If `repoint` finds this, it fails
  * and has no result, so the journal keeps it.
  */
 import { hasCode } from '../../../core/errors.ts';
-import { resultsOf, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
+import {
+  copiedOutline,
+  recordedOutline,
+  resultsOf,
+  wasAdmitted,
+} from '../../../storage/binding/migration/migration-history.ts';
+import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
 import type { Step } from '../../step-runner/step.ts';
 
@@ -19,6 +25,8 @@ export function noteSourceWrites({ guard }: Step, reason: string): Promise<void>
 /** False once a node could start on another copy, because that one then has its latest state. */
 export async function hasSourceWrites({ guard: { migration }, store }: Step): Promise<boolean> {
   if (wasAdmitted(migration) || resultsOf(migration, 'swap').length === 0) return false;
+  const [copied, recorded] = [copiedOutline(migration), recordedOutline(migration, 'source')];
+  if (copied !== null && recorded !== null && isAhead(recorded, copied)) return true;
   const lines = await readJournal(store.files, store.directory.journal).catch((error: unknown) => {
     // A damaged journal must not keep a stopped node from its rollback.
     if (hasCode(error, 'data.corrupt')) return [];
