@@ -12,6 +12,7 @@ import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 import {
   acceptedLosses,
+  copiedOutline,
   resultsOf,
   wasAdmitted,
 } from '../../storage/binding/migration/migration-history.ts';
@@ -69,6 +70,8 @@ async function writtenEarlier(step: Step): Promise<string | null> {
   const isForward = step.phase === 'repoint' && migration.direction === 'forward';
   if (!isForward || wasAdmitted(migration)) return null;
   if (!migration.results.some(({ next }) => next === 'rollback-stop')) return null;
+  // An earlier release recorded no vote, so an unchanged source would seem to be ahead.
+  if (copiedOutline(migration) === null) return null;
   const written = await writtenSince(step, 'source');
   const isGivenUp = acceptedLosses(migration.results).some((loss) => sideOf(loss) === 'source');
   return written ?? (!isGivenUp && (await hasSourceWrites(step)) ? sourceWasWritten : null);
@@ -91,6 +94,6 @@ async function turnBack(step: Step, reason: string): Promise<StepEnding> {
   const { record, migration } = step.guard;
   if (migration.direction === 'back') return giveUp(step, reason);
   if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
-  await noteSourceWrites(step, reason);
+  if (copiedOutline(migration) !== null) await noteSourceWrites(step, reason);
   throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
 }

@@ -48,7 +48,7 @@ export interface GroupHealth {
   readonly voters?: number;
   /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
   readonly isLiteral?: boolean;
-  /** For replays of earlier releases, which took every member that is under way for stopped. */
+  /** A candidate that is under way counts as stopped even if it leads, as in earlier releases. */
   readonly assumesStop?: boolean;
 }
 

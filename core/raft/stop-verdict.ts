@@ -115,7 +115,8 @@ function againstRollback(given: GroupHealth, question: StopQuestion): readonly R
   const isBlocking = ({ kind, member }: Refusal) =>
     kind === 'no-quorum' || kind === 'at-risk' || (kind === 'no-leader' && member === null);
   // Its own answer is needed only if it is the leader.
-  const ofOthers = refusalsOf(group, { ...question, staysUp: false, isUnderWay: true });
+  const without = { ...group, assumesStop: true };
+  const ofOthers = refusalsOf(without, { ...question, staysUp: false, isUnderWay: true });
   const ofAll = refusalsOf(group, { ...question, isUnderWay: false });
   return ofOthers.some(isBlocking) && ofAll.some(isBlocking) ? ofAll : [];
 }

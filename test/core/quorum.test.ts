@@ -220,9 +220,8 @@ describe('whatever the members answer', () => {
           const candidate = { member, staysUp, isUnderWay };
           if (refusalsOf(look(members), candidate).length > 0) return;
           allowed += 1;
-          const leader = leaderOf(
-            members.filter((seen) => !isUnderWay || staysUp || seen.member !== member),
-          );
+          const isRunning = !isUnderWay || staysUp || leaderOf(members)?.member === member;
+          const leader = leaderOf(members.filter((seen) => isRunning || seen.member !== member));
           const view = leader?.raft ?? null;
           if (view === null) throw new Error('taken without a leader');
           const others = members.filter((seen) => seen.member !== member);

@@ -16,10 +16,13 @@ export function afterReadingSource(body: StepBody): StepBody {
   return async (step) => {
     const { results } = step.guard.migration;
     const isRead = results.some(({ did }) => did === 'rollback-digest');
-    // An admitted target is only parked. Any other is deleted, and the disk may have failed since.
-    if (isRead && wasAdmitted(step.guard.migration)) return body(step);
+    if (isRead) {
+      // An admitted target is only parked. Any other is deleted, and a disk may have failed since.
+      const doubt = wasAdmitted(step.guard.migration) ? null : await parkedSourceDoubt(step);
+      return doubt === null ? body(step) : sourceLost(step, doubt);
+    }
     // Even a part of a copy is better than none.
-    if (isRead || !wasCopied(step)) return ifSourceIsWhole(body)(step);
+    if (!wasCopied(step)) return ifSourceIsWhole(body)(step);
     const { fit, found } = await examineSource(step);
     return fit === 'proven' || fit === 'ahead' ? body(step) : sourceLost(step, found.join('. '));
   };
@@ -27,9 +30,11 @@ export function afterReadingSource(body: StepBody): StepBody {
 
 /** Runs `body` if a short read shows that the parked source has lost nothing. */
 export function ifSourceIsWhole(body: StepBody): StepBody {
-  return guardedBy(body, async (step) => {
-    return (await locationDoubt(inspect(step), 'source')) ?? damageOfSource(step);
-  });
+  return guardedBy(body, parkedSourceDoubt);
+}
+
+async function parkedSourceDoubt(step: Step): Promise<string | null> {
+  return (await locationDoubt(inspect(step), 'source')) ?? damageOfSource(step);
 }
 
 /** Runs `body` unless a node would start at the source's paths on less than was recorded. */
