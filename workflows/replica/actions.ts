@@ -65,12 +65,21 @@ export async function attempt(
     else {
       await readAgain(run);
       const isResumed = state.resumes !== resumes;
-      if (!isRefusedOrder(error)) afterFailure(state, failure, { isResumed, nowMs: Date.now() });
+      const known = { isResumed, isComparison: isComparison(state, action), nowMs: Date.now() };
+      if (!isRefusedOrder(error)) afterFailure(state, failure, known);
       else if (!isResumed) dropRequest(state, action, failure);
     }
   }
   if (state.problem !== null && isTurning(state, action)) state.problem = null;
   return null;
+}
+
+/** The phase alone does not tell, because the record stays in that of a cancelled comparison. */
+function isComparison(state: ReplicaState, action: ReplicaAction): boolean {
+  if (phaseOf(state) !== 'soak-validate') return false;
+  return (
+    (action.do === 'step' && action.phase === 'soak-validate') || !rules.waitsAfterComparison()
+  );
 }
 
 function isRefusedOrder(error: unknown): boolean {

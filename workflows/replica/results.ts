@@ -198,15 +198,18 @@ export function afterSilence(
 export function afterFailure(
   state: ReplicaState,
   failure: Failure,
-  { isResumed, nowMs }: { readonly isResumed: boolean; readonly nowMs: number },
+  {
+    isResumed,
+    nowMs,
+    isComparison = phaseOf(state) === 'soak-validate',
+  }: { readonly isResumed: boolean; readonly isComparison?: boolean; readonly nowMs: number },
 ): void {
   const { kind, reason, remedy, choices = [] } = failure;
-  const phase = phaseOf(state);
   if (kind === 'too-late') {
     const isAhead = (state.approval?.untilMs ?? 0) - nowMs > clockSlackMs;
     state.expired = isAhead ? 'the machine’s clock is ahead' : 'its window had ended';
     state.approval = null;
-  } else if (phase === 'soak-validate') afterComparison(state, reason, nowMs);
+  } else if (isComparison) afterComparison(state, reason, nowMs);
   else if (isResumed) return;
   else if (!turnToRestart(state, failure)) {
     const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));

@@ -30,6 +30,7 @@ export const rules = {
   writesAuditLog: (): boolean => patched('replica-audit'),
   listsPause: (): boolean => patched('pause-is-listed'),
   reportsSetting: (): boolean => patched('reverted-setting'),
+  waitsAfterComparison: (): boolean => patched('refusal-after-comparison'),
   keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
 };
 
