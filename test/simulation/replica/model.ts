@@ -35,8 +35,8 @@ export class Model {
   #proven: ReadonlySet<string> | null = null;
   /** Needed, but lost in a way that CUT-12 says a migration cannot see. */
   readonly #unseen = new Set<string>();
-  /** Lost from a copy that a node may run on. The product cannot read that one. */
-  readonly #lostWhileOpen = new Set<string>();
+  /** Lost before the first copy, or from one that a node may run on: the product cannot tell. */
+  readonly #lostUnread = new Set<string>();
   /** Written to the source after it was copied. */
   readonly #onlyOnSource = new Set<string>();
   #runsOn: Side = 'source';
@@ -107,7 +107,7 @@ export class Model {
     for (const token of tokensIn(before.values())) {
       if (left.has(token)) continue;
       if (this.#proven?.has(token) !== true) this.#unseen.add(token);
-      if (isOpen) this.#lostWhileOpen.add(token);
+      if (isOpen || this.#proven === null) this.#lostUnread.add(token);
     }
   }
 
@@ -165,7 +165,7 @@ export class Model {
     const held = [...tokensIn([content])].filter((token) => this.#needed.has(token));
     if (held.length === 0) return;
     const elsewhere = tokensIn(await this.#disks.dataFiles());
-    const last = held.filter((token) => !elsewhere.has(token) && !this.#lostWhileOpen.has(token));
+    const last = held.filter((token) => !elsewhere.has(token) && !this.#lostUnread.has(token));
     const isChosen = side === 'source' && this.#accepted.has('target-behind');
     if (last.length === 0 || isChosen) return;
     this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
