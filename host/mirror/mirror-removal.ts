@@ -16,7 +16,7 @@ import { within } from '../replicas/parallel-with-timeout.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
 import type { MirrorProver } from './mirror-prover.ts';
-import { fileOnlyInSecond } from './only-copy.ts';
+import { fileOnlyInSecond, mayHaveLostFile } from './only-copy.ts';
 import { whileWritersWait } from './pair-barriers.ts';
 
 export interface FinalizeOptions {
@@ -51,7 +51,10 @@ export class MirrorRemoval {
     const { families, store } = this.#context;
     const { deletes, parks = false, lost = false } = options;
     await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
-    const isKept = !deletes || (await this.#fileOnlyInSecond()) !== null;
+    const isKept =
+      !deletes ||
+      (await this.#fileOnlyInSecond()) !== null ||
+      (await mayHaveLostFile(this.#context.pair().engine));
     await this.#endDualWrite(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
       if (!wasPrimary) {
         throw conflict(store, 'finalize', 'it has not been cut over; "drop" removes a mirror');

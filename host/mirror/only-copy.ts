@@ -8,7 +8,7 @@ import { urisNow } from '../../storage/binding/fences/parking.ts';
 import type { Instance } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
-import { fileOnlyIn } from '../../storage/snapshots/snapshot-listing.ts';
+import { fileOnlyIn, latestTree, pathsThatAre } from '../../storage/snapshots/snapshot-listing.ts';
 
 interface Sides {
   readonly families: FamilyRegistry;
@@ -32,4 +32,13 @@ export async function fileOnlyInSecond(
   } finally {
     await detached?.close();
   }
+}
+
+/** Whether the primary lacks a listed file, and no mirror shows that it was never written. */
+export async function mayHaveLostFile({
+  primary,
+  mirror,
+}: Pick<Sides, 'primary' | 'mirror'>): Promise<boolean> {
+  if (mirror !== null) return false;
+  return pathsThatAre('absent', (await latestTree(primary))?.files ?? []).length > 0;
 }
