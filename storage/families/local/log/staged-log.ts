@@ -111,7 +111,8 @@ export class StagedLog {
     const { path, first, last, bytes, checkpoint } = segment;
     if (first !== this.#lastIndex + 1n) this.#refuse(path, this.#lastIndex + 1n);
     const full = last !== undefined && bytes > this.#maxSegmentBytes;
-    if (full && last <= checkpoint) {
+    // One that ends at the checkpoint may have been closed after it, and still have its padding.
+    if (full && last < checkpoint) {
       this.#lastIndex = last;
       return;
     }

@@ -4,6 +4,10 @@ import { hasCode } from '../../../../core/errors.ts';
 import type { Instance } from '../../../../storage/contracts.ts';
 import { batchOf, entryAt } from '../../../../storage/entry-batch.ts';
 import { createLocalFamily } from '../../../../storage/families/local/family.ts';
+import {
+  closedSegmentName,
+  openSegmentName,
+} from '../../../../storage/families/local/format/segment-name.ts';
 import { loadLog } from '../../../../storage/families/local/log/load-log.ts';
 import { readLog } from '../../../../storage/families/local/log/log-reader.ts';
 import { readWhole } from '../../../../storage/files/durable-files.ts';
@@ -283,4 +287,23 @@ describe(`an import stopped at every operation (seed ${seed})`, () => {
       },
     });
   });
+});
+
+test('an import resumes if its last segment got its closed name but kept its padding [BOOT-4]', async () => {
+  const files = new CrashFileLayer(1);
+  const entries = entriesOf(1n, 2n, 1n);
+  const first = await family.stage(uris, { files });
+  await first.begin(1n);
+  await first.append(batchOf(entries));
+  await first.checkpoint({ firstIndex: 1n, lastIndex: 2n, note: {} });
+  await first.close();
+  const closed = `/data/a/log/${closedSegmentName(1n, 2n)}`;
+  await files.rename(`/data/a/log/${openSegmentName(1n)}`, closed);
+  const file = await files.open(closed, 'read-write');
+  await file.write(Buffer.alloc(4000), await file.size());
+  await file.close();
+
+  await (await family.stage(uris, { files })).publish();
+  const found = await dumpAndClose(await family.open(uris, 'read-write', { files }));
+  expect(found.entries).toEqual(entries.map((entry) => dumpEntry(entry)));
 });
