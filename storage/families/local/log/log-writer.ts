@@ -8,10 +8,11 @@ import { join } from 'node:path';
 import { assert } from '../../../../core/errors.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import { removeTree } from '../../../files/durable-files.ts';
-import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
+import type { FileHandle, FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
 import { encodeLogMeta } from '../format/messages.ts';
 import { writeProtobufFile } from '../format/protobuf-file.ts';
 import { logMetaName } from '../format/segment-name.ts';
+import { heldPath, requireHeld, type HeldPath } from './held-path.ts';
 import type { LoadedLog } from './load-log.ts';
 import { removeIntent, writeIntent, type LogIntent } from './log-intent.ts';
 import { recordOffset, type ReadableLog } from './log-reader.ts';
@@ -37,6 +38,8 @@ export class LogWriter implements ReadableLog {
   #file: FileHandle | null = null;
   /** The reserved space of that file. */
   #space: ReservedSpace | null = null;
+  #heldFile: HeldPath | null = null;
+  #heldDirectory: HeldPath | null = null;
   #hasNewName = false;
   readonly #run = new SegmentRun();
 
@@ -73,6 +76,7 @@ export class LogWriter implements ReadableLog {
    * Does what braft does when it opens the log: removes doomed files, cuts off torn tails; durably.
    */
   async repair(repairs: LoadedLog['repairs']): Promise<void> {
+    this.#heldDirectory = await heldPath(this.files, this.directory);
     for (const { path, bytes } of repairs.cut) {
       const file = await this.files.open(path, 'read-write');
       try {
@@ -188,8 +192,11 @@ export class LogWriter implements ReadableLog {
     segment.offsets.cut(count, end);
   }
 
-  async #openFile(segment: Segment): Promise<FileHandle> {
-    this.#file ??= await this.files.open(segment.path, 'read-write', { synced: true });
+  async #openFile(segment: Segment, mode: FileOpenMode = 'read-write'): Promise<FileHandle> {
+    if (this.#file !== null) return this.#file;
+    await requireHeld(this.files, this.#heldDirectory);
+    this.#file = await this.files.open(segment.path, mode, { synced: true });
+    this.#heldFile = await heldPath(this.files, segment.path);
     return this.#file;
   }
 
@@ -197,6 +204,7 @@ export class LogWriter implements ReadableLog {
   async #closeFile(kept: Segment | null = null): Promise<void> {
     const [file, space] = [this.#file, this.#space];
     this.#file = null;
+    this.#heldFile = null;
     this.#space = null;
     try {
       if (kept !== null) await space?.release(kept.offsets.end);
@@ -241,7 +249,7 @@ export class LogWriter implements ReadableLog {
 
   async #create(first: bigint): Promise<void> {
     const segment = new Segment({ directory: this.directory, first, namedLast: null });
-    this.#file = await this.files.open(segment.path, 'create', { synced: true });
+    await this.#openFile(segment, 'create');
     this.#hasNewName = true;
     this.#segments.push(segment);
   }
@@ -259,6 +267,7 @@ export class LogWriter implements ReadableLog {
   }
 
   async #close(segment: Segment): Promise<void> {
+    await requireHeld(this.files, this.#heldFile ?? this.#heldDirectory);
     await this.#closeFile(segment);
     const { path } = segment;
     segment.open = false;
