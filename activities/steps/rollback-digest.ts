@@ -6,15 +6,18 @@
 import { lossNames, type Side } from '../../core/migration/losses.ts';
 import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
-import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
 import { isAhead, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { stampOf } from '../../storage/binding/record/generation-stamp.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
-import { examineBoth, type Examined } from './checks/examine-copies.ts';
+import {
+  changedUnadmitted,
+  examineBoth,
+  hasAdmission,
+  type Examined,
+} from './checks/examine-copies.ts';
 import { hasSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
@@ -55,17 +58,14 @@ export const rollbackDigest: StepBody = async (step) => {
 /** A restored disk can put the target back at its paths, whatever the record says. */
 function hasOvertaken(target: Examined, source: Examined): boolean {
   if (target.outline === null || source.outline === null) return false;
-  return (
-    source.fit === 'proven' && target.fit === 'ahead' && isAhead(target.outline, source.outline)
-  );
+  const isWritten = target.fit === 'ahead' || target.found.includes(changedUnadmitted);
+  return source.fit === 'proven' && isWritten && isAhead(target.outline, source.outline);
 }
 
-async function ranOn({ context, guard: { record, migration } }: Step): Promise<Side | null> {
+async function ranOn(step: Step): Promise<Side | null> {
+  const { record, migration } = step.guard;
   if (isOnTarget(record, migration)) {
-    // The stamp reveals an admission that a restored record does not contain.
-    const uris = urisNow(context.families, migration.target);
-    const stamp = await stampOf({ ...context, uris }).catch(() => null);
-    return wasAdmitted(migration) || stamp !== null ? 'target' : null;
+    return wasAdmitted(migration) || (await hasAdmission(step)) ? 'target' : null;
   }
   const { results } = migration;
   if (results.findLast(({ outcome }) => outcome === 'lost')?.did === 'repoint-back')

@@ -1,6 +1,6 @@
 import { describe, expect } from 'vitest';
 
-import { familyPairs, laterWrite, TwoDisks } from './two-disks.ts';
+import { familyPairs, firstWrites, laterWrite, TwoDisks } from './two-disks.ts';
 import { pairwise } from '../../setup/pairwise.ts';
 
 describe.each(familyPairs)('a rollback from $to to $from, before the node ran there', (pair) => {
@@ -49,6 +49,22 @@ describe.each(familyPairs)('a rollback from $to to $from, before the node ran th
     await disks.runTo('ended');
     expect(await disks.stateAt(disks.source)).toEqual(state);
   });
+
+  for (const loss of ['target-lost', 'target-behind'] as const) {
+    inTurn(`follows ${loss} if the node started empty on a wiped target [CUT-12]`, async () => {
+      const disks = await TwoDisks.create(pair);
+      const before = await disks.stateAt(disks.source);
+      await disks.runTo('admit');
+      await disks.unmount('new');
+      await disks.write(disks.target, [...firstWrites, laterWrite], 'create');
+      const anew = await disks.stateAt(disks.target);
+      await disks.decide('rollback');
+      expect((await disks.runToWait()).details['choices']).toContain(loss);
+      await disks.decide(loss);
+      await disks.runTo('ended');
+      expect(await disks.stateAt(disks.source)).toEqual(loss === 'target-lost' ? before : anew);
+    });
+  }
 
   for (const release of ['this', 'an earlier']) {
     inTurn(`can be cancelled if the source is as ${release} release copied it`, async () => {
