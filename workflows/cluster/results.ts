@@ -16,7 +16,11 @@ export function allFound(state: ClusterState): void {
     if (wasBack) beginAnew(member);
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
-  if (state.rollback !== null) rollBack(state, null, state.rollback);
+  if (state.rollback === null) return;
+  // A pause or an emergency stop that came after the request delays the rollback.
+  const { pauses, rollbackPauses = pauses } = state;
+  const isDelayed = state.paused && rollbackPauses < pauses && rules.pausesEarlyRollback();
+  rollBack(state, null, state.rollback, isDelayed ? rollbackPauses : pauses);
 }
 
 /** @param awaitsEnd whether a member whose record has ended is waited for; see requests.ts */

@@ -64,6 +64,7 @@ export const rules = {
   notifies: (): boolean => patched('cluster-notices'),
   notifiesInFleet: (): boolean => patched('waits-in-fleets'),
   verifiesKeysInPlan: (): boolean => patched('signed-plan'),
+  pausesEarlyRollback: (): boolean => patched('early-rollback-is-paused'),
   listsPause: (): boolean => patched('pause-is-listed'),
   endsFailureAtRollback: (): boolean => patched('rollback-ends-failure'),
   retriesOnlyInSlot: (): boolean => patched('retry-needs-slot'),

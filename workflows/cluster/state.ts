@@ -129,6 +129,8 @@ export class ClusterState extends ReplayedRules {
   rollback: Decision | null = null;
   /** That rollback is of all members, not of one. */
   rollsBackAll?: boolean;
+  /** The pause count when it was requested, if the members had not been found by then. */
+  rollbackPauses?: number;
   abandon: Decision | null = null;
   /** The members that replace the present ones before the next action. */
   amendment?: readonly RolloutMember[];
@@ -312,12 +314,20 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
 }
 
 /** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
-export function rollBack(state: ClusterState, name: string | null, { by, reason }: Decision): void {
+export function rollBack(
+  state: ClusterState,
+  name: string | null,
+  { by, reason }: Decision,
+  pauses: number = state.pauses,
+): void {
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
   if (name === null) state.rollsBackAll = true;
   // Applied to the members once it is known how an earlier run has left them.
-  if (name === null && state.found !== 'yes') return;
-  const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses: state.pauses };
+  if (name === null && state.found !== 'yes') {
+    state.rollbackPauses = pauses;
+    return;
+  }
+  const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
