@@ -12,13 +12,9 @@ import { isAhead, outlineToJson } from '../../storage/binding/migration/state-ou
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
-import {
-  changedUnadmitted,
-  examineBoth,
-  hasAdmission,
-  type Examined,
-} from './checks/examine-copies.ts';
+import { examineBoth, type Examined } from './checks/examine-copies.ts';
 import { hasSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
+import { changedUnadmitted, hasAdmission } from './checks/target-admission.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
 import { isOnTarget } from '../../storage/binding/migration/path-occupant.ts';

@@ -4,13 +4,10 @@
 import { hasCode } from '../../../core/errors.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import type { CopyFinding } from '../../../core/migration/rollback-verdict.ts';
-import { ownPaths, urisNow } from '../../../storage/binding/fences/parking.ts';
 import {
   copiedOutline,
   firstValidation,
   recordedOutline,
-  resultsOf,
-  wasAdmitted,
 } from '../../../storage/binding/migration/migration-history.ts';
 import {
   isAhead,
@@ -18,7 +15,6 @@ import {
   regression,
   type StateOutline,
 } from '../../../storage/binding/migration/state-outline.ts';
-import { stampOf } from '../../../storage/binding/record/generation-stamp.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
@@ -31,6 +27,7 @@ import {
 } from './copy-findings.ts';
 import { asDamage, readAll, type Digested } from './read-copy.ts';
 import { hasSourceWrites } from './source-writes.ts';
+import { changedUnadmitted, hasAdmission } from './target-admission.ts';
 
 export interface Examined extends CopyFinding {
   /** Null if it cannot be read. */
@@ -57,21 +54,6 @@ export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Exa
     return hasChanged && !isAdmitted ? changedUnadmitted : judgement;
   });
   return { source, target };
-}
-
-/** A node that starts empty on a wiped disk can get further than the source has. */
-export const changedUnadmitted =
-  'The target has changed, but has no stamp: a node may have started empty there';
-
-/**
- * `admit` stamps the target before it unfences it. So the stamp reveals an admission that was
- * interrupted, or that a restored record does not contain. A family without paths has no stamp.
- */
-export async function hasAdmission({ context, guard: { migration } }: Step): Promise<boolean> {
-  const uris = urisNow(context.families, migration.target);
-  if (ownPaths(context.families, uris).length === 0) return wasAdmitted(migration);
-  if (resultsOf(migration, 'admit').length > 0) return true;
-  return (await stampOf({ ...context, uris }).catch(() => null)) !== null;
 }
 
 export async function examineSource(step: Step): Promise<Examined> {

@@ -16,6 +16,7 @@ import {
   stateDoubt,
 } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
+import { unadmittedDoubt } from './target-admission.ts';
 
 /**
  * Describes any loss in the instance that is being admitted or started; null if none. That instance
@@ -38,7 +39,7 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
 export async function requireSoundTarget(step: Step): Promise<StepFacts['admit']> {
   const { record, migration } = step.guard;
   const inspection = inspect(step);
-  const doubt = await primaryDoubt(step);
+  const doubt = (await primaryDoubt(step)) ?? (await unadmittedDoubt(step));
   if (doubt === null) return {};
   const reading = await readOutline(step.context, copyOf(migration, 'target'));
   if (step.phase === 'admit' && wasAdmitted(migration) && 'outline' in reading) {

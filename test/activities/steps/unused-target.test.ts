@@ -66,6 +66,26 @@ describe.each(familyPairs)('a rollback from $to to $from, before the node ran th
     });
   }
 
+  inTurn(
+    'asks before a cancel admits a target on which the node started empty [CUT-12]',
+    async () => {
+      const disks = await TwoDisks.create(pair);
+      await disks.runTo('admit');
+      await disks.unmount('new');
+      await disks.write(disks.target, [...firstWrites, laterWrite], 'create');
+      const anew = await disks.stateAt(disks.target);
+      await disks.decide('rollback');
+      await disks.runToWait();
+      await disks.decide('target-lost');
+      await disks.runTo('rollback-digest');
+      await disks.decide('forward');
+      expect((await disks.runToWait()).details['choices']).toBe('target-behind');
+      await disks.decide('target-behind');
+      await disks.runTo('soak');
+      expect(await disks.stateAt(disks.target)).toEqual(anew);
+    },
+  );
+
   for (const release of ['this', 'an earlier']) {
     inTurn(`can be cancelled if the source is as ${release} release copied it`, async () => {
       const disks = await TwoDisks.create(pair);

@@ -1,0 +1,52 @@
+/**
+ * Until its admission, a target holds exactly the proven state (CUT-12). It is not enough that it
+ * has lost nothing, because a node that starts empty on a wiped disk can overtake that state.
+ */
+import { ownPaths, urisNow } from '../../../storage/binding/fences/parking.ts';
+import {
+  copiedOutline,
+  resultsOf,
+  wasAdmitted,
+} from '../../../storage/binding/migration/migration-history.ts';
+import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
+import { stampOf } from '../../../storage/binding/record/generation-stamp.ts';
+import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
+import type { Step } from '../../step-runner/step.ts';
+import { copyOf } from './copy-findings.ts';
+import { readAll, readOutline } from './read-copy.ts';
+
+export const changedUnadmitted =
+  'The target has changed, but has no stamp: a node may have started empty there';
+
+/**
+ * `admit` stamps the target before it unfences it. So the stamp reveals an admission that was
+ * interrupted, or that a restored record does not contain. A family without paths has no stamp.
+ */
+export async function hasAdmission({ context, guard: { migration } }: Step): Promise<boolean> {
+  const { target, targetTag } = migration;
+  if (ownPaths(context.families, target.uris).length === 0) return wasAdmitted(migration);
+  const isRecorded = resultsOf(migration, 'admit').some(({ info }) => {
+    return info.admitted === target.uris.log && (info.from ?? targetTag) === targetTag;
+  });
+  if (isRecorded) return true;
+  for (const uris of [urisNow(context.families, target), target.uris]) {
+    if ((await stampOf({ ...context, uris }).catch(() => null)) !== null) return true;
+  }
+  return false;
+}
+
+/** The node is down meanwhile, so the target is read whole only if a short read shows a change. */
+export async function unadmittedDoubt(step: Step): Promise<string | null> {
+  const { migration } = step.guard;
+  const [copied, target] = [copiedOutline(migration), copyOf(migration, 'target')];
+  const hasPaths = ownPaths(step.context.families, target.uris).length > 0;
+  if (step.phase !== 'admit' || !hasPaths || copied === null || (await hasAdmission(step)))
+    return null;
+  const short = await readOutline(step.context, target);
+  if ('damage' in short || !isAhead(short.outline, copied)) return null;
+  const whole = await readAll(step, target);
+  const isProven = resultsOf(migration, 'validate').some(({ info }) => {
+    return 'digest' in whole && isRecordedDigest(whole.digest, info.proof);
+  });
+  return isProven ? null : changedUnadmitted;
+}
