@@ -118,6 +118,7 @@ async function pointFence(
 
 /**
  * Updates the fences at an instance's paths to describe what is parked under this tag, if anything.
+ * A fence that was deleted is written again, so the caller must have recognised the disk.
  */
 export async function pointBack(step: Step, uris: InstanceUris, tag: string): Promise<void> {
   const { files, families } = step.context;
@@ -125,7 +126,9 @@ export async function pointBack(step: Step, uris: InstanceUris, tag: string): Pr
     const parked = parkedName(path, tag);
     await step.guard.effect(async () => {
       const lies = (await lookAt(files, parked)).kind === 'directory';
-      await pointFence(step, { path, parked }, lies ? 'directory' : 'nothing');
+      const holds = lies ? 'directory' : 'nothing';
+      if ((await lookAt(files, path)).kind !== 'absent') await requireFence(step, path);
+      await writeFence(files, path, { ...ownerOf(step.guard.migration), parked, holds });
     });
   }
 }
