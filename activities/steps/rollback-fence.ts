@@ -106,8 +106,10 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
   const owner = { replica: replicaText(record.replica), migration: migration.id };
   const foundTag = `${migration.id}-found-${record.token.lease}_${record.token.step}`;
   const access = await replicaAccess(inspect(step));
-  // The node runs on what is at an admitted target's paths, so that is never moved out of the way.
+  // The node runs on what is at an admitted target's paths, so that is moved out of the way only
+  // once the operator has given it up.
   const isAdmitted = side === 'target' && migration.target.parkedTag === null;
+  const isNeeded = isAdmitted && !hasAccepted(migration, 'target-lost');
   if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
   let isAside = false;
   for (const path of ownPaths(families, uris)) {
@@ -116,7 +118,7 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
     await step.guard.effect(async () => {
       await makeFor(files, dirname(path), access);
       if (isInPlace(migration) && !(await isToFence(step, side, path))) return;
-      await standFence(files, { place, owner, aside: isAdmitted ? place.parked : found });
+      await standFence(files, { place, owner, aside: isNeeded ? place.parked : found });
       isAside ||= (await lookAt(files, found)).kind === 'directory';
     });
   }
