@@ -88,6 +88,11 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   async #find(member: FleetCluster): Promise<void> {
     const { state } = this;
     const [run] = await this.describe([member]);
+    // Its last report has arrived meanwhile. No other follows, and it is not queried any more.
+    if ((member.absent || member.standing === 'ended') && rules.keepsEndWhileFinding()) {
+      if (member.standing === 'foreign') member.standing = 'failed';
+      return;
+    }
     const isOurs = run?.rolloutId === state.request.rolloutId;
     if (run?.state !== 'running' || isOurs) member.standing = 'under-way';
     if (run?.state !== 'running') loseCluster(state, member, 'its workflow has just ended');

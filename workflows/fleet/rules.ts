@@ -34,6 +34,7 @@ export const rules = {
   answersUnfollowed: (): boolean => patched('unfollowed-clusters'),
   resumesPausedMembers: (): boolean => patched('resume-paused-members'),
   countsLossOnce: (): boolean => patched('loss-counts-once'),
+  keepsEndWhileFinding: (): boolean => patched('ends-while-found'),
   asksOncePerWave: (): boolean => patched('wave-asks-once'),
   removesThrottle: (): boolean => patched('limit-is-removed'),
 };
