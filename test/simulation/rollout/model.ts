@@ -137,6 +137,11 @@ export class Model {
     for (const seen of this.#seen.values()) seen.isKept = false;
   }
 
+  /** An operator who starts the rollout again has to repeat a stop (docs/operate/rollouts.md). */
+  startedAgain(): void {
+    this.#stop = null;
+  }
+
   /** The fleet has accepted an emergency stop. @param isQuiet no order is about to be repeated */
   async stopped(isQuiet: () => boolean): Promise<void> {
     const stop = (this.#stop ??= { arrivedMs: Infinity });

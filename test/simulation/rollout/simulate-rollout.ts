@@ -120,8 +120,9 @@ class RolloutSimulation implements AgentObserver {
     world.reached.add(`outcome ${outcome}`);
     if (closing.as === 'failed') world.violate('the rollout fails', closing.error.message);
     this.#isOver = outcome !== 'terminated' && outcome !== 'abandoned';
-    if (this.#isOver) this.#model.ended(outcome);
-    else void this.#server.start(this.#root);
+    if (this.#isOver) return this.#model.ended(outcome);
+    this.#model.startedAgain();
+    void this.#server.start(this.#root);
   }
 }
 
