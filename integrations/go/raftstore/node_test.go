@@ -102,7 +102,11 @@ func restore(t *testing.T, nodes ...*node) {
 	var failure error
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		meta, source, err := nodes[0].store.Snapshots().Open(latestID(t, nodes[0].store))
-		must(t, err)
+		if err != nil {
+			// An attempt that lost its leader may still replace the snapshot that was just listed.
+			failure = err
+			continue
+		}
 		failure = leaderOf(t, nodes...).Restore(meta, source, patience)
 		must(t, source.Close())
 		if failure == nil {
