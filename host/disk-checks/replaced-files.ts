@@ -12,6 +12,7 @@ import type { Instance } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { identityOf } from '../../storage/files/path-identity.ts';
 
 interface Where {
   readonly files: FileLayer;
@@ -71,9 +72,4 @@ function unlinkedPath(link: string): string | null {
     if (isErrno(error, 'ENOENT')) return null;
     throw error;
   }
-}
-
-async function identityOf(files: FileLayer, path: string): Promise<string | null> {
-  const stat = await files.stat(await realLocation(files, path));
-  return stat && `${stat.device}:${stat.inode}`;
 }

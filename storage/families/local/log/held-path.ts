@@ -4,29 +4,22 @@
  * because the end of the log would be as it was acknowledged (CUT-12).
  */
 import { fail } from '../../../../core/errors.ts';
-import { isErrno } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
+import { identityOf } from '../../../files/path-identity.ts';
 
 export interface HeldPath {
   readonly path: string;
-  /** Device and inode; null if nothing is there. */
   readonly identity: string | null;
 }
 
 /** The caller keeps it open or locked, so that its inode is not reused. */
 export async function heldPath(files: FileLayer, path: string): Promise<HeldPath> {
-  try {
-    const stat = await files.stat(await files.realPath(path));
-    return { path, identity: stat && `${stat.device}:${stat.inode}` };
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return { path, identity: null };
-    throw error;
-  }
+  return { path, identity: await identityOf(files, path) };
 }
 
 /** @throws `instance.missing` */
 export async function requireHeld(files: FileLayer, held: HeldPath | null): Promise<void> {
-  if (held === null || held.identity === (await heldPath(files, held.path)).identity) return;
+  if (held === null || held.identity === (await identityOf(files, held.path))) return;
   const actual = 'it was removed, replaced or unmounted while the log was open for writing';
   throw fail('instance.missing', { instance: held.path, actual });
 }
