@@ -55,19 +55,37 @@ export async function locationDoubt(site: MigrationSite, side: Side): Promise<st
   return `The ${side}'s disk at ${missing.join(', ')} is not mounted, or was wiped or replaced`;
 }
 
-/** Null if the copy has the stamp from its last admission, or was never stamped. */
-export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
-  const { families, migration } = site;
-  const { uris, tag } = copyOf(migration, side);
+/** The generation of the copy's last admission; null if the record has none. */
+export function admittedGeneration({ uris, tag, migration }: TaggedCopy): number | null {
   const admitted = resultsOf(migration, 'admit').findLast(({ info }) => {
     return info.admitted === uris.log && (info.from ?? tag) === tag;
   });
-  if (admitted === undefined || ownPaths(families, uris).length === 0) return null;
+  return admitted === undefined ? null : (admitted.info.generation ?? 0);
+}
+
+/** Whether the copy has this replica's stamp, of that generation or later, in a readable file. */
+export async function hasStamp(
+  site: MigrationSite,
+  side: Side,
+  generation: number,
+): Promise<boolean> {
+  const { families, migration } = site;
+  const { uris, tag } = copyOf(migration, side);
   for (const at of [uris, parkedUris(families, uris, tag)]) {
     const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
     if (stamp?.replica !== replicaText(migration.input.replica)) continue;
-    if (stamp.generation >= (admitted.info.generation ?? 0)) return null;
+    if (stamp.generation >= generation) return true;
   }
+  return false;
+}
+
+/** Null if the copy has the stamp from its last admission, or was never stamped. */
+export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
+  const copy = copyOf(site.migration, side);
+  const { uris } = copy;
+  const generation = admittedGeneration(copy);
+  if (generation === null || ownPaths(site.families, uris).length === 0) return null;
+  if (await hasStamp(site, side, generation)) return null;
   return `The ${side} at ${uris.log} has lost its stamp: it may have been wiped, or restored from a backup`;
 }
 

@@ -2,17 +2,17 @@
  * Until its admission, a target holds exactly the proven state (CUT-12). It is not enough that it
  * has lost nothing, because a node that starts empty on a wiped disk can overtake that state.
  */
-import { ownPaths, urisNow } from '../../../storage/binding/fences/parking.ts';
+import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import {
   copiedOutline,
   resultsOf,
   wasAdmitted,
 } from '../../../storage/binding/migration/migration-history.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
-import { stampOf } from '../../../storage/binding/record/generation-stamp.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
+import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
-import { copyOf } from './copy-findings.ts';
+import { admittedGeneration, copyOf, hasStamp } from './copy-findings.ts';
 import { readAll, readOutline } from './read-copy.ts';
 
 export const changedUnadmitted =
@@ -22,17 +22,11 @@ export const changedUnadmitted =
  * `admit` stamps the target before it unfences it. So the stamp reveals an admission that was
  * interrupted, or that a restored record does not contain. A family without paths has no stamp.
  */
-export async function hasAdmission({ context, guard: { migration } }: Step): Promise<boolean> {
-  const { target, targetTag } = migration;
-  if (ownPaths(context.families, target.uris).length === 0) return wasAdmitted(migration);
-  const isRecorded = resultsOf(migration, 'admit').some(({ info }) => {
-    return info.admitted === target.uris.log && (info.from ?? targetTag) === targetTag;
-  });
-  if (isRecorded) return true;
-  for (const uris of [urisNow(context.families, target), target.uris]) {
-    if ((await stampOf({ ...context, uris }).catch(() => null)) !== null) return true;
-  }
-  return false;
+export async function hasAdmission(step: Step): Promise<boolean> {
+  const { migration } = step.guard;
+  const target = copyOf(migration, 'target');
+  if (ownPaths(step.context.families, target.uris).length === 0) return wasAdmitted(migration);
+  return admittedGeneration(target) !== null || hasStamp(inspect(step), 'target', 0);
 }
 
 /** The node is down meanwhile, so the target is read whole only if a short read shows a change. */
