@@ -121,6 +121,7 @@ async function provenTerm({ files, stateDir, migration }: MigrationSite): Promis
 export async function stateDoubt(
   inspection: Inspection,
   { side, expected }: { readonly side: Side; readonly expected: StateOutline | null },
+  justRead?: Reading<Outlined>,
 ): Promise<string | null> {
   const { context, families, migration } = inspection;
   const copy = copyOf(migration, side);
@@ -131,7 +132,7 @@ export async function stateDoubt(
     const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
     if (holders.length > 0) return null;
   }
-  const reading = await readOutline(context, copy);
+  const reading = justRead ?? (await readOutline(context, copy));
   if ('damage' in reading) return reading.isInUse === true ? null : readingText(side, reading);
   const lost = expected && regression(reading.outline, expected);
   return lost === null ? null : `The ${side} has gone backwards: ${lost}`;

@@ -13,7 +13,7 @@ import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
 import { admittedGeneration, copyOf, hasStamp } from './copy-findings.ts';
-import { readAll, readOutline } from './read-copy.ts';
+import { readAll, type Outlined, type Reading } from './read-copy.ts';
 
 export const changedUnadmitted =
   'The target has changed, but has no stamp: a node may have started empty there';
@@ -29,16 +29,22 @@ export async function hasAdmission(step: Step): Promise<boolean> {
   return admittedGeneration(target) !== null || hasStamp(inspect(step), 'target', 0);
 }
 
+/** Whether this step is about to stamp the target for the first time. */
+export async function isFirstAdmission(step: Step): Promise<boolean> {
+  const { direction, target } = step.guard.migration;
+  if (step.phase !== 'admit' || direction === 'back') return false;
+  return ownPaths(step.context.families, target.uris).length > 0 && !(await hasAdmission(step));
+}
+
 /** The node is down meanwhile, so the target is read whole only if a short read shows a change. */
-export async function unadmittedDoubt(step: Step): Promise<string | null> {
+export async function unadmittedDoubt(
+  step: Step,
+  short: Reading<Outlined>,
+): Promise<string | null> {
   const { migration } = step.guard;
-  const [copied, target] = [copiedOutline(migration), copyOf(migration, 'target')];
-  const hasPaths = ownPaths(step.context.families, target.uris).length > 0;
-  if (step.phase !== 'admit' || !hasPaths || copied === null || (await hasAdmission(step)))
-    return null;
-  const short = await readOutline(step.context, target);
-  if ('damage' in short || !isAhead(short.outline, copied)) return null;
-  const whole = await readAll(step, target);
+  const copied = copiedOutline(migration);
+  if (copied === null || 'damage' in short || !isAhead(short.outline, copied)) return null;
+  const whole = await readAll(step, copyOf(migration, 'target'));
   const isProven = resultsOf(migration, 'validate').some(({ info }) => {
     return 'digest' in whole && isRecordedDigest(whole.digest, info.proof);
   });

@@ -16,7 +16,7 @@ import {
   stateDoubt,
 } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
-import { unadmittedDoubt } from './target-admission.ts';
+import { isFirstAdmission, unadmittedDoubt } from './target-admission.ts';
 
 /**
  * Describes any loss in the instance that is being admitted or started; null if none. That instance
@@ -28,7 +28,10 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
   const side = step.guard.migration.direction === 'back' ? 'source' : 'target';
   const doubt = (await locationDoubt(inspection, side)) ?? (await stampDoubt(inspection, side));
   if (doubt !== null) return doubt;
-  return stateDoubt(inspection, { side, expected: await expectedOutline(inspection, 'target') });
+  const wanted = { side, expected: await expectedOutline(inspection, 'target') } as const;
+  if (!(await isFirstAdmission(step))) return stateDoubt(inspection, wanted);
+  const reading = await readOutline(step.context, copyOf(step.guard.migration, side));
+  return (await stateDoubt(inspection, wanted, reading)) ?? unadmittedDoubt(step, reading);
 }
 
 /**
@@ -39,7 +42,7 @@ export async function primaryDoubt(step: Step): Promise<string | null> {
 export async function requireSoundTarget(step: Step): Promise<StepFacts['admit']> {
   const { record, migration } = step.guard;
   const inspection = inspect(step);
-  const doubt = (await primaryDoubt(step)) ?? (await unadmittedDoubt(step));
+  const doubt = await primaryDoubt(step);
   if (doubt === null) return {};
   const reading = await readOutline(step.context, copyOf(migration, 'target'));
   if (step.phase === 'admit' && wasAdmitted(migration) && 'outline' in reading) {
