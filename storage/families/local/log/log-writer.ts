@@ -107,6 +107,7 @@ export class LogWriter implements ReadableLog {
 
   /** Drops entries below `firstKept`. */
   async truncatePrefix(firstKept: bigint): Promise<void> {
+    await requireHeld(this.files, this.#heldDirectory);
     await this.#saveFirstIndex(firstKept);
     const doomed = this.#segments.filter((segment) => segment.last < firstKept);
     if (doomed.length === 0) return;
@@ -133,6 +134,7 @@ export class LogWriter implements ReadableLog {
 
   /** Readers wait, or retry their lookup. */
   async #removing(intent: LogIntent): Promise<void> {
+    await requireHeld(this.files, this.#heldDirectory);
     this.#generation += 1;
     const done = this.#isOneStep(intent) ? this.#perform(intent) : this.#withIntent(intent);
     this.#removal = done.catch(() => {});

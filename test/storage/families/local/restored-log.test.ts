@@ -47,6 +47,17 @@ describe('a log that is restored while it is open for writing', () => {
     });
   }
 
+  test.each([{ firstKept: 6n }, { lastKept: 0n }])(
+    'loses no segment to %o [CUT-12]',
+    async (truncate) => {
+      const { instance, backup, log } = await rewrittenSinceBackup();
+      await restores['as a directory'](backup, log);
+      const names = await readdir(log);
+      await expect(applyToInstance(instance, { truncate })).rejects.toThrow('replaced');
+      expect(await readdir(log)).toEqual(names);
+    },
+  );
+
   test('is not continued by the first append either [CUT-12]', async () => {
     const { instance, uris, backup, log } = await rewrittenSinceBackup();
     await instance.close();
