@@ -40,7 +40,7 @@ export const jobSchema = z.object({
   /** The directory, in the operator's state directory, with the keys and Temporal's database. */
   runId: z.string().regex(/^[0-9a-f]{12}$/),
   isRollingBack: z.boolean(),
-  /** Absent in a job of 0.6.0, which gets `warnsOnly` when it is continued. */
+  /** Absent in a job of 6acfd42, which gets `warnsOnly` when it is continued. */
   site: z
     .object({
       allow: z.array(z.enum(allowed)).readonly(),

@@ -86,7 +86,7 @@ export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate
   return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js ${purpose}`;
 }
 
-/** Changes nothing. An installation of 0.6.0 prints only its job. */
+/** Changes nothing. An installation of 6acfd42 prints only its job. */
 export const statusScript: string = [
   `[ -e ${jobFile} ] || exit 0`,
   'echo',

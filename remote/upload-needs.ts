@@ -5,6 +5,8 @@ import { machine } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
+import { isOlder } from '../core/text/versions.ts';
+
 export interface UploadNeeds {
   /** As `uname -sm` prints it. */
   readonly platform: string;
@@ -39,9 +41,7 @@ export async function uploadNeeds(
   };
 }
 
-export function isOlder(version: string, other: string): boolean {
-  return version.localeCompare(other, 'en', { numeric: true }) < 0;
-}
+export { isOlder };
 
 /** An ELF file names each version of glibc whose symbols it uses. */
 async function glibcOf(file: string): Promise<string | null> {

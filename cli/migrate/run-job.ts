@@ -96,7 +96,7 @@ async function proposedJob({ options, machines, display }: Command, draft: Draft
   };
 }
 
-/** The workflows of 0.6.0 relied on their command, so new ones continue from the records. */
+/** The workflows of 6acfd42 relied on their command, so new ones continue from the records. */
 async function continuedJob({ options, machines, display }: Command, found: Job): Promise<Job> {
   const jobs = [...machines.links.values()].map(({ job }) => job);
   const isKnown =

@@ -73,7 +73,7 @@ export async function showStatus(options: MigrateOptions, password: SudoPassword
     ),
     ...(isEarlier
       ? [
-          'Its agents are of 0.6.0, and report no status. Run "migrate" again to upgrade them and continue.',
+          'Its agents are of an earlier release, and report no status. Run "migrate" again to upgrade them and continue.',
         ]
       : ['', progressTable({ ...servers, job, report: null }), ...problems, next]),
   ];

@@ -12,11 +12,13 @@ import {
   contractVersion,
   controlTaskQueue,
   releasedTaskQueue,
+  releaseOfPoller,
   scheduleId,
   storeTaskQueue,
 } from '../../core/ids.ts';
 import { agentsText } from '../../core/migration/clone-detection.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
+import { isOlder } from '../../core/text/versions.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { scheduleKeyProblem, scheduleKeyRemedy } from '../../worker/control/schedule-key.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
@@ -76,7 +78,7 @@ export class HealthChecks {
     const store = await this.#workers('store worker', storeTaskQueue, 'activity');
     const earlier = await this.#earlierRuns();
     const checks = [server, namespace, await this.#searchAttributes(), control, store, earlier];
-    checks.push(...(await this.#scheduleKeys()));
+    checks.push(...(await this.#controlReleases()), ...(await this.#scheduleKeys()));
     if (machines.length === 0 || !control.ok) return checks;
     return [...checks, ...(await this.#machines(machines))];
   }
@@ -158,6 +160,21 @@ export class HealthChecks {
     if (typeof seen === 'string') return bad(check, seen, remedy);
     if (seen.length === 0) return bad(check, `no worker polls "${taskQueue}"`, remedy);
     return good(check, `${seen.length} at "${taskQueue}": ${seen.join(', ')}`);
+  }
+
+  /** One failed check if a control worker runs an earlier release. The earliest ones name none. */
+  async #controlReleases(): Promise<HealthCheck[]> {
+    const queue = { name: controlTaskQueue, kind: 'workflow' } as const;
+    const seen = await this.#ask(() => recentPollers(this.#client, queue));
+    const others =
+      typeof seen === 'string'
+        ? []
+        : seen.filter((one) => isOlder(releaseOfPoller(one) ?? '0', this.#version));
+    if (others.length === 0) return [];
+    const remedy = 'Upgrade and restart them. Temporal lists a stopped worker for 90 s.';
+    return [
+      bad('release of control workers', `${others.join(', ')}, here ${this.#version}`, remedy),
+    ];
   }
 
   /**

@@ -13,6 +13,7 @@ import { withNames } from '../../cli/enroll/machine-names.ts';
 import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
 import { removalOf } from '../../cli/enroll/plan-removal.ts';
 import { changesMachine, type MachinePlan, type WantedMachine } from '../../cli/enroll/plan.ts';
+import { packageVersion } from '../../cli/package-version.ts';
 import { variablesIn, withVariables } from '../../cli/setup/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
@@ -208,6 +209,7 @@ describe('a machine', () => {
     expect(plan('1.10.0')).toMatchObject({ agent: 'restart', files: [{ path: launcher }] });
     expect(changesMachine(plan('1.8.0'))).toBe(false);
     const worker = (version: string) => controlPoller(version, { pid: 1, hostname: 'c' });
+    expect(whyAhead([worker('0.6.0')], packageVersion())).toContain('upgrade and restart');
     expect(whyAhead([worker('1.10.0'), worker('2.0.0')], '1.10.0')).toBeNull();
     expect(whyAhead([worker('1.10.0'), worker('1.9.0'), '2@d'], '1.10.0')).toContain(
       'older: 1@c (1.9.0), 2@d;',

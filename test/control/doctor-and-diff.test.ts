@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import proto from '@temporalio/proto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { packageVersion } from '../../cli/package-version.ts';
+import { HealthChecks } from '../../client/temporal/health-checks.ts';
 import { groupLeaseWorkflowId, releasedTaskQueue } from '../../core/ids.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { MigrationEnvironment, eventually } from '../e2e/support/migration-environment.ts';
@@ -162,6 +164,16 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     await chmod(stateDir, 0o700);
     const mended = await ask('doctor', '--host', host);
     expect(mended.said.checks.find(({ check }) => check === directory)).toMatchObject({ ok: true });
+  });
+
+  test('doctor of a later release names the control workers and agents to upgrade', async () => {
+    const { temporal: client, host } = environment;
+    const behind = async (version: string): Promise<string[]> =>
+      (await new HealthChecks({ client, version }).run([{ host, agentId: null }]))
+        .filter(({ ok, check }) => !ok && check.startsWith('release of'))
+        .map(({ check }) => check);
+    expect(await behind('99.0.0')).toEqual(['release of control workers', `release of ${host}`]);
+    expect(await behind(packageVersion())).toEqual([]);
   });
 
   test('doctor: names the machine whose agent lacks a family of the policy', async () => {
