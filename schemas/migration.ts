@@ -4,7 +4,7 @@
 import { z } from 'zod';
 
 import { migrationDefaults as defaults } from '../core/migration/migration-defaults.ts';
-import { overrideNames } from '../core/migration/overrides.ts';
+import { standingNames } from '../core/migration/overrides.ts';
 import { nameSchema } from './names.ts';
 
 export const replicaNameSchema = z.strictObject({ cluster: nameSchema, member: nameSchema });
@@ -18,7 +18,7 @@ export const instanceUrisSchema = z.strictObject({
 });
 
 /** Refusals that the operator overrides. A default would change the digests of running inputs. */
-export const overridesSchema = z.array(z.enum(overrideNames)).max(100);
+export const overridesSchema = z.array(z.enum(standingNames)).max(100);
 
 export const migrationPolicySchema = z.strictObject({
   /** `manual`: the cutover waits until an operator approves the proof by its digest. */

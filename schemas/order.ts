@@ -33,7 +33,7 @@ const rolloutOrderSchema = z.strictObject({
 
 const decisionOrderSchema = z.strictObject({
   ...issued,
-  kind: z.enum(['approve', 'finalize', 'rollback', 'cancel-rollback', 'accept', 'resume']),
+  kind: z.enum(['approve', 'finalize', 'rollback', 'cancel-rollback', 'accept', 'resume', 'allow']),
   /** `replica/<cluster>/<member>`, `cluster/<name>` or `fleet/<name>`. */
   subject: z.string(),
   /** The id of the subject's migration or rollout. */
@@ -46,6 +46,8 @@ const decisionOrderSchema = z.strictObject({
   wave: z.int().exactOptional(),
   /** The loss that is accepted. */
   loss: z.string().exactOptional(),
+  /** The override that is allowed. */
+  override: z.string().exactOptional(),
 });
 
 export const orderSchema = z.union([migrationOrderSchema, rolloutOrderSchema, decisionOrderSchema]);

@@ -6,7 +6,7 @@ import {
 import { fail } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
-import type { Override } from '../../core/migration/overrides.ts';
+import { isStanding, type Override } from '../../core/migration/overrides.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
@@ -92,7 +92,7 @@ export async function migrationInput(
       proofMaxAgeSeconds: options.proofMaxAge ?? null,
       validateEverySeconds: options.validateEvery === 0 ? null : options.validateEvery,
       deleteSource: options.deleteSource ?? migrationDefaults.deleteSource,
-      ...(options.allow && { allow: options.allow }),
+      ...(options.allow && { allow: options.allow.filter(isStanding) }),
       ...(options.compact === true && { compact: true }),
       bytesPerSecond: options.throttle || null,
     },

@@ -12,7 +12,7 @@ import {
 } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
-import type { Override } from '../../core/migration/overrides.ts';
+import { isStanding, type Override } from '../../core/migration/overrides.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
@@ -45,7 +45,7 @@ export async function withRollouts<T>(
     givenInventory(options),
     readPolicy(families, options.policy),
   ]);
-  const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])];
+  const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])].filter(isStanding);
   const policy = allow.length === 0 ? read : { ...read, allow };
   const rolloutId = options.id ?? `r-${randomUUID().slice(0, 8)}`;
   const name = { rolloutId, requestedBy: identity() };

@@ -1,7 +1,7 @@
 /** Options that several commands share: the control plane's address, and the input of a rollout. */
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
-import { overrideNames, type Override } from '../../core/migration/overrides.ts';
+import { standingNames, type Override } from '../../core/migration/overrides.ts';
 import { parseDuration } from '../text/output.ts';
 
 export function addTemporalOptions(command: Command): Command {
@@ -95,10 +95,10 @@ export function addWatchOptions(
     );
 }
 
-export function allowOption(): Option {
-  const names = overrideNames.join(', ');
+export function allowOption(offered: readonly Override[] = standingNames): Option {
+  const names = offered.join(', ');
   const parse = (text: string) => {
-    const name = overrideNames.find((known) => known === text);
+    const name = offered.find((known) => known === text);
     if (name === undefined) throw new InvalidArgumentError(`must be one of ${names}`);
     return name;
   };

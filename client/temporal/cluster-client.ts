@@ -291,7 +291,8 @@ export class ClusterClient {
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
-    return this.#update(cluster, 'allow', { options, extra: { allow } });
+    const decides = { kind: 'allow', overrides: allow } as const;
+    return this.#update(cluster, 'allow', { options, extra: { allow }, decides });
   }
 
   /** Ends a pause, and retries what failed. */

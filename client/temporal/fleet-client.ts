@@ -143,7 +143,8 @@ export class FleetClient {
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(fleet: string, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'allow', options, { allow });
+    const decides = { kind: 'allow', overrides: allow } as const;
+    return this.#update(fleet, 'allow', options, { allow, decides });
   }
 
   /** Ends a pause or a stop, and retries what failed. */

@@ -233,7 +233,8 @@ export class MigrationClient implements Migrations {
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
-    return this.#update(replica, 'allow', options, { allow });
+    const decides = { kind: 'allow', overrides: allow } as const;
+    return this.#update(replica, 'allow', options, { allow, decides });
   }
 
   /** Ends a pause, and retries a step that waits for an operator. */

@@ -17,6 +17,7 @@ import { ApplicationFailure } from '@temporalio/common';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
+import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
@@ -50,7 +51,10 @@ export interface ClientOptions {
 }
 
 /** What a request decides. It is signed for the run that it is sent to. */
-export type Decides = Omit<Decided, 'subject' | 'id'>;
+export type Decides = Omit<Decided, 'subject' | 'id'> & {
+  /** For `allow`. Each explicit override gets an order of its own. */
+  readonly overrides?: readonly Override[];
+};
 
 /** An operation is counted once by its id; give one to repeat a call safely. */
 export interface OperationOptions {
@@ -112,7 +116,12 @@ export class WorkflowCalls {
     const { memo = {} } = (await this.describe(subject)) ?? {};
     const id = memo['migrationId'] ?? memo['rolloutId'];
     if (typeof id !== 'string') return {};
-    return { signed: await this.signer.decision({ ...decides, subject, id }) };
+    const { overrides, ...decided } = { ...decides, subject, id };
+    const parts = overrides?.filter(isExplicit).map((override) => ({ override })) ?? [{}];
+    const signed: Record<string, string> = {};
+    for (const part of parts)
+      Object.assign(signed, await this.signer.decision({ ...decided, ...part }));
+    return parts.length === 0 ? {} : { signed };
   }
 
   /** Null where the server knows no run under the id. */

@@ -59,8 +59,8 @@ export class OrderSigner {
   }
 
   async decision(decided: Decided): Promise<SignedOrders> {
-    const { subject, kind, member = [] } = decided;
-    const name = [subject.split('/')[0], kind, member].flat().join('.');
+    const { subject, kind, member = [], override = [] } = decided;
+    const name = [subject.split('/')[0], kind, member, override].flat().join('.');
     return { [name]: await this.#sign(decided) };
   }
 

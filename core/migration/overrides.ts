@@ -3,7 +3,8 @@
  * (SITE-1). Pure. Only agents judge a site, so an override changes no replay.
  */
 
-export const overrideNames = [
+/** These hold until their migration or rollout ends, and may stand in a policy. */
+export const standingNames = [
   'dependent-units',
   'unstartable-units',
   'invalid-config',
@@ -15,9 +16,26 @@ export const overrideNames = [
   'reverted-setting',
   'low-space',
   'stop-leader',
+  'trim-source',
 ] as const;
 
+/** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */
+const singleUseNames = ['unhealthy-node', 'reverted-machine'] as const;
+
+export const overrideNames = [...standingNames, ...singleUseNames] as const;
+
 export type Override = (typeof overrideNames)[number];
+
+export type StandingOverride = (typeof standingNames)[number];
+
+export function isStanding(name: Override): name is StandingOverride {
+  return standingNames.some((standing) => standing === name);
+}
+
+/** Nothing implies such an override, and it is signed where orders are (OPS-10). */
+export function isExplicit(name: Override): boolean {
+  return name === 'trim-source' || !isStanding(name);
+}
 
 export interface SiteTerms {
   /** Besides those of the policy. */
@@ -36,16 +54,27 @@ export const strictTerms: SiteTerms = { allow: [] };
 
 export const warningTerms: SiteTerms = { allow: [], warnsOnly: true };
 
+/** The terms to keep, which have no override for a single use. */
 export function allowing(
   { site = warningTerms }: WithSiteTerms,
   more: readonly Override[] = [],
 ): SiteTerms {
   const all = new Set([...site.allow, ...more]);
-  return { ...site, allow: overrideNames.filter((name) => all.has(name)) };
+  return { ...site, allow: standingNames.filter((name) => all.has(name)) };
+}
+
+/** The terms of one request, with that override if it was given. */
+export function allowingOnce(kept: WithSiteTerms, name: Override, isGiven: boolean): SiteTerms {
+  const terms = allowing(kept);
+  return isGiven ? { ...terms, allow: [...terms.allow, name] } : terms;
+}
+
+export function hasOverride({ site }: WithSiteTerms, name: Override): boolean {
+  return site?.allow.includes(name) === true;
 }
 
 export function isAllowed({ allow, warnsOnly }: SiteTerms, name: Override): boolean {
-  return warnsOnly === true || allow.includes(name);
+  return (warnsOnly === true && !isExplicit(name)) || allow.includes(name);
 }
 
 /** Ends the remedy of a refusal. `migrate`, `start` and each `resume` have the option. */

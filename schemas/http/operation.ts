@@ -2,7 +2,7 @@
 import { z } from 'zod';
 
 import { lossNames } from '../../core/migration/losses.ts';
-import { overridesSchema } from '../migration.ts';
+import { overrideNames } from '../../core/migration/overrides.ts';
 import { problemSchema } from './problem.ts';
 
 /** What all operations have in common. */
@@ -51,7 +51,9 @@ export const reasonSchema = z.string().min(1).max(500);
 export const mayReasonSchema = z.strictObject({ reason: reasonSchema.exactOptional() });
 export const mustReasonSchema = z.strictObject({ reason: reasonSchema });
 export const acceptLossSchema = z.strictObject({ loss: z.enum(lossNames), reason: reasonSchema });
-export const allowSchema = mayReasonSchema.extend({ allow: overridesSchema.min(1) });
+export const allowSchema = mayReasonSchema.extend({
+  allow: z.array(z.enum(overrideNames)).min(1).max(100),
+});
 export const throttleSchema = z.strictObject({
   /** Null removes the limit. */
   bytesPerSecond: z.number().int().min(1).max(Number.MAX_SAFE_INTEGER).nullable(),

@@ -1,7 +1,7 @@
 /** The requests that operators may send to a fleet rollout. */
 import { setHandler } from '@temporalio/workflow';
 
-import { allowing } from '../../core/migration/overrides.ts';
+import { allowing, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import {
@@ -56,6 +56,11 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   allow: {
+    check: (state, { allow }) => {
+      const once = allow.find((name) => !isStanding(name));
+      if (once === undefined) return;
+      refuseIn(state, `allow ${once} in`, 'that must be given to one cluster or member', 'a fleet');
+    },
     apply: (state, { allow }) => {
       state.site = allowing(state, allow);
     },

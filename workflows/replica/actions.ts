@@ -2,7 +2,7 @@
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { allowing, hasOverride } from '../../core/migration/overrides.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -213,7 +213,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   async step({ state, calls }, { phase }) {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
-    const signed = phase === 'swap' || phase === 'finalize' ? signedOf(state) : {};
+    const needsOrder =
+      phase === 'swap' || phase === 'finalize' || hasOverride(state, 'trim-source');
+    const signed = needsOrder ? signedOf(state) : {};
     const { verdict, hasAdapter } = state.node;
     const isUnchecked = hasAdapter === true || state.locks.held.some((lock) => lock.isForAbsent);
     const absent = verdict?.isAbsent === true && isUnchecked && ({ onlyIfAbsent: true } as const);

@@ -36,6 +36,7 @@ import { migrationInputSchema, replicaNameSchema } from '../../../schemas/migrat
 import { changeAccepted } from './accepted-orders.ts';
 import { allowDecision, isDecidable } from './decision-rules.ts';
 import { keyFindings } from './key-findings.ts';
+import { signedTerms } from './override-rules.ts';
 import { allowOwn, allowTransfer } from './start-rules.ts';
 
 type Activity = (request: never) => Promise<unknown>;
@@ -231,7 +232,8 @@ async function allowStep(
   given: StepRequest,
 ): Promise<StepRequest> {
   const isDecision = activity.startsWith('decide');
-  const request = parsed(isDecision ? decisionSchema : stepSchema, given);
+  const step = parsed(isDecision ? decisionSchema : stepSchema, given);
+  const request = { ...step, ...(await signedTerms(context, step)) };
   const order = isDecidable(activity) ? await allowDecision(context, activity, request) : null;
   if (order === null) return request;
   return { ...request, [isDecision ? 'by' : 'decidedBy']: order.by };
