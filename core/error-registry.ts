@@ -14,7 +14,7 @@ import { recordErrors } from './error-codes/record.ts';
 import { signingErrors } from './error-codes/signing.ts';
 import { storageErrors } from './error-codes/storage.ts';
 
-export { exitCodes, type ErrorDefinition } from './error-codes/definition.ts';
+export { exitCodes, remedyFor, type ErrorDefinition } from './error-codes/definition.ts';
 
 export const errorRegistry = {
   ...storageErrors,

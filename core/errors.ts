@@ -64,6 +64,11 @@ export function hasCode(error: unknown, code: ErrorCode): error is QuorumshiftEr
   return error.code === code || formerCode === code;
 }
 
+/** False also for a code that only a later release has. */
+export function isErrorCode(text: unknown): text is ErrorCode {
+  return typeof text === 'string' && Object.hasOwn(errorRegistry, text);
+}
+
 function fill(template: string, details: Readonly<Record<string, string>>): string {
   return template.replace(/\{([a-zA-Z]+)\}/g, (whole, name: string) => details[name] ?? whole);
 }

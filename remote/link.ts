@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { ownIdentity } from '../client/own-identity.ts';
-import { fail, hasCode, messageOf } from '../core/errors.ts';
+import { fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { oneLine } from '../core/text/one-line.ts';
 import {
@@ -88,7 +88,7 @@ export class Link {
     await this.#connect();
   }
 
-  /** @throws `migrate.unreachable`, `migrate.refused` */
+  /** @throws `migrate.unreachable`; `migrate.refused`, with any code in the detail `machineCode` */
   async call<Name extends keyof MachineCalls>(
     name: Name,
     ...given: Parameters<MachineCalls[Name]>
@@ -100,7 +100,9 @@ export class Link {
       return await session.peer.call(name, ...given);
     } catch (cause) {
       const reason = messageOf(cause).split('\n').map(oneLine).join('\n  ');
-      if (!(cause instanceof Disconnected)) throw fail('migrate.refused', { machine, reason });
+      const known = cause instanceof QuorumshiftError && { machineCode: cause.code };
+      if (!(cause instanceof Disconnected))
+        throw fail('migrate.refused', { machine, reason, ...known });
       throw fail('migrate.unreachable', { machine, reason: (await session.ended) ?? reason });
     }
   }

@@ -7,7 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 
 import { z } from 'zod';
 
-import { messageOf } from '../core/errors.ts';
+import { isErrorCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import { LineCipher } from './line-cipher.ts';
 
 type Calls<T> = Record<keyof T, (given: never) => Promise<unknown>>;
@@ -17,6 +17,8 @@ const messageSchema = z.object({
   call: z.string().optional(),
   value: z.unknown().optional(),
   error: z.string().optional(),
+  code: z.string().optional(),
+  details: z.record(z.string(), z.string()).optional(),
 });
 
 type Message = z.infer<typeof messageSchema>;
@@ -74,7 +76,7 @@ export class Peer<Remote extends Calls<Remote>> {
     return !this.#closing.signal.aborted;
   }
 
-  /** @throws Disconnected, or an Error with the other side's message */
+  /** @throws Disconnected, the other side's error of the registry, or an Error with its message */
   async call<Name extends keyof Remote & string>(
     call: Name,
     ...[value]: Parameters<Remote[Name]>
@@ -87,6 +89,7 @@ export class Peer<Remote extends Calls<Remote>> {
     });
     this.#waiting.delete(id);
     if (answer === null) throw new Disconnected('the connection was lost');
+    if (isErrorCode(answer.code)) throw new QuorumshiftError(answer.code, answer.details ?? {});
     if (answer.error !== undefined) throw new Error(answer.error);
     return answer.value as Awaited<ReturnType<Remote[Name]>>;
   }
@@ -101,7 +104,11 @@ export class Peer<Remote extends Calls<Remote>> {
       const handler = Reflect.get(served, call) as (given: unknown) => Promise<unknown>;
       this.#send({ id, value: await handler(value) });
     } catch (error) {
-      this.#send({ id, error: messageOf(error) });
+      const known = error instanceof QuorumshiftError && {
+        code: error.code,
+        details: error.details,
+      };
+      this.#send({ id, error: messageOf(error), ...known });
     }
   }
 

@@ -116,7 +116,7 @@ export const rolloutPolicySchema = z
      * be only a part of their group. Each member is then judged as a single migration is.
      */
     smallGroup: z.boolean().exactOptional(),
-    /** Only for `migrate`: 6acfd42 has begun single migrations, whose cutovers need no permission. */
+    /** Only for `migrate`: 6acfd42 began single migrations, whose cutovers need no permission. */
     continuesSingles: z.boolean().exactOptional(),
     /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),

@@ -82,7 +82,7 @@ export async function runHook(run: HookRun): Promise<HookResult> {
     const stderrTail = await readTail(output.stderr);
     const hasLeftNode = run.hook === 'start' && (await livingProcesses(ledger)).length > 0;
     if (hasLeftNode) await leaveOutput(run.ledgerPath);
-    if (ended !== 'exit code 0') {
+    if (ended !== null) {
       const printed = [stdoutTail, stderrTail]
         .map((text) => text.trim().slice(-messageCharacters))
         .filter((text) => text !== '');
@@ -183,8 +183,12 @@ async function started(run: HookRun, child: ChildProcess): Promise<void> {
   }
 }
 
-/** Describes how the command ended. If its session is empty, the ledger records the end. */
-async function waitForEnd(run: HookRun, child: ChildProcess, ledger: HookLedger): Promise<string> {
+/** Why the command failed, or null. If its session is empty, the ledger records the end. */
+async function waitForEnd(
+  run: HookRun,
+  child: ChildProcess,
+  ledger: HookLedger,
+): Promise<string | null> {
   const { timeoutMs, signal } = run;
   const interrupted = await endOrInterrupt(child, { event: 'exit', timeoutMs, signal });
   if (interrupted !== null) await killSession(ledger, run.graceMs);
@@ -193,7 +197,7 @@ async function waitForEnd(run: HookRun, child: ChildProcess, ledger: HookLedger)
   }
   if (interrupted === 'aborted') run.signal?.throwIfAborted();
   if (interrupted !== null) return `it ran longer than ${run.timeoutMs} ms and was killed`;
-  return exitText(child);
+  return child.exitCode === 0 ? null : exitText(child);
 }
 
 function failed({ hook, replica }: HookRun, actual: string): QuorumshiftError {

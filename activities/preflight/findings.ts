@@ -1,8 +1,10 @@
 /** Collects the findings of a preflight, one check at a time. A failed check includes a remedy. */
+import { remedyFor } from '../../core/error-registry.ts';
 import { QuorumshiftError, messageOf } from '../../core/errors.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { uncheckedPrefix } from '../../core/migration/warnings.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
+import { ownReader } from '../../storage/os/own-reader.ts';
 import type { Finding } from '../contract.ts';
 
 /**
@@ -97,7 +99,7 @@ async function finding(
     const measured = messageOf(error);
     const known = error instanceof QuorumshiftError;
     const own = error instanceof Obstacle ? error.remedy : remedyOf(check);
-    const remedy = known ? error.definition.remedy : (own ?? 'fix this first');
+    const remedy = known ? remedyFor(error.definition, ownReader()) : (own ?? 'fix this first');
     if (error instanceof Obstacle && error.override !== undefined) {
       const { override } = error;
       return {

@@ -3,6 +3,7 @@
 import { startApi, type RunningApi } from '../../api/start-api.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import {
   controlConfigSchema,
   type ApiConfig,
@@ -80,7 +81,7 @@ export async function serveApi(
 }
 
 export function apiText(url: string, { authentication }: ApiConfig): string {
-  const ready = `the API is ready at ${url}, with its reference at ${url}/docs and the web page at ${url}/`;
+  const ready = `the API${markers.ready} at ${url}, with its reference at ${url}/docs and the web page at ${url}/`;
   if (authentication === 'tokens') return ready;
   return `${ready}; NO TOKEN is required, so anyone who can connect has full access`;
 }

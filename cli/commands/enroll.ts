@@ -3,7 +3,7 @@
  * have, asks once, and carries that out. It keeps no progress, so a repeated run is like any other.
  */
 import { exitCodes } from '../../core/error-registry.ts';
-import { hasCode } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
 import { packUpload } from '../../remote/upload.ts';
@@ -12,7 +12,7 @@ import { withControl } from '../enroll/control-side.ts';
 import { planEnrollment } from '../enroll/plan-enrollment.ts';
 import { planRemoval } from '../enroll/plan-removal.ts';
 import { planText, resultOf, resultText, type Result } from '../enroll/plan-text.ts';
-import { hasWork, refused, type EnrollOptions, type Run } from '../enroll/plan.ts';
+import { hasWork, type EnrollOptions, type Run } from '../enroll/plan.ts';
 import { declaredIn } from '../enroll/wanted-by-inventory.ts';
 import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
 import { Display } from '../migrate/text/display.ts';
@@ -45,7 +45,8 @@ export async function enroll(
       );
     } catch (error) {
       if (!hasCode(error, 'migrate.refused')) throw error;
-      throw refused(error.details['machine'] ?? '', error.details['reason'] ?? '');
+      const { machine: subject = '', reason = '', ...more } = error.details;
+      throw fail('enroll.refused', { subject, reason, ...more });
     } finally {
       await machines.close();
     }

@@ -1,6 +1,7 @@
 /** `quorumshift host`: the storage host of this machine. */
 
 import { exitCodes } from '../../core/error-registry.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import { loadEngines } from '../../storage/families/load-engines.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { onStop } from '../stop-signals.ts';
@@ -36,7 +37,7 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
     families: await storage.loadFamilies(config.familyModules),
   });
   compileEarly();
-  log(`storage host is ready at ${config.socket}`);
+  log(`storage host${markers.ready} at ${config.socket}`);
   onStop(async () => {
     const late = await running.stop();
     // Unclosed replicas and connections would keep the process from exiting.

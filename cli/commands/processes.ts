@@ -2,6 +2,7 @@
 
 import { readControlConfig } from '../../control/control-config-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import { loadEngines } from '../../storage/families/load-engines.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { runAgent } from '../../worker/agent/run-agent.ts';
@@ -123,7 +124,7 @@ export async function control(options: ControlOptions): Promise<void> {
           }),
         );
   health?.watch({ connection, namespace: target.namespace });
-  log(config === null ? 'control worker is ready' : `control worker is ready, with the store`);
+  log(`control worker${markers.ready}${config === null ? '' : ', with the store'}`);
   onStop(() => {
     worker.shutdown();
     store?.shutdown();

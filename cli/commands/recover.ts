@@ -1,6 +1,6 @@
 /** `quorumshift recover`: shows its plan, and carries it out when the operator confirms. */
 import type { StepProgress } from '../../activities/contract.ts';
-import { exitCodes } from '../../core/error-registry.ts';
+import { exitCodes, remedyFor } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
@@ -8,6 +8,7 @@ import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { readControl } from '../../storage/binding/record/control-file.ts';
+import { ownReader } from '../../storage/os/own-reader.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentContext } from '../../worker/agent/configured-agent.ts';
 import { processLog } from '../../worker/process-log.ts';
@@ -161,7 +162,7 @@ class StepProgressLine {
 function printPlan(plan: ShownPlan, { output }: RecoverOptions): void {
   const { record, steps, isPaused } = plan;
   const obstacles = plan.obstacles.map(({ code, message, definition }) => {
-    return { code, message, remedy: definition.remedy };
+    return { code, message, remedy: remedyFor(definition, ownReader()) };
   });
   const value = { t: 'recovery-plan', record, steps, isPaused, obstacles };
   print(output, value, () => recoveryPlanText(plan));

@@ -4,6 +4,7 @@ import { createWriteStream } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 import { fail } from '../../core/errors.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 /** A start takes 1 to 2 s, and much longer while ten processes start on a loaded machine. */
@@ -58,7 +59,7 @@ export class DemoProcess {
     return this.#inTime(
       new Promise((resolve) => {
         this.#child.stderr?.on('data', () => {
-          if (this.#said.includes(' is ready')) resolve();
+          if (this.#said.includes(markers.ready)) resolve();
         });
       }),
     );

@@ -95,9 +95,7 @@ function requireValid({ control, cluster }: Run, after: DeclaredCluster): void {
   const whole = writtenInventory(withCluster(control.inventory, cluster, after));
   const checked = checkInventory(families, JSON.stringify(whole));
   if (checked.ok) return;
-  const problems = checked.problems.map(
-    ({ path, message }) => `\n  ${path.join('.')}: ${message.replace(': choose another path', '')}`,
-  );
+  const problems = checked.problems.map(({ path, message }) => `\n  ${path.join('.')}: ${message}`);
   throw refused(
     cluster,
     `the inventory would be invalid. If these servers are enrolled already, give that name with --cluster.${problems.join('')}`,

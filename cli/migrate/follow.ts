@@ -17,7 +17,6 @@ import {
   type Sight,
   type Wish,
 } from './next-move.ts';
-import { reworded } from './text/advice.ts';
 import type { Display } from './text/display.ts';
 import { progressEvents, progressTable } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -123,7 +122,7 @@ async function blocksFinalize({ machines, display }: Followed): Promise<boolean>
   const found = await machines.each((link) =>
     link.call('finalizeObstacles').catch((error: unknown) => [messageOf(error)]),
   );
-  for (const obstacle of found.flat()) display.say(`cannot finalize: ${reworded(obstacle)}`);
+  for (const obstacle of found.flat()) display.say(`cannot finalize: ${obstacle}`);
   return found.flat().length > 0;
 }
 

@@ -21,7 +21,6 @@ import { attemptsOf } from './next-move.ts';
 import { goalOf, type MigrateOptions } from './options.ts';
 import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
 import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
-import { reworded } from './text/advice.ts';
 import type { Display } from './text/display.ts';
 import { machineOf } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -127,7 +126,7 @@ async function confirm(running: Running, { inventory, notes }: Draft): Promise<b
   const plan = await client.plan(rolloutOfJob(job), { site: allowing(job) });
   const members = plan.members.map((one) => ({ ...one, host: machineOf(job, one.member) }));
   display.write(
-    reworded(clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond)),
+    clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond, 'migrate'),
   );
   await showValidators(running);
   for (const note of [...notes, ...plane.notes]) display.write(`\n${note}`);

@@ -6,6 +6,7 @@ import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { effectText, isLeftAlone } from '../../core/migration/compaction.ts';
 import { passedText } from '../../core/migration/warnings.ts';
 import { phaseDescription } from '../../core/phases.ts';
+import type { Reader } from '../../core/text/advice.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
@@ -92,6 +93,7 @@ function detailLines({ from, to }: MemberView, { migrationId, standing }: Member
 export function clusterPlanText(
   { order, refusals, members, warnings = [] }: ClusterPlan,
   limit: number | null,
+  reader: Reader = 'installed',
 ): string {
   const lines = [`order    ${order.join(', ') || 'no member is left to migrate'}`];
   for (const { member, reason } of refusals) {
@@ -105,6 +107,9 @@ export function clusterPlanText(
     if (remedy !== undefined) lines.push(`         what to do: ${remedy}`);
   }
   for (const member of members) lines.push(...memberPlanLines(member, limit));
+  const overrides = new Set(findings.flatMap(({ ok, override }) => (ok ? [] : (override ?? []))));
+  if (overrides.size > 0 && reader === 'installed')
+    lines.push(`A policy accepts these with "allow: [${[...overrides].join(', ')}]".`);
   const sizes = members.flatMap((plan) => (isLeftAlone(plan) ? [] : (plan.size ?? [])));
   const bytes = sizes.reduce((sum, size) => sum + size.bytes, 0);
   lines.push(

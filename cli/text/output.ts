@@ -2,12 +2,12 @@
 import { InvalidArgumentError, Option } from 'commander';
 import pc from 'picocolors';
 
-import { exitCodes } from '../../core/error-registry.ts';
-import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { errorRegistry, exitCodes, remedyFor } from '../../core/error-registry.ts';
+import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
+import { ownReader } from '../../storage/os/own-reader.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
-import { launcherConfig, reworded } from '../migrate/text/advice.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 
 export { bytesText, durationText } from '../../core/text/amount-text.ts';
@@ -67,12 +67,15 @@ export function printError(format: OutputFormat, thrown: unknown): number {
   const { error, known, message, code, remedy, exitCode } = explained(thrown);
   if (format === 'text') {
     const text = `${pc.red(`error [${code}]`)} ${message}\n${pc.dim('what to do:')} ${remedy}`;
-    const shown = launcherConfig() === undefined ? text : reworded(text);
-    process.stderr.write(`${forOutput(shown, process.stderr)}\n`);
+    process.stderr.write(`${forOutput(text, process.stderr)}\n`);
     if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
   } else {
     const stack = !known && error instanceof Error && { stack: error.stack };
-    process.stderr.write(`${toJson({ t: 'error', code, message, remedy, ...stack })}\n`);
+    const machineCode =
+      error instanceof QuorumshiftError ? error.details['machineCode'] : undefined;
+    process.stderr.write(
+      `${toJson({ t: 'error', code, machineCode, message, remedy, ...stack })}\n`,
+    );
   }
   return exitCode;
 }
@@ -85,6 +88,15 @@ export function logError(name: string, thrown: unknown): number {
   return exitCode;
 }
 
+/** A refusal that passes on the error of another machine has the remedy of that error. */
+function remedyOf({ code, definition, details: { machineCode } }: QuorumshiftError): string {
+  if (!isErrorCode(machineCode)) return remedyFor(definition, ownReader());
+  return remedyFor(
+    errorRegistry[machineCode],
+    code === 'migrate.refused' ? 'migrate' : 'installed',
+  );
+}
+
 function explained(thrown: unknown) {
   const error = systemFailure(thrown) ?? thrown;
   const known = error instanceof QuorumshiftError;
@@ -93,7 +105,7 @@ function explained(thrown: unknown) {
     known,
     message: messageOf(error),
     code: known ? error.code : 'unexpected',
-    remedy: known ? error.definition.remedy : 'This is a bug. Please report it.',
+    remedy: known ? remedyOf(error) : 'This is a bug. Please report it.',
     exitCode: known ? error.definition.exitCode : exitCodes.unexpected,
   };
 }

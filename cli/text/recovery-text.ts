@@ -1,11 +1,13 @@
 /** The text that `quorumshift recover` prints before it acts, and when it ends. */
 import pc from 'picocolors';
 
+import { remedyFor } from '../../core/error-registry.ts';
 import type { QuorumshiftError } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { rollbackStart, type Phase } from '../../core/phases.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { ownReader } from '../../storage/os/own-reader.ts';
 import { needsApproval } from '../../worker/recovery/recovery-plan.ts';
 import { launcherConfig } from '../migrate/text/advice.ts';
 import { recoverCommand } from './request-text.ts';
@@ -43,7 +45,10 @@ export function recoveryPlanText(plan: ShownPlan): string {
     );
   }
   for (const { message, definition } of obstacles) {
-    lines.push(`${pc.red('refused')}  ${message}`, `         what to do: ${definition.remedy}`);
+    lines.push(
+      `${pc.red('refused')}  ${message}`,
+      `         what to do: ${remedyFor(definition, ownReader())}`,
+    );
   }
   if (steps.length > 0) lines.push(...otherWays(plan));
   const next = obstacles.length === 0 ? ' To make these changes, add --yes.' : '';

@@ -4,22 +4,17 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { errorRegistry } from '../../core/error-registry.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, type ErrorCode } from '../../core/errors.ts';
+import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { Waiting } from '../../workflows/messages.ts';
 
 /** An agent that runs decides well within this time. Any later refusal is in the status. */
 const patienceMs = 8_000;
 const pollMs = 150;
 
-/** A wait has no code, so its remedy identifies the error. */
-const remedies: readonly string[] = (['order.refused', 'rollback.refused'] as const).map(
-  (code) => errorRegistry[code].remedy,
-);
+const refusals: readonly ErrorCode[] = ['order.refused', 'rollback.refused', 'site.refused'];
 
-/** The remedy of a refused finalize is followed by the offer of a rollback. */
-const isRefusal = ({ remedy }: Waiting) =>
-  remedies.includes(remedy) || remedy.startsWith(errorRegistry['site.refused'].remedy);
+const isRefusal = (wait: Waiting): boolean => refusals.some((code) => code === codeOfWait(wait));
 
 export interface Seen {
   /** The waits of the migrations that the decision concerns. */

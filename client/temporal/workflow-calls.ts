@@ -15,8 +15,7 @@ import {
 import { ApplicationFailure } from '@temporalio/common';
 
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
-import { errorRegistry } from '../../core/error-registry.ts';
-import { fail, QuorumshiftError, type ErrorCode, messageOf } from '../../core/errors.ts';
+import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
@@ -268,13 +267,9 @@ export function controlUnreachable(action: string, subject: string, cause?: unkn
 /** The error with which the workflow refused an update. */
 function updateError(error: unknown): unknown {
   const cause = error instanceof WorkflowUpdateFailedError ? error.cause : undefined;
-  if (!(cause instanceof ApplicationFailure) || !isCode(cause.type)) return error;
+  if (!(cause instanceof ApplicationFailure) || !isErrorCode(cause.type)) return error;
   const details: unknown = cause.details?.[0];
   return new QuorumshiftError(cause.type, textsOf(details), { cause: error });
-}
-
-function isCode(text: string | null | undefined): text is ErrorCode {
-  return typeof text === 'string' && Object.hasOwn(errorRegistry, text);
 }
 
 function textsOf(details: unknown): Record<string, string> {

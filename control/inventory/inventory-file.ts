@@ -243,7 +243,7 @@ class InventoryReading {
     if (taken === null) return;
     this.#refuse(
       path,
-      `machine "${host}" has ${taken.owner} at ${taken.place}: choose another path`,
+      `machine "${host}" has ${taken.owner} at ${taken.place}, and two replicas cannot share a path`,
     );
   }
 

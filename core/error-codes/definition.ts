@@ -1,4 +1,6 @@
 /** What the registry holds about an error, and the kinds of error that its entries share. */
+import { adviceText, type Advice, type Reader } from '../text/advice.ts';
+
 export interface ErrorDefinition {
   /** Template; every `{name}` is required in {@link fail}'s details. */
   readonly message: string;
@@ -8,8 +10,18 @@ export interface ErrorDefinition {
   readonly exitCode: number;
   /** What the operator does next. */
   readonly remedy: string;
+  /** The parts of `remedy`, if it depends on the reader. */
+  readonly advice?: readonly Advice[];
   /** The code of earlier releases, which programs may check for. */
   readonly formerCode?: string;
+}
+
+export function advising(...advice: Advice[]): Pick<ErrorDefinition, 'remedy' | 'advice'> {
+  return { remedy: adviceText(advice, 'installed'), advice };
+}
+
+export function remedyFor({ remedy, advice = [remedy] }: ErrorDefinition, reader: Reader): string {
+  return adviceText(advice, reader);
 }
 
 /** Process exit codes of the command line; documented in docs/reference/errors.md. */

@@ -1,5 +1,6 @@
 /** Errors of migrations and rollouts. */
-import { busy, exitCodes, refused, type ErrorDefinition } from './definition.ts';
+import { onMachine } from '../text/advice.ts';
+import { advising, busy, exitCodes, refused, type ErrorDefinition } from './definition.ts';
 
 const needsOperator = { ...refused, exitCode: exitCodes.needsOperator } as const;
 
@@ -19,8 +20,11 @@ export const migrationErrors = {
   'fence.unexpected': {
     ...refused,
     message: 'Cannot exchange the instance and its fence at "{path}": {actual}',
-    remedy:
-      'The files were moved by hand. Move them back to the paths that "quorumshift status --local <replica>" shows, then resume.',
+    ...advising(
+      'The files were moved by hand. Move them back to the paths that ',
+      onMachine('status --local <replica>'),
+      ' shows, then resume.',
+    ),
   },
   'fence.needed': {
     ...refused,
@@ -31,14 +35,20 @@ export const migrationErrors = {
   'location.missing': {
     ...needsOperator,
     message: 'Cannot continue the migration of {replica}: {found}',
-    remedy:
-      'Nothing was written there. Mount the disk, then resume. If it is permanently lost and no rollback is offered, abandon the migration and replace the member through Raft’s membership change.',
+    ...advising('Nothing was written there. Mount the disk, then resume.', {
+      installed:
+        ' If it is permanently lost and no rollback is offered, abandon the migration and replace the member through Raft’s membership change.',
+      migrate: ' If it is permanently lost, see docs/troubleshoot/migrate.md.',
+    }),
   },
   'vault-db.misplaced': {
     ...needsOperator,
     message: 'The current vault.db is not at "{path}": {found}',
-    remedy:
-      'Move the current file there, then resume. Never use a retired one, which is older than the log. If the file is lost, let the server join again with an empty data directory, and run "quorumshift adopt <replica>".',
+    ...advising(
+      'Move the current file there, then resume. Never use a retired one, which is older than the log. If the file is lost, let the server join again with an empty data directory, and run ',
+      onMachine('adopt <replica>'),
+      '.',
+    ),
   },
   'target.damaged': {
     ...needsOperator,
@@ -69,7 +79,9 @@ export const migrationErrors = {
   'rollback.refused': {
     ...needsOperator,
     message: 'Cannot roll back {replica}, and its node was not stopped: {summary}',
-    remedy: 'Fix that, then resume. To stay on the target instead, run "rollback --cancel".',
+    ...advising('Fix that, then resume.', {
+      installed: ' To stay on the target instead, run "rollback --cancel".',
+    }),
   },
   'site.refused': {
     ...needsOperator,
@@ -96,15 +108,21 @@ export const migrationErrors = {
   'migration.no-copy': {
     ...needsOperator,
     message: 'Cannot start {replica}, because no copy of its state is readable: {found}',
-    remedy:
-      'Mount or restore its storage, then resume. If the storage is permanently lost, abandon the migration and replace the member through Raft’s membership change.',
+    ...advising('Mount or restore its storage, then resume.', {
+      installed:
+        ' If the storage is permanently lost, abandon the migration and replace the member through Raft’s membership change.',
+      migrate: ' If it is permanently lost, see docs/troubleshoot/migrate.md.',
+    }),
   },
   'hook.failed': {
     retryable: true,
     httpStatus: 502,
     exitCode: exitCodes.needsOperator,
     message: 'The {hook} hook of {replica} failed: {actual}',
-    remedy: 'Run the hook by hand to find the cause, fix it, then resume.',
+    ...advising({
+      installed: 'Run the hook by hand to find the cause, fix it, then resume.',
+      migrate: 'Find the cause in the server’s log, fix it, then resume.',
+    }),
   },
   'probe.wrong-backend': {
     ...needsOperator,
@@ -148,8 +166,12 @@ export const migrationErrors = {
     httpStatus: 404,
     exitCode: exitCodes.refused,
     message: 'Cannot find a migration of replica {replica}',
-    remedy:
-      'Run "quorumshift list", or "quorumshift status --local <replica>" on the replica’s machine.',
+    ...advising(
+      'Run ',
+      { installed: '"quorumshift list", or ' },
+      onMachine('status --local <replica>'),
+      ' on the replica’s machine.',
+    ),
   },
   'watch.timed-out': {
     retryable: true,

@@ -1,5 +1,6 @@
 /** Errors of the binding record. */
-import { corrupt, refused, type ErrorDefinition } from './definition.ts';
+import { onMachine } from '../text/advice.ts';
+import { advising, corrupt, refused, type ErrorDefinition } from './definition.ts';
 
 export const recordErrors = {
   'record.missing': {
@@ -11,33 +12,53 @@ export const recordErrors = {
   'record.corrupt': {
     ...corrupt,
     message: 'Cannot read the binding record of replica {replica}, {path}: {reason}',
-    remedy:
-      'Run "quorumshift repair-record <replica>" on that machine to restore the record from its copy. Do not start the replica before that. Imports and migrations on the machine are refused meanwhile, because the record could name any path. If the copy is damaged too, restore the whole directory from a backup whose journal.jsonl ends with the same line.',
+    ...advising(
+      'Run ',
+      onMachine('repair-record <replica>'),
+      ' on that machine to restore the record from its copy. Do not start the replica before that. Imports and migrations on the machine are refused meanwhile, because the record could name any path. If the copy is damaged too, restore the whole directory from a backup whose journal.jsonl ends with the same line.',
+    ),
   },
   'format.newer': {
     ...refused,
     message:
       'Cannot read {file}: a newer release wrote it in format {found}, and this release reads {known}',
-    remedy:
-      'The file is not damaged. Leave it unchanged, and use the release that wrote it, or a newer one, for this replica. "quorumshift --version" shows the installed release.',
+    ...advising(
+      'The file is not damaged. Leave it unchanged, and use the release that wrote it, or a newer one, for this replica. ',
+      onMachine('--version'),
+      ' shows the installed release.',
+    ),
   },
   'record.conflict': {
     ...refused,
     message: 'Cannot {action} replica {replica}: {required}, but {actual}',
-    remedy:
-      'See "quorumshift status --local <replica>". If a migration owns the replica, resume it, then finalize it or roll it back.',
+    ...advising(
+      'See ',
+      onMachine('status --local <replica>'),
+      '. If a migration owns the replica, resume it, then finalize it or roll it back.',
+    ),
   },
   'replica.elsewhere': {
     ...refused,
     message: 'Cannot migrate {replica} from {source}: its primary is {primary}',
-    remedy:
-      'Use its primary as the source. "quorumshift inventory update" writes the current primaries into an inventory. If you have moved the node by hand, run "quorumshift adopt <replica> --storage <uri>" on its machine.',
+    ...advising(
+      'Use its primary as the source.',
+      {
+        installed:
+          ' "quorumshift inventory update" writes the current primaries into an inventory.',
+      },
+      ' If you have moved the node by hand, run ',
+      onMachine('adopt <replica> --storage <uri>'),
+      ' on its machine.',
+    ),
   },
   'replica.moved-already': {
     ...refused,
     message: 'Cannot migrate {replica} to {target}: it is already there',
-    remedy:
-      'There is nothing to do. "quorumshift inventory update" writes the new location into an inventory. To rewrite the storage in place, use --compact.',
+    ...advising(
+      'There is nothing to do.',
+      { installed: ' "quorumshift inventory update" writes the new location into an inventory.' },
+      ' To rewrite the storage in place, use --compact.',
+    ),
   },
   'record.superseded': {
     ...refused,

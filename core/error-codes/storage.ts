@@ -1,5 +1,14 @@
 /** Errors of storage: URIs, instances, logs, snapshots, images and files. */
-import { busy, corrupt, exitCodes, invalid, refused, type ErrorDefinition } from './definition.ts';
+import { onMachine } from '../text/advice.ts';
+import {
+  advising,
+  busy,
+  corrupt,
+  exitCodes,
+  invalid,
+  refused,
+  type ErrorDefinition,
+} from './definition.ts';
 
 export const storageErrors = {
   'uri.invalid': {
@@ -63,8 +72,10 @@ export const storageErrors = {
   'instance.missing': {
     ...refused,
     message: 'Cannot find an instance at "{instance}": {actual}',
-    remedy:
-      'Check the path, and that its disk is mounted. Only "import", "copy" or a migration creates an instance. For a replica of a storage host, see "quorumshift replica show <replica>".',
+    ...advising(
+      'Check the path, and that its disk is mounted. Only "import", "copy" or a migration creates an instance.',
+      { installed: ' For a replica of a storage host, see "quorumshift replica show <replica>".' },
+    ),
   },
   'instance.misnamed': {
     ...refused,
@@ -109,8 +120,13 @@ export const storageErrors = {
     ...refused,
     message:
       'Cannot open "{instance}": {path} is fenced by {migration} for replica {replica}, and {data}',
-    remedy:
-      'Do not remove the fence file. If "import" or "copy" created it, run that command again to finish. Otherwise "quorumshift status --local <replica>" shows where the replica is and what to do. "quorumshift discard <uri>" removes a fence that is no longer needed.',
+    ...advising(
+      'Do not remove the fence file. If "import" or "copy" created it, run that command again to finish. Otherwise ',
+      onMachine('status --local <replica>'),
+      ' shows where the replica is and what to do. ',
+      onMachine('discard <uri>'),
+      ' removes a fence that is no longer needed.',
+    ),
   },
   'instance.closed': {
     ...refused,

@@ -28,3 +28,8 @@ export function choicesIn(details: unknown): Loss[] {
   const offered = hasThem ? String(details.choices).split(' ') : [];
   return lossNames.filter((loss) => offered.includes(loss));
 }
+
+/** @param command how the reader accepts a loss */
+export function offerText(choices: readonly Loss[], command: (loss: Loss) => string): string {
+  return choices.map((loss) => `${command(loss)} to ${losses[loss]}`).join(', or ');
+}

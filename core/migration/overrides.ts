@@ -79,5 +79,5 @@ export function isAllowed({ allow, warnsOnly }: SiteTerms, name: Override): bool
 
 /** Ends the remedy of a refusal. `migrate`, `start` and each `resume` have the option. */
 export function overrideText(name: Override): string {
-  return `or accept it with "--allow ${name}" (in a policy, "allow: [${name}]")`;
+  return `or accept it with "--allow ${name}"`;
 }

@@ -1,3 +1,5 @@
+import { markers } from '../text/frozen-texts.ts';
+
 /**
  * A warning is a finding that has passed and still has a remedy. It needs no field of its own, so
  * workflows and clients of every release pass it on.
@@ -13,7 +15,7 @@ export function isWarning({
 }
 
 /** Begins the text of a warning whose check could not be made. */
-export const uncheckedPrefix = 'not checked: ';
+export const uncheckedPrefix = markers.unchecked;
 
 interface Measured {
   readonly ok: boolean;

@@ -31,6 +31,8 @@ export interface Wait {
   readonly kind: string;
   readonly reason: string;
   readonly remedy: string;
+  /** Read it with `codeOfWait`, which also knows the waits of earlier releases. */
+  readonly code?: string;
   /** Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
 }

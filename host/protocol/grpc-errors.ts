@@ -3,8 +3,7 @@
  */
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 
-import { errorRegistry } from '../../core/error-registry.ts';
-import { fail, QuorumshiftError, type ErrorCode } from '../../core/errors.ts';
+import { fail, isErrorCode, QuorumshiftError, type ErrorCode } from '../../core/errors.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 
 /** Trailing metadata of a failed call: our code, and whether the same call may succeed later. */
@@ -84,8 +83,4 @@ export function fromGrpcError(error: unknown, socket: string): unknown {
     '',
   );
   return fail('host.unreachable', { socket, reason }, { cause: error });
-}
-
-function isErrorCode(code: string): code is ErrorCode {
-  return code in errorRegistry;
 }

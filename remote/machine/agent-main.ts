@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { launcherVariable } from '../../core/migrate-launcher.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentContext } from '../../worker/agent/configured-agent.ts';
 import { endRun } from '../../worker/agent/crash-counter.ts';
@@ -19,6 +20,9 @@ import { openReplicas } from './installation.ts';
 const graceMs = 5_000;
 const longestRetryMs = 15 * 60_000;
 const connectEveryMs = 250;
+
+// Its advice then names the commands that this machine has.
+process.env[launcherVariable] = agentConfigFile;
 
 const log = processLog('agent', 'text');
 const config = await readAgentConfig(agentConfigFile);

@@ -178,7 +178,13 @@ export const waitingKinds = [
   'cancelled',
 ] as const;
 
-export const waitingFields = { reason: z.string(), remedy: z.string(), sinceMs: z.number() };
+export const waitingFields = {
+  reason: z.string(),
+  remedy: z.string(),
+  /** The error that it waits on, or `unexpected`. Absent for other waits, and before 0.8.0. */
+  code: z.string().exactOptional(),
+  sinceMs: z.number(),
+};
 
 export const waitingSchema = z
   .object({ kind: z.enum(waitingKinds), ...waitingFields })

@@ -22,7 +22,13 @@ const headline = z
   .meta({ id: 'Headline' });
 
 const wait = z
-  .object({ kind: z.string(), reason: z.string(), remedy: z.string(), sinceMs: moment })
+  .object({
+    kind: z.string(),
+    reason: z.string(),
+    remedy: z.string(),
+    code: z.string().exactOptional(),
+    sinceMs: moment,
+  })
   .meta({ id: 'Wait' });
 
 const progress = z

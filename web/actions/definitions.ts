@@ -50,6 +50,8 @@ export interface Action {
   readonly role: Role;
   /** What it does. */
   readonly says: string;
+  /** The same under a policy that deletes the sources. */
+  readonly saysIfDeleting?: string;
   /** Asked for besides the reason. */
   readonly asks?: 'rate' | 'part' | 'part-or-all';
   readonly reason?: 'required';
@@ -120,6 +122,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Finalize',
       role: 'approve',
       says: 'The old storage is moved aside.',
+      saysIfDeleting: 'The old storage is deleted.',
       loses: finalizes,
     },
     abandon: {
@@ -162,6 +165,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Finalize',
       role: 'approve',
       says: 'The old storage of every soaking member is moved aside.',
+      saysIfDeleting: 'The old storage of every soaking member is deleted.',
       loses: finalizes,
     },
     abandon: {
@@ -210,6 +214,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Finalize',
       role: 'approve',
       says: 'The old storage of every soaking cluster is moved aside.',
+      saysIfDeleting: 'The old storage of every soaking cluster is deleted.',
       loses: finalizes,
     },
     abandon: {
@@ -242,9 +247,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
 };
 
 /** What the action does under this policy. */
-export function effectText({ says }: Action, goal: GoalShown | undefined): string {
+export function effectText(
+  { says, saysIfDeleting = says }: Action,
+  goal: GoalShown | undefined,
+): string {
   const deletes = goal?.policy.some(({ value }) => value === deletedAtFinalize) === true;
-  return deletes ? says.replace('moved aside', 'deleted') : says;
+  return deletes ? saysIfDeleting : says;
 }
 
 /** What cannot be undone is dangerous too. */

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 
 import { countText } from '../../core/text/amount-text.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import { useAnswer, useTask } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { ownTimeZone } from '../clock.ts';
@@ -113,7 +114,7 @@ function item({ seq, at, by, action, subject, reason, outcome }: Line) {
 /** A start has its whole policy there. */
 function Reason({ text }: { readonly text: string }) {
   if (text.length <= mostCharacters) return <small>{text}</small>;
-  const [first = ''] = text.slice(0, mostCharacters).split('; policy ', 1);
+  const [first = ''] = text.slice(0, mostCharacters).split(markers.policy, 1);
   return (
     <details>
       <summary>{first} …</summary>

@@ -1,4 +1,5 @@
 /** The lines of a replica's journal as sentences, without those that repeat a neighbour. */
+import { markers } from '../../core/text/frozen-texts.ts';
 import type { Schemas } from '../api.ts';
 import { capitalized, personOf, withShortDigests } from '../wording.ts';
 
@@ -26,7 +27,9 @@ export function shownLines(lines: readonly Line[]) {
       seq: line.seq,
       at: line.at,
       title: titleOf(line),
-      details: withShortDigests(line.what.replace(/^done(; |$)|^approved: /, '')),
+      details: withShortDigests(
+        line.what.replace(new RegExp(`^done(; |$)|^${markers.approved}`), ''),
+      ),
       by: workflowRun.test(line.by) ? 'workflow' : personOf(line.by),
     }));
 }
@@ -41,7 +44,8 @@ function isRepeated({ seq, event, step, what }: Line, bySeq: ReadonlyMap<number,
 
 function titleOf({ event, step, what }: Line): string {
   const name = step.replace('swap', 'cutover');
-  if (event === 'begin' && what.startsWith('approved: ')) return `${capitalized(name)} approved`;
+  if (event === 'begin' && what.startsWith(markers.approved))
+    return `${capitalized(name)} approved`;
   if (event === 'begin') return `Step ${name} began`;
   if (event === 'finish') return `Step ${name} finished`;
   return eventTexts[event] ?? capitalized(event.replaceAll('-', ' '));

@@ -1,5 +1,6 @@
 /** The agent as a process: its workers, from the first connection to the last step. */
 import type { Log } from '../../core/log.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { serveHealth, type Listen } from '../health-server.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
@@ -47,7 +48,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
     ...(many !== null && { endedBefore: many }),
   });
   health?.watch({ connection, namespace: target.namespace, metrics: () => agentMetrics(context) });
-  log(`agent ${context.agentId} of machine ${host} is ready`);
+  log(`agent ${context.agentId} of machine ${host}${markers.ready}`);
   onReady(() => workers.shutdown());
   await workers.run();
   health?.close();

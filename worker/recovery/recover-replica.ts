@@ -25,7 +25,7 @@ import { loggedStep } from '../../activities/step-runner/step-runner.ts';
 import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { consequencesOf } from '../../core/migration/failure-consequences.ts';
-import type { Loss } from '../../core/migration/losses.ts';
+import { choicesIn, offerText, type Loss } from '../../core/migration/losses.ts';
 import type { StepPhase } from '../../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
 import { noteStandalone } from '../../storage/binding/migration/decisions.ts';
@@ -238,10 +238,7 @@ class Recovery {
       takeView(state, presentView(await presentRecord(store)), Date.now());
       const known = error instanceof QuorumshiftError ? error : null;
       const remedy = known?.definition.remedy ?? '';
-      const reason = messageOf(error).replaceAll(
-        /"quorumshift accept \S+ /g,
-        'this command with "--accept ',
-      );
+      const reason = messageOf(withOwnOffer(error));
       const failure = {
         kind: 'other',
         reason,
@@ -275,4 +272,12 @@ class Recovery {
     }
     return fail('recovery.stopped', { replica, phase: view?.phase ?? '', reason });
   }
+}
+
+/** No workflow is there to take "accept". */
+function withOwnOffer(error: unknown): unknown {
+  if (!hasCode(error, 'migration.needs-choice')) return error;
+  const { code, details } = error;
+  const offer = offerText(choicesIn(details), (loss) => `this command with "--accept ${loss}"`);
+  return new QuorumshiftError(code, { ...details, offer });
 }

@@ -244,7 +244,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (onFailure === 'rollback-cluster') rollBack(state, null, decision);
     else if (isUndone && isOpen(member) && !isGoingBack(member)) {
       log.add(rollbackLine(state, member, decision));
-      sendOrder(state, member, { order: 'rollback', ...decision });
+      sendOrder(state, member, { order: 'rollback', ...decision, reason: member.reason ?? reason });
     }
   },
 

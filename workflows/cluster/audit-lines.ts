@@ -6,6 +6,7 @@ import type { AuditEntry, ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
@@ -45,7 +46,7 @@ export function startLine(state: ClusterState, runId: string): AuditEntry {
   return clusterLine(state, {
     by: requestedBy,
     action: 'start',
-    reason: `${rolloutId}${by}: ${places}; policy ${canonicalJson(policy)}`,
+    reason: `${rolloutId}${by}: ${places}${markers.policy}${canonicalJson(policy)}`,
     digests: request.rollout.kind === 'snapshot' ? [request.rollout.snapshot] : [],
     key: runId,
   });

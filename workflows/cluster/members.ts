@@ -1,7 +1,7 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
-import { errorRegistry } from '../../core/error-registry.ts';
 import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
+import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
 
@@ -116,7 +116,7 @@ export function hasFailedToStart({ report, isOrderedBack }: Member): boolean {
   const isStarting = report?.phase === 'start' || report?.phase === 'probe';
   if (!isStarting || report.waiting?.kind !== 'failed' || isOrderedBack === true) return false;
   // The node itself serves then, and a rollback would stop it and its dependents again.
-  return !report.waiting.remedy.startsWith(errorRegistry['site.dependent-down'].remedy);
+  return codeOfWait(report.waiting) !== 'site.dependent-down';
 }
 
 /** It is tried again as soon as it has rolled back, and needs no operator for that. */

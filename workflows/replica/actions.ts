@@ -21,6 +21,7 @@ import {
   afterRollbackCancelled,
   afterSilence,
   afterStep,
+  problemOf,
   takeView,
 } from './results.ts';
 import { rules } from './rules.ts';
@@ -91,8 +92,7 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
   if (action.do === 'change-direction') state[action.to] = null;
   else if (action.do === 'accept') delete state.acceptance;
   else Object.assign(state, { approval: null, complete: null });
-  const refusal = { kind: 'failed', reason: failure.reason, remedy: failure.remedy } as const;
-  state.problem = state.suspended?.problem ?? refusal;
+  state.problem = state.suspended?.problem ?? problemOf(failure);
   delete state.suspended;
 }
 

@@ -7,6 +7,7 @@ import { condition, workflowInfo } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
@@ -52,7 +53,7 @@ export class MigrationLog {
     const { migrationId, host, source, target, policy, requestedBy } = this.#state.input;
     const what = `${migrationId} on ${host}: ${source.log} to ${target.log}`;
     const again = resumedBy === undefined ? '' : '; resumed from its record';
-    const reason = `${what}; policy ${canonicalJson(policy)}${again}`;
+    const reason = `${what}${markers.policy}${canonicalJson(policy)}${again}`;
     const by = resumedBy ?? requestedBy;
     this.#add({ by, action: 'start', reason, key: workflowInfo().firstExecutionRunId });
   }

@@ -160,7 +160,7 @@ export function afterRepairFound(state: ReplicaState, reason: string): void {
   const { remedy } = errorRegistry['replica.changed-by-hand'];
   state.soak.failures = 0;
   state.choices = [];
-  state.problem = { kind: 'failed', reason, remedy };
+  state.problem = { kind: 'failed', reason, remedy, code: 'replica.changed-by-hand' };
 }
 
 /** @param failure null if the replica serves correctly */
@@ -223,7 +223,7 @@ export function afterFailure(
     if (before !== undefined) state.forward = null;
     delete state.suspended;
     state.problem = {
-      kind: 'failed',
+      ...problemOf(failure),
       reason: (before ?? '') + reason,
       remedy: orRollBack(state, remedy),
     };
@@ -236,7 +236,8 @@ export function afterFailure(
  * rollback is suspended, because the steps of both ways check the copy before they start a node.
  * @returns whether it has changed the direction
  */
-function turnToRestart(state: ReplicaState, { reason, remedy, forbidsStart }: Failure): boolean {
+function turnToRestart(state: ReplicaState, failure: Failure): boolean {
+  const { reason, forbidsStart } = failure;
   const phase = phaseOf(state);
   // After a failed start, the failure policy or an operator decides.
   const isDown = !mayServe(modeOf(state), phase);
@@ -246,11 +247,15 @@ function turnToRestart(state: ReplicaState, { reason, remedy, forbidsStart }: Fa
   if (state.rollback === null && canRollBack(state)) state.rollback = decision;
   else if (state.forward === null && canGoForward(state)) {
     const rollback = state.rollback ?? { ...decision, reason: state.recordedReason ?? reason };
-    state.suspended = { rollback, problem: { kind: 'failed', reason, remedy } };
+    state.suspended = { rollback, problem: problemOf(failure) };
     state.forward = decision;
   } else return false;
   state.hasTurned = true;
   return true;
+}
+
+export function problemOf({ reason, remedy, code }: Failure): Problem {
+  return { kind: 'failed', reason, remedy, code: code ?? 'unexpected' };
 }
 
 /** Adds the alternatives for a replica that stays down until an operator decides. */

@@ -182,7 +182,7 @@ export interface NodeState {
   verdict?: StopVerdict & { readonly atMs: number };
 }
 
-export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy'>;
+export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
 
 export interface Acceptance extends Decision {
   readonly loss: Loss;

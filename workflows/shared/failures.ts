@@ -8,7 +8,7 @@ import {
 
 import type { Finding } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
-import { type ErrorCode, messageOf } from '../../core/errors.ts';
+import { isErrorCode, messageOf, type ErrorCode } from '../../core/errors.ts';
 import { consequencesOf } from '../../core/migration/failure-consequences.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 
@@ -30,6 +30,8 @@ export interface Failure {
     | 'other';
   readonly reason: string;
   readonly remedy: string;
+  /** Absent if the error is not in the registry. */
+  readonly code?: ErrorCode;
   /** The losses that the machine offers an operator to accept; absent if none. */
   readonly choices?: readonly Loss[];
   /** No node may be started before an operator has acted, in either direction (AVAIL-3). */
@@ -47,11 +49,17 @@ const kinds: Partial<Record<ErrorCode, Failure['kind']>> = {
 export function failureOf(error: unknown): Failure {
   const cause = error instanceof ActivityFailure ? error.cause : error;
   const type = cause instanceof ApplicationFailure ? cause.type : null;
-  const code = type != null && isCode(type) ? type : null;
+  const code = isErrorCode(type) ? type : null;
   const remedy = code === null ? 'see the agent’s log' : errorRegistry[code].remedy;
   const details: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : null;
   const reason = messageOf(cause);
-  return { kind: kindOf(error, cause, code), reason, remedy, ...consequencesOf(code, details) };
+  return {
+    kind: kindOf(error, cause, code),
+    reason,
+    remedy,
+    ...(code && { code }),
+    ...consequencesOf(code, details),
+  };
 }
 
 /** Whether an activity has failed with one of these errors. */
@@ -64,10 +72,6 @@ function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure
   if (isCancellation(error)) return 'cancelled';
   if (cause instanceof TimeoutFailure) return 'agent-away';
   return (code && kinds[code]) ?? 'other';
-}
-
-function isCode(text: string): text is ErrorCode {
-  return Object.hasOwn(errorRegistry, text);
 }
 
 /** The only problem is that the storage host does not respond, and it may be back in a moment. */

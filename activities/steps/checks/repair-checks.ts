@@ -4,11 +4,13 @@
  */
 import { fail, type QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
+import { onMachine } from '../../../core/text/advice.ts';
 import { quoted } from '../../../core/text/shell-word.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { isFile, pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
 import { readMarking, unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import { ownReader } from '../../../storage/os/own-reader.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { locationDoubt, stampDoubt, type Inspection } from './copy-findings.ts';
 
@@ -26,7 +28,8 @@ export function adoptionOffer({ context, migration }: Inspection): string {
 }
 
 function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
-  return `"quorumshift adopt ${replicaText(replica)} --state-dir ${quoted(config.stateDir)}" on machine ${config.host}`;
+  const command = onMachine(`adopt ${replicaText(replica)} --state-dir ${quoted(config.stateDir)}`);
+  return `${command[ownReader()]} on machine ${config.host}`;
 }
 
 /** Any sign of a repair of the replica, which should be running on its target; null if none. */

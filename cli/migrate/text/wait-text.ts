@@ -5,9 +5,10 @@
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
 import type { Refusal } from '../../../core/raft/quorum.ts';
+import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
-import { reworded, usableAdvice } from './advice.ts';
+import { adviceFor } from './advice.ts';
 
 export function waitLines(report: ClusterReportSeen): string[] {
   const { members, soakEndsMs } = clusterView(report);
@@ -60,16 +61,13 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   const { members, waiting } = status;
   const failed = members.filter(({ stage }) => stage === 'failed');
   const ofMembers = failed.flatMap(({ member, reason, report }) => [
-    // A reason may quote the failure that has led to the rollback.
-    `${member} failed: ${reworded(reason ?? '').replace(`${member} failed: `, '')}`,
+    `${member} failed: ${isEarlier(report?.waiting) ? reworded(reason ?? '') : (reason ?? '')}`,
     ...(report?.waiting?.kind === 'failed' || report?.waiting?.kind === 'held'
       ? adviceLines(report.waiting)
       : []),
   ]);
   const ofSoak = members.flatMap(({ member, stage, report }) =>
-    stage === 'soaking' && report?.soakProblem
-      ? `${member}: warning: ${reworded(report.soakProblem)}`
-      : [],
+    stage === 'soaking' && report?.soakProblem ? `${member}: warning: ${report.soakProblem}` : [],
   );
   const ofSite = migrations.flatMap(({ replica, status: own }) =>
     (own?.findings ?? [])
@@ -81,11 +79,15 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
     ...ofSite,
     ...ofSoak,
     ...ofMembers,
-    ...(isOwn ? [`stopped: ${reworded(waiting.reason)}`, ...adviceLines(waiting)] : []),
+    ...(isOwn ? [`stopped: ${waiting.reason}`, ...adviceLines(waiting)] : []),
   ];
 }
 
-function adviceLines({ remedy }: Wait): string[] {
-  const advice = usableAdvice(remedy);
-  return advice === '' ? [] : [`what to do: ${advice}`];
+/** A rollout keeps the last report of a member that an earlier release ran. */
+function isEarlier(wait: Wait | null = null): boolean {
+  return wait !== null && codeOfWait(wait) !== wait.code;
+}
+
+function adviceLines(wait: Wait): string[] {
+  return [`what to do: ${adviceFor(wait)}`];
 }

@@ -1,7 +1,9 @@
 /** The error by which a step waits for a disk, or for an operator to accept a loss (CUT-12). */
 import { fail, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
-import { losses, type Loss } from '../../../core/migration/losses.ts';
+import { offerText, type Loss } from '../../../core/migration/losses.ts';
+import { onMachine } from '../../../core/text/advice.ts';
+import { ownReader } from '../../os/own-reader.ts';
 
 export interface Question {
   readonly replica: ReplicaName;
@@ -19,11 +21,15 @@ export function needsChoice({ replica, found, choices }: Question): QuorumshiftE
   const name = replicaText(replica);
   const findings = found.map(shortened).join('. ');
   if (choices.length === 0) return fail('migration.no-copy', { replica: name, found: findings });
-  const offer = choices.map((loss) => `"quorumshift accept ${name} ${loss}" to ${losses[loss]}`);
+  const offer = offerText(choices, (loss) =>
+    ownReader() === 'migrate'
+      ? onMachine(`recover ${name} --accept ${loss}`).migrate
+      : `"quorumshift accept ${name} ${loss}"`,
+  );
   return new QuorumshiftError('migration.needs-choice', {
     replica: name,
     found: findings,
-    offer: offer.join(', or '),
+    offer,
     choices: choices.join(' '),
   });
 }

@@ -1,4 +1,5 @@
 /** A line of a replica's journal in a few words, as people read it. */
+import { markers } from '../../../core/text/frozen-texts.ts';
 import type { JournalLine } from './journal.ts';
 
 export interface JournalSummary {
@@ -35,7 +36,9 @@ function whatOf(line: JournalLine): string {
     ...(line['input'] === undefined ? [] : [movementOf(line)]),
     ...(digest === undefined
       ? []
-      : [`approved: proof ${textOf(digest)}, generation ${textOf(decision['generation'])}`]),
+      : [
+          `${markers.approved}proof ${textOf(digest)}, generation ${textOf(decision['generation'])}`,
+        ]),
     ...[line['accepted'], line['outcome'], line['result'], line['reason'], info['reason']].map(
       textOf,
     ),

@@ -1,4 +1,4 @@
-/** Continues what `migrate` of 6acfd42 has left open, on Vault servers that are unsealed by hand. */
+/** Continues what `migrate` of 6acfd42 left open, on Vault servers that are unsealed by hand. */
 import { expect, onTestFinished, test } from 'vitest';
 
 import { earlierRelease } from '../../setup/earlier-release.ts';
