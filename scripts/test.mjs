@@ -1,22 +1,39 @@
 // npm test: sets a fresh machine up and runs tests. Without arguments it runs the quick suite, with
 // `--gate` that of continuous integration, and with `--all` every file (test/setup/long-files.ts).
+// `--part=<name>` keeps to one part of test/setup/parts.json, and `--clauses` judges their results.
 // Other arguments go to vitest. Ends with "N passed, N failed" on a line of its own.
 import { randomInt } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { build, install, launch, part, program, requireNode, root, run } from './prepare.mjs';
+import {
+  build,
+  install,
+  launch,
+  LauncherError,
+  part,
+  program,
+  requireNode,
+  root,
+  run,
+} from './prepare.mjs';
 
 const gateTests = '--gate';
 const everyTest = '--all';
 /** Writes the durations down for everybody. */
 const commitDurations = '--keep-durations';
 
+const onePart = '--part=';
+const outcomesDirectory = join(root, '.cache', 'gate');
+const outcomesFile = (name) => join(outcomesDirectory, `${name}.json`);
+
 const given = process.argv.slice(2);
+const chosenPart = given.find((argument) => argument.startsWith(onePart))?.slice(onePart.length);
 const forVitest = given
   .filter((argument) => ![gateTests, everyTest, commitDurations].includes(argument))
+  .filter((argument) => !argument.startsWith(onePart))
   .map((argument) => (argument.endsWith('.test.ts') ? asCompiled(argument) : argument));
 /** Single tests of a file say nothing of its duration. */
 const areWholeFiles = !forVitest.some((argument) => /^(-t|--testNamePattern)\b/.test(argument));
@@ -40,8 +57,12 @@ function chosenSuite() {
 
 /** Compiled paths of the files that do not belong to the suite. */
 async function filesOutside(suite) {
-  const { filesOf } = await setup('suites');
-  const inside = new Set(filesOf(suite));
+  const { filesOf, partOf, parts } = await setup('suites');
+  if (chosenPart !== undefined && !Object.hasOwn(parts(), chosenPart))
+    throw new LauncherError(`${onePart} takes one of ${Object.keys(parts()).join(', ')}`);
+  const inside = new Set(
+    filesOf(suite).filter((file) => chosenPart === undefined || partOf(file) === chosenPart),
+  );
   const outside = filesOf('all').filter((file) => !inside.has(file));
   return outside.map((file) => asCompiled(join('test', file)));
 }
@@ -58,7 +79,7 @@ async function runTests(excluded, wanted) {
     try {
       return { code, ...JSON.parse(readFileSync(summary, 'utf8')) };
     } catch {
-      const nothing = { passed: 0, failures: [], skipped: [], unproven: [], seconds: {} };
+      const nothing = { passed: 0, failures: [], skipped: [], outcomes: [], seconds: {} };
       return { code: code === 0 ? 1 : code, failed: 1, ...nothing };
     }
   } finally {
@@ -66,12 +87,32 @@ async function runTests(excluded, wanted) {
   }
 }
 
+/** @returns the number of clauses and kinds of which no test has passed */
+async function reportUnproven(outcomes) {
+  const subjects = (await setup('proven')).unproven(outcomes);
+  for (const subject of subjects) console.log(`failed: no test of ${subject} has passed`);
+  return subjects.length;
+}
+
+/** No single part proves every clause, so this judges the last results of all. */
+async function checkClauses() {
+  const names = Object.keys((await setup('suites')).parts());
+  const absent = names.filter((name) => !existsSync(outcomesFile(name)));
+  if (absent.length > 0) throw new LauncherError(`run these parts first: ${absent.join(', ')}`);
+  const outcomes = names.flatMap((name) => JSON.parse(readFileSync(outcomesFile(name), 'utf8')));
+  if ((await reportUnproven(outcomes)) > 0) return 1;
+  console.log('Every clause has a test that passed.');
+  return 0;
+}
+
 await launch(async () => {
   process.chdir(root);
   requireNode();
   await install();
   await build();
+  if (given.includes('--clauses')) return checkClauses();
   if (given.includes(everyTest)) {
+    process.env.QUORUMSHIFT_LONG ??= '1';
     process.env.QUORUMSHIFT_EXHAUSTIVE = '1';
     process.env.QUORUMSHIFT_SEED ??= String(randomInt(1_000_000));
   }
@@ -87,17 +128,21 @@ await launch(async () => {
   }
   if (areWholeFiles) for (const tests of skipped) console.log(`skipped: ${tests}`);
   const isGate = chosenSuite() === 'gate' && forVitest.length === 0;
-  if (isGate) {
+  const isWholeGate = isGate && chosenPart === undefined;
+  if (isGate && !isWholeGate) {
+    mkdirSync(outcomesDirectory, { recursive: true });
+    writeFileSync(outcomesFile(chosenPart), JSON.stringify(result.outcomes));
+  }
+  if (isWholeGate) {
     const { onlyAll } = await setup('long-files');
     for (const [file, why] of Object.entries(onlyAll)) console.log(`not run: ${file} (${why})`);
   }
-  if (excluded.length > 0) {
+  if (excluded.length > 0 && chosenPart === undefined) {
     console.log(`${excluded.length} long files are not in this suite: npm test -- ${everyTest}`);
   }
   for (const failure of failures) console.log(`failed: ${failure}`);
-  const unproven = isGate ? result.unproven : [];
-  for (const subject of unproven) console.log(`failed: no test of ${subject} has passed`);
+  const unproven = isWholeGate ? await reportUnproven(result.outcomes) : 0;
   if (code !== 0) console.log(`Repeat the random choices with QUORUMSHIFT_SEED=${seed}`);
-  console.log(`${passed} passed, ${failed + unproven.length} failed`);
-  return unproven.length > 0 ? 1 : code;
+  console.log(`${passed} passed, ${failed + unproven} failed`);
+  return unproven > 0 ? 1 : code;
 });

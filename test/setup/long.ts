@@ -1,2 +1,2 @@
-/** What takes minutes, or waits for them, runs by `QUORUMSHIFT_LONG=1 npm test` alone. */
+/** For tests that take minutes. `npm test -- --all` sets it, unless it is 0. */
 export const isLong = process.env['QUORUMSHIFT_LONG'] === '1';

@@ -7,7 +7,7 @@ import { relative } from 'node:path';
 
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
 
-import { unproven, type TestOutcome } from './proven.ts';
+import type { TestOutcome } from './proven.ts';
 import { skipReason } from './skip-reasons.ts';
 
 export interface RunSummary {
@@ -17,8 +17,8 @@ export interface RunSummary {
   readonly failures: readonly string[];
   /** For each file with skipped tests: the reason, and their names. */
   readonly skipped: readonly string[];
-  /** Clauses and kinds without a test that passed. */
-  readonly unproven: readonly string[];
+  /** For proven.ts. */
+  readonly outcomes: readonly TestOutcome[];
   /** Of each file that passed: see durations.ts. */
   readonly seconds: Readonly<Record<string, number>>;
 }
@@ -55,7 +55,7 @@ export class RunReport implements Reporter {
       failed: Math.max(failures.length, broken),
       failures,
       skipped: modules.flatMap(skippedOf),
-      unproven: unproven(tests.map(outcomeOf)),
+      outcomes: tests.map(outcomeOf),
       seconds: Object.fromEntries(passed.map(({ module, path }) => [path, secondsOf(module)])),
     };
     writeFileSync(summary, JSON.stringify(result));

@@ -8,7 +8,7 @@ import { isPresent, toolchainsIn } from './toolchain.ts';
 
 const conditions: readonly (readonly [RegExp, isMet: () => boolean, need: string])[] = [
   [/If\(isExhaustive/, () => isExhaustive, '--all'],
-  [/(?:If\(|!)isLong|isLong \|\|/, () => isLong, 'QUORUMSHIFT_LONG=1'],
+  [/(?:If\(|!)isLong|isLong \|\|/, () => isLong, '--all'],
   [/mayMount\(\)/, mayMount, 'the right to mount'],
   [/gete?uid|isRoot/, () => process.geteuid?.() === 0, 'root'],
   [/nativePart === null/, () => existsSync('dist/native'), 'npm run build:native'],
@@ -28,7 +28,7 @@ export function skipReason(source: string): string {
       .filter(([used, isMet]) => used.test(source) && !isMet())
       .map(([, , need]) => need),
   ];
-  if (needs.length > 0) return `needs ${needs.join(', ')}`;
+  if (needs.length > 0) return `needs ${[...new Set(needs)].join(', ')}`;
   const others = new Set(source.match(/(?:run|skip)If\((?!missing).*?\)(?=[.(])/g));
   return others.size > 0 ? [...others].join(', ') : 'not selected, or its set-up has failed';
 }

@@ -1,5 +1,5 @@
 /** The test files of `npm test`, `npm test -- --gate` and `npm test -- --all`. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 import { gateAndAll, onlyAll } from './long-files.ts';
 
@@ -21,4 +21,16 @@ export function filesOf(suite: Suite): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.test.ts'))
     .filter((file) => !skipped[suite].some((entry) => matches(entry, file)));
+}
+
+/** The folders of each part that `.ci/run` can run alone. */
+export function parts(): Record<string, string[]> {
+  return JSON.parse(readFileSync('test/setup/parts.json', 'utf8'));
+}
+
+/** A file belongs to the first part that has its folder. */
+export function partOf(file: string): string | undefined {
+  return Object.entries(parts()).find(([, folders]) =>
+    folders.some((one) => file.startsWith(one)),
+  )?.[0];
 }

@@ -2,9 +2,10 @@
 import { readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
+import { parse } from 'yaml';
 
 import { gateAndAll, onlyAll } from '../setup/long-files.ts';
-import { filesOf, matches, type Suite } from '../setup/suites.ts';
+import { filesOf, matches, partOf, parts, type Suite } from '../setup/suites.ts';
 import { clausesIn, kinds, unproven } from '../setup/proven.ts';
 
 /** Names of tests that run only with `--all` or QUORUMSHIFT_LONG=1, and so prove nothing. */
@@ -53,4 +54,11 @@ test('no test draws a seed of its own', () => {
 
 test('at most 35 files are outside the gate', () => {
   expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(35);
+});
+
+test('every file belongs to a part, and the workflow runs every part', () => {
+  const names = Object.keys(parts());
+  expect(new Set(filesOf('all').map(partOf))).toEqual(new Set(names));
+  const { jobs } = parse(readFileSync('.github/workflows/ci.yml', 'utf8'));
+  expect(jobs.part.strategy.matrix.part).toEqual(['checks', ...names]);
 });

@@ -104,11 +104,22 @@ test('a copy keeps to its limit, and goes on when a standstill is lifted [OPS-3]
     onProgress: ({ bytesDone }) => (bytes = bytesDone),
   });
   expect(performance.now() - started).toBeGreaterThan((bytes / 20_000_000) * 1000 * 0.9);
-  const rateLimit: RateLimit = { bytesPerSecond: 0 };
+  const total = bytes;
+  const atLooks: number[] = [];
+  bytes = 0;
+  // The standstill is lifted when the copy looks at it for the fifth time.
+  const rateLimit: RateLimit = {
+    get bytesPerSecond() {
+      return atLooks.push(bytes) < 5 ? 0 : null;
+    },
+  };
   await copyState(source, await stageMemory(), {
     rateLimit,
-    onProgress: () => setImmediate(() => (rateLimit.bytesPerSecond = null)),
+    onProgress: ({ bytesDone }) => (bytes = bytesDone),
   });
+  expect(atLooks[4]).toBe(atLooks[0]);
+  expect(atLooks[4]).toBeLessThan(total / 2);
+  expect(bytes).toBe(total);
 });
 
 test('a copy gives way again and again, and waits as long as others go first', async () => {
