@@ -13,6 +13,8 @@ import { checkRoots, recordStore, type ReadingContext } from '../agent-context.t
 /** A storage host that hangs must not keep the agent from reporting its member. */
 const hostAnswerMs = 2_000;
 
+export type AbsenceCheck = typeof hasNoProcess;
+
 /** False if that cannot be found out. */
 export async function hasNoProcess(
   context: ReadingContext,
@@ -38,9 +40,17 @@ async function isUnused(context: ReadingContext, uris: InstanceUris): Promise<bo
   const paths = ownPaths(families, uris);
   // A process may still run on files that are no longer at these paths.
   if (!(await holdsAnything(files, paths))) return false;
+  if (await isLocked(context, uris)) return false;
   const locked = families.familyOf(uris).programLock?.(uris);
-  if (locked !== undefined && (await lockingProcess(files, locked)) !== null) return false;
   // A program's lock also shows the processes that the agent cannot inspect.
   const mayNotLook = locked === undefined ? 'refuse' : 'pass-over';
   return (await context.findHolders(paths, { mayNotLook })).length === 0;
+}
+
+export async function isLocked(
+  { files, families }: ReadingContext,
+  uris: InstanceUris,
+): Promise<boolean> {
+  const locked = families.familyOf(uris).programLock?.(uris);
+  return locked !== undefined && (await lockingProcess(files, locked)) !== null;
 }

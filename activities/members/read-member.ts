@@ -5,7 +5,7 @@ import { isWitnessId } from '../../core/raft/raft-id.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { checkAddressee, presentView, recordStore, type AgentContext } from '../agent-context.ts';
 import type { MemberAnswer, MemberRequest, TransferRequest } from '../contract.ts';
-import { hasNoProcess } from './absence.ts';
+import { hasNoProcess, type AbsenceCheck } from './absence.ts';
 import { CannotTransfer, Sealed } from './adapters/member-adapter.ts';
 
 /** Enough to see why; far below what a workflow's history may hold. */
@@ -19,6 +19,7 @@ const shownCharacters = 500;
 export async function readMember(
   context: AgentContext,
   request: MemberRequest,
+  isAbsent: AbsenceCheck = hasNoProcess,
 ): Promise<MemberAnswer> {
   checkMemberAddressee(context, request);
   const [record, asked] = await Promise.all([
@@ -30,10 +31,11 @@ export async function readMember(
   // The search of all processes is made only where a decision can depend on it.
   const matters = asked.hasAdapter === true || (withPeers === true && record?.migration != null);
   const isSilent = asked.raft === null && asked.absence === undefined;
-  const isGone = isSilent && matters && uris && (await hasNoProcess(context, { replica, uris }));
+  const isGone = isSilent && matters && uris && (await isAbsent(context, { replica, uris }));
   return {
     ...asked,
     ...(isGone && { absence: 'no-process' }),
+    ...(isGone && asked.hasAdapter === true && { problem: `it is down: ${asked.problem}` }),
     binding: record && presentView(record),
     sharesProcessWith: sameProcess(context.config, request.replica),
   };

@@ -1,6 +1,8 @@
 /** What a compaction would free, and whether it includes `vault.db` (CUT-17). */
 import { replicaText } from '../../core/ids.ts';
+import { futilityText } from '../../core/migration/compaction.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
+import { shownChecks } from '../../core/view/plan-notes.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { resolveExisting } from '../../storage/binding/fences/fence-obstacles.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
@@ -95,7 +97,7 @@ export async function reportCompaction(
   const { input, bytes, vaultDb = { stored: 0, used: 0 } } = of;
   const { source, policy } = input;
   let answer: Pick<PreflightAnswer, 'space'> = {};
-  await check('compaction', 'nothing', async () => {
+  await check(shownChecks.compaction, 'nothing', async () => {
     const stored = await allocatedBytes(files, innerPaths(families, source));
     const measure = async (what: 'unusedBytes' | 'refilledBytes') => {
       const read = async () => families.familyOf(source)[what]?.(source, { files });
@@ -112,7 +114,8 @@ export async function reportCompaction(
       answer = { space: { usedBytes, reclaimableBytes, refilledBytes } };
     const what = vaultDb.stored === 0 ? '' : ', with vault.db';
     const when = policy.deleteSource ? '' : ' once the old copy is deleted';
-    return `${bytesText(stored + vaultDb.stored)} now${what}: about ${bytesText(usedBytes)} used, ${bytesText(reclaimableBytes)} reclaimable${when}`;
+    const futile = answer.space && futilityText(answer.space);
+    return `${bytesText(stored + vaultDb.stored)} now${what}: about ${bytesText(usedBytes)} used, ${bytesText(reclaimableBytes)} reclaimable${futile ? `, so ${futile}` : when}`;
   });
   return answer;
 }

@@ -8,6 +8,7 @@ import {
   walProblem,
 } from '../../core/raft/programs.ts';
 import { durationText } from '../../core/text/amount-text.ts';
+import { shownChecks } from '../../core/view/plan-notes.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { PreflightScope } from '../contract.ts';
@@ -15,6 +16,7 @@ import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts'
 import { ServerApi } from '../members/adapters/server-api.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
 import { tokenExpiryMs } from '../members/adapters/token-expiry.ts';
+import { unsealKeys } from '../members/adapters/vault-seal.ts';
 import { Obstacle, type Check, type Warning } from './findings.ts';
 import { groupChecks, judge, unanswered } from './site-checks.ts';
 
@@ -51,6 +53,11 @@ export async function checkServer(
     return { warning, remedy: 'save a snapshot first, and finalize only after a long soak' };
   });
   if (!isSupported) return;
+  const keys = await unsealKeys(access);
+  if (keys !== null) {
+    const needs = `it stays sealed after its restart until ${keys.needed} of ${keys.existing} key holders have unsealed it`;
+    await check(shownChecks.unsealing, 'nothing', async () => needs);
+  }
   const expiryMs = await tokenExpiryMs(access);
   if (expiryMs !== null)
     await check('token lifetime', 'longer than the soak', async () => lifetimeOf(expiryMs, input));

@@ -2,6 +2,7 @@
 import type { AgentContext } from '../agent-context.ts';
 import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
 import { findServer, type Server } from './find-server.ts';
+import { requireKeyPairs } from './key-pairs.ts';
 import { procText } from './processes.ts';
 import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
 import { serverOutputFile } from './server-output.ts';
@@ -152,7 +153,10 @@ function configChecks(seen: Seen, change: Change): SiteCheck[] {
     name: 'configuration valid',
     claim: 'the server accepts its configuration on disk',
     override: 'invalid-config',
-    measure: () => requireValid(server),
+    measure: async () => {
+      const found = await requireValid(server);
+      return (await requireKeyPairs(server)) ?? found;
+    },
   };
   if (change !== 'setting') return [valid];
   return [

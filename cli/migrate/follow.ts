@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
+import { isOverloaded } from '../../client/temporal/overload.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { allowing } from '../../core/migration/overrides.ts';
 import type { Job } from '../../remote/contract.ts';
@@ -23,9 +24,6 @@ import { ask } from './text/prompts.ts';
 import { showUnitLogs } from './text/server-output.ts';
 
 const lookEveryMs = 1_000;
-
-/** The next look shows what has overtaken the request. */
-const passing = ['control.unreachable', 'rollout.illegal-action'] as const;
 
 export interface Followed {
   readonly job: Job;
@@ -76,8 +74,11 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         wish = wishAfter(move, seen, wish);
       }
     } catch (error) {
-      if (!passing.some((code) => hasCode(error, code))) throw error;
-      if (hasCode(error, 'control.unreachable')) run.display.say('waiting for the control plane');
+      // The next look shows what has overtaken the request.
+      if (hasCode(error, 'rollout.illegal-action')) continue;
+      // The command ends by itself if its own Temporal server does.
+      if (!hasCode(error, 'control.unreachable') && !isOverloaded(error)) throw error;
+      run.display.say('waiting for the control plane, which is busy');
     }
   }
 }

@@ -9,6 +9,7 @@ import { phaseDescription } from '../../core/phases.ts';
 import type { Reader } from '../../core/text/advice.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
+import { isAlwaysShown, needsUnsealing, planNotes } from '../../core/view/plan-notes.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
@@ -115,6 +116,7 @@ export function clusterPlanText(
   lines.push(
     '',
     `${bytesText(bytes)} in total; the rollout takes about ${durationText(rolloutEstimateMs(sizes, limit))}, plus the soak and any unsealing`,
+    ...planNotes(members.filter((plan) => !isLeftAlone(plan)).map((plan) => plan.findings)),
   );
   return lines.join('\n');
 }
@@ -126,11 +128,9 @@ function memberPlanLines(
   const how =
     size === null
       ? ''
-      : `${size.mode === 'stopped' ? 'needs a stop' : size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}`;
+      : `${size.mode === 'stopped' ? 'needs a stop' : size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}${needsUnsealing(findings) ? ' plus the time to unseal it' : ''}`;
   if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
-  const space = findings
-    .filter(({ check }) => check === 'compaction')
-    .map(({ measured }) => `  ${measured}`);
+  const space = findings.filter(isAlwaysShown).map(({ measured }) => `  ${measured}`);
   if (skipped !== undefined)
     return [`${pc.bold(member)} on ${host}: skipped, because ${skipped}`, ...space];
   const failed = findings.filter(({ ok }) => !ok);

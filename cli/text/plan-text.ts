@@ -4,6 +4,7 @@ import pc from 'picocolors';
 import type { Finding } from '../../activities/contract.ts';
 import { isWarning, passedText } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
+import { isNews, planNotes } from '../../core/view/plan-notes.ts';
 import { durationText } from './output.ts';
 
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
@@ -67,10 +68,8 @@ export function findingText(finding: Finding): string {
 
 /** Refusals and warnings in full, and the number of checks that passed. */
 export function findingLines(findings: readonly Finding[], verbose: boolean): string[] {
-  // The finding of a compaction is its estimate, which the plan is made for.
-  const isNews = (one: Finding) => !one.ok || isWarning(one) || one.check === 'compaction';
   const shown = verbose ? findings : findings.filter(isNews);
-  return [...shown.map(findingText), passedText(findings)];
+  return [...shown.map(findingText), ...planNotes([findings]), passedText(findings)];
 }
 
 /** The last lines of every plan; `start` is the command that it was made for. */

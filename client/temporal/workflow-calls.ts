@@ -3,6 +3,7 @@
  * Each call has a time limit, after which it reports that nobody answers.
  */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 
 import {
   WorkflowExecutionAlreadyStartedError,
@@ -22,6 +23,7 @@ import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
+import { isRunBehind } from './overload.ts';
 import { recentPollers } from './recent-pollers.ts';
 import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from './run-query.ts';
 
@@ -38,6 +40,9 @@ const slowQueryMs = 6_000;
  * first, and a sticky queue adds a second.
  */
 export const controlTimeoutMs = 15_000;
+
+/** Before a request is sent again that the server could not pass on. */
+const repeatMs = 500;
 
 export interface ClientOptions {
   readonly client: Client;
@@ -241,20 +246,23 @@ export class WorkflowCalls {
     const operationId = options?.operationId ?? randomUUID();
     const signed = await this.#signedDecision(workflowId, request.decides);
     const argument = { operationId, by: this.identity, ...extra, ...signed };
-    try {
-      const handle = this.client.workflow.getHandle(workflowId);
-      return await this.client.withDeadline(Date.now() + controlTimeoutMs, () =>
-        handle.executeUpdate<Accepted, [typeof argument]>(name, {
-          args: [argument],
-          updateId: operationId,
-        }),
-      );
-    } catch (error) {
-      if (error instanceof WorkflowUpdateRPCTimeoutOrCancelledError) {
-        throw controlUnreachable(name, text, error);
+    const handle = this.client.workflow.getHandle(workflowId);
+    for (const untilMs = Date.now() + controlTimeoutMs; ; await delay(repeatMs)) {
+      try {
+        return await this.client.withDeadline(untilMs, () =>
+          handle.executeUpdate<Accepted, [typeof argument]>(name, {
+            args: [argument],
+            updateId: operationId,
+          }),
+        );
+      } catch (error) {
+        if (isRunBehind(error) && Date.now() + repeatMs < untilMs) continue;
+        if (error instanceof WorkflowUpdateRPCTimeoutOrCancelledError || isRunBehind(error)) {
+          throw controlUnreachable(name, text, error);
+        }
+        if (error instanceof WorkflowNotFoundError) throw await notRunning();
+        throw updateError(error);
       }
-      if (error instanceof WorkflowNotFoundError) throw await notRunning();
-      throw updateError(error);
     }
   }
 }

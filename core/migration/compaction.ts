@@ -29,6 +29,14 @@ export function belowThreshold(
   return `${bytesText(lasting)} (${Math.floor(percent)}%) is reclaimable, below the threshold of ${thresholdText(threshold)}${rest}`;
 }
 
+/** Null if a compaction frees at least 1 % of the files for good. */
+export function futilityText(space: Space): string | null {
+  if (space.reclaimableBytes === 0) return 'a compaction gains nothing';
+  return belowThreshold(space, '1%') === null
+    ? null
+    : 'a compaction gains almost nothing that lasts';
+}
+
 export function thresholdText(threshold: number | string): string {
   return typeof threshold === 'number' ? bytesText(threshold) : threshold;
 }

@@ -14,6 +14,8 @@ import {
 import {
   answerTo,
   bareView,
+  choiceCommand,
+  heldRollback,
   isOpen,
   openHeadline,
   shownDown,
@@ -108,7 +110,7 @@ export function clusterView(report: ClusterReport): ClusterView {
     members,
     moved: countAt(status, 'soaking', 'finalized'),
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
-    ...(isOpen(report) && whileOpen(status, downMembers(report))),
+    ...(isOpen(report) && whileOpen(status, report)),
   };
 }
 
@@ -126,9 +128,13 @@ function downMembers({ migrations }: ClusterReport): string[] {
     .map(({ replica }) => replica.member);
 }
 
-function whileOpen(status: ReportedCluster, down: readonly string[]) {
+function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const { stage, rollout } = status;
-  const waiting = waitOf(status);
+  const down = downMembers(report);
+  const waiting =
+    stage === 'rolling-back' && status.waiting?.kind === 'paused'
+      ? heldRollback(status.waiting)
+      : waitOf(status);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
   // A staged rollout has its second step before it.
@@ -141,7 +147,9 @@ function whileOpen(status: ReportedCluster, down: readonly string[]) {
     complete: isFinalizing || isBack,
   });
   const answer = answerTo(waiting, actions);
-  const next = answer && `quorumshift cluster ${answer} ${rollout.cluster}`;
+  const next =
+    choiceCommand(report.migrations) ??
+    (answer && `quorumshift cluster ${answer} ${rollout.cluster}`);
   const shown = { headline: openHeadline(stage, waiting), waiting };
   return { ...(down.length === 0 ? shown : shownDown(shown, down)), actions, next };
 }

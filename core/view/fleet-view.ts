@@ -6,6 +6,8 @@ import { familiesText, plannedGoal, type ReportedPolicy } from './rollout-policy
 import {
   answerTo,
   bareView,
+  choiceCommand,
+  heldRollback,
   isOpen,
   openHeadline,
   usefulActions,
@@ -115,15 +117,23 @@ export function fleetView(
     total: status.counts.total,
     counts,
     waves: wavesOf(status, details, isOpen(report)),
-    ...(isOpen(report) && whileOpen(status, counts)),
+    ...(isOpen(report) && whileOpen(status, counts, reports)),
   };
 }
 
-function whileOpen(status: ReportedFleet, { pending, moving, failed, soaking }: Tally) {
+function whileOpen(
+  status: ReportedFleet,
+  { pending, moving, failed, soaking }: Tally,
+  reports: readonly ClusterReport[],
+) {
   const { fleet, clusters, policy } = status;
   const stage = stageOf(status, pending);
-  const waiting = waitOf(status);
-  const isBack = stage === 'rolling-back';
+  const own = waitOf(status);
+  // A stop hides the stage, but a fleet offers the rollback until it has accepted one.
+  const isBack =
+    stage === 'rolling-back' || (stage === 'stopped' && !status.actions.includes('rollback'));
+  const waiting =
+    isBack && (own?.kind === 'stopped' || own?.kind === 'paused') ? heldRollback(own) : own;
   const hasNoMore = stage === 'finalizing' && policy.shape !== 'staged';
   const actions = usefulActions(status.actions, {
     approve: isBack || pending === 0,
@@ -134,7 +144,9 @@ function whileOpen(status: ReportedFleet, { pending, moving, failed, soaking }: 
   });
   const shown = stage === 'finalizing' && waiting?.kind === 'finalize' ? null : waiting;
   const answer = answerTo(shown, actions);
-  const next = answer && `quorumshift fleet ${answer} ${fleet}`;
+  const hasFailed = shown?.kind === 'failed' || shown?.kind === 'budget';
+  const choice = hasFailed ? choiceCommand(reports.flatMap((one) => one.migrations)) : null;
+  const next = choice ?? (answer && `quorumshift fleet ${answer} ${fleet}`);
   return { headline: openHeadline(stage, shown), waiting: shown, actions, next };
 }
 

@@ -8,7 +8,9 @@ import { replicaSteps, type StepView, type TimedStep } from './replica-steps.ts'
 import {
   answerTo,
   bareView,
+  choiceCommand,
   deletedAtFinalize,
+  heldRollback,
   isOpen,
   openHeadline,
   shownDown,
@@ -106,7 +108,8 @@ function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] 
   ];
 }
 
-function whileOpen({ replica, progress }: ReplicaReport, status: ReplicaStatus) {
+function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
+  const { replica, progress } = report;
   const stage = stageOf(status);
   const waiting = ownWait(status);
   const isDecided = stage === 'rolling-back' || stage === 'finalizing';
@@ -126,7 +129,7 @@ function whileOpen({ replica, progress }: ReplicaReport, status: ReplicaStatus) 
   return {
     ...(isNodeDown(status.view?.mode ?? 'stopped', status.phase) ? shownDown(shown) : shown),
     actions,
-    next: nextCommand(replica, status, { waiting, actions }),
+    next: choiceCommand([report]) ?? nextCommand(replica, status, { waiting, actions }),
     soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
   };
 }
@@ -141,6 +144,8 @@ function stageOf({ view, phase, requested }: ReplicaStatus): string {
 /** A member's migration reports every wait for its rollout as one for approval. */
 function ownWait(status: ReplicaStatus): Wait | null {
   const waiting = waitOf(status);
+  if (status.waiting?.kind === 'paused' && stageOf(status) === 'rolling-back')
+    return heldRollback(status.waiting);
   if (waiting?.kind !== 'approval') return waiting;
   const { actions, coordinator } = status;
   if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };

@@ -6,7 +6,9 @@
  * when the run does. Fields that workflows of earlier releases do not report are optional in the
  * reports, and the view then says less rather than guessing.
  */
+import { replicaText, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
+import { lossNames } from '../migration/losses.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 
@@ -139,6 +141,25 @@ export function shownDown(
   if (waiting === null || waiting.kind === 'member') return { headline, waiting };
   const text = `The node is down: ${headline.text.toLowerCase()}`;
   return { headline: { ...headline, text }, waiting: whileDown(waiting, members) };
+}
+
+/** The wait of a run that has accepted a rollback, which a pause or a stop holds up. */
+export function heldRollback(waiting: Wait): Wait {
+  const reason = `${waiting.reason}; the rollback was accepted, but nothing moves until you resume`;
+  return { ...waiting, reason, remedy: 'resume, which continues only the rollback' };
+}
+
+/** The command for a pending choice of loss, which `resume` would only ask again; null if none. */
+export function choiceCommand(
+  migrations: readonly (ReportedRun<ReportedStatus> & { readonly replica: ReplicaName })[],
+): string | null {
+  for (const { replica, status } of migrations.filter(isOpen)) {
+    const choices = lossNames.filter((loss) => status?.actions.includes(`accept ${loss}`));
+    // Even a single loss is in brackets, so that nobody accepts it by pasting the line.
+    if (choices.length > 0)
+      return `quorumshift accept ${replicaText(replica)} <${choices.join('|')}>`;
+  }
+  return null;
 }
 
 /** The request that ends each kind of wait. */

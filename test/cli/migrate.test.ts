@@ -83,7 +83,7 @@ describe('refusals', () => {
 });
 
 describe('output', () => {
-  test('advises only commands that a user of migrate has', () => {
+  test('adapts the advice of earlier releases', () => {
     const remedy =
       'Run "quorumshift accept kv/n1 target-lost". Or roll back with "quorumshift rollback kv/n1".';
     expect(usableAdvice(remedy)).toBe(

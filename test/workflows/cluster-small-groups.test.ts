@@ -1,7 +1,6 @@
 /** Rollouts of one or two members, and leaders that keep coming back. */
 import { describe, expect, test } from 'vitest';
 
-import { errorRegistry } from '../../core/error-registry.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { hasFailedToStart } from '../../workflows/cluster/members.ts';
@@ -64,8 +63,15 @@ test('a failed start is undone once', () => {
   expect(hasFailedToStart(member)).toBe(false);
 });
 
-test('a dependent unit that stays down is no failed start', () => {
-  const failure = { ...waiting('failed'), remedy: errorRegistry['site.dependent-down'].remedy };
+test.for([
+  { code: 'site.dependent-down', remedy: 'In other words.' },
+  // As 0764423 reported it.
+  {
+    remedy:
+      'Find the cause with "journalctl -u" on its machine, fix it, then resume. To continue without them, resume with "--allow unstartable-units".',
+  },
+])('a dependent unit that stays down is no failed start (%#)', (said) => {
+  const failure = { ...waiting('failed'), ...said };
   expect(hasFailedToStart(reports(cluster(), 'n2', { phase: 'probe', waiting: failure }))).toBe(
     false,
   );

@@ -16,13 +16,19 @@ import { cluster, migration, nowMs, report, view } from './situations.ts';
 function failedIn(phase: 'start' | 'finalize'): ReplicaState {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
   state.view = view(phase);
-  const failure = { kind: 'other', reason: 'exit code 1: why', remedy: 'Repair it.' } as const;
+  const failure = {
+    kind: 'other',
+    reason: 'exit code 1: why',
+    remedy: 'Repair it.',
+    code: 'hook.failed',
+  } as const;
   afterFailure(state, failure, { isResumed: false, nowMs });
   return state;
 }
 
 test('a replica that does not start on its target: the rollback is offered, as long as there is one', () => {
   expect(failedIn('start').problem).toMatchObject({
+    code: 'hook.failed',
     reason: 'exit code 1: why',
     remedy: 'Repair it. Or roll back to the source with "quorumshift rollback kv/n1".',
   });

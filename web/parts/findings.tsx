@@ -1,4 +1,5 @@
 import { isWarning, passedText } from '../../core/migration/warnings.ts';
+import { isNews } from '../../core/view/plan-notes.ts';
 import type { Schemas } from '../api.ts';
 import { capitalized } from '../wording.ts';
 import { Shape } from './mark.tsx';
@@ -7,8 +8,6 @@ type Finding = Schemas['Finding'];
 
 /** Failed checks and warnings in full. The others are behind their count. */
 export function Findings({ findings }: { readonly findings: readonly Finding[] }) {
-  // The finding of a compaction is its estimate, which the plan is made for.
-  const isNews = (one: Finding) => !one.ok || isWarning(one) || one.check === 'compaction';
   const quiet = findings.filter((one) => !isNews(one));
   return (
     <>

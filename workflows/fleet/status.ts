@@ -118,7 +118,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const { stopped, log, rollback } = state;
   if (stopped !== null) {
     const reason = `${stopped.by} stopped it: ${stopped.reason}`;
-    return { kind: 'stopped', reason, remedy: 'resume, or roll back' };
+    return { kind: 'stopped', reason, remedy: 'resume, or roll back and then resume' };
   }
   if (state.paused) return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
   if (log.problem !== null) return storeWaiting(log.problem.reason);

@@ -9,6 +9,10 @@ export interface ProgressEvent {
   readonly text: string;
   /** The table says the same. */
   readonly isInTable?: boolean;
+  /** A later event may clear it by this name. */
+  readonly topic?: string;
+  /** It is written only after an event of that topic, whose lines it takes off the terminal. */
+  readonly clears?: string;
 }
 
 export class Display {
@@ -18,6 +22,8 @@ export class Display {
   #below: string[] | null = null;
   #table = '';
   #told: readonly string[] = [];
+  /** By topic, the texts that no event has cleared yet. */
+  readonly #open = new Map<string, Set<string>>();
 
   constructor(stream: Terminal & { readonly isTTY?: boolean }, term = process.env['TERM']) {
     this.#stream = stream;
@@ -34,8 +40,11 @@ export class Display {
     this.write(`${new Date().toTimeString().slice(0, 8)} ${oneLine(line)}`);
   };
 
-  /** @param events all that hold now. Only those that are new are written */
-  tell(events: readonly ProgressEvent[]): void {
+  /** @param given all that hold now. Only those that are new are written */
+  tell(given: readonly ProgressEvent[]): void {
+    const events = given.filter(({ clears }) => clears === undefined || this.#clear(clears));
+    for (const { topic, text } of events)
+      if (topic !== undefined) this.#open.set(topic, new Set(this.#open.get(topic)).add(text));
     const wanted = events.filter(({ isInTable }) => isInTable !== true || this.#below === null);
     for (const text of new Set(wanted.map((event) => event.text)))
       if (!this.#told.includes(text)) this.say(text);
@@ -55,6 +64,13 @@ export class Display {
     this.#draw(Infinity);
     this.#screen?.end();
     this.#below = null;
+  }
+
+  /** @returns whether the topic was open */
+  #clear(topic: string): boolean {
+    for (const text of this.#open.get(topic) ?? [])
+      this.#below &&= this.#below.filter((line) => !line.endsWith(` ${oneLine(text)}`));
+    return this.#open.delete(topic);
   }
 
   #draw(lines: number): void {

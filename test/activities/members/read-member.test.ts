@@ -7,10 +7,12 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { AgentContext } from '../../../activities/agent-context.ts';
 import { recordStore } from '../../../activities/agent-context.ts';
 import type { MemberRequest } from '../../../activities/contract.ts';
+import { PromptAbsence } from '../../../activities/members/prompt-absence.ts';
 import { readMember, transferLeadership } from '../../../activities/members/read-member.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
+import type { FileHolder } from '../../../storage/binding/fences/open-files.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { machineContext, MachineDriver, migrationInput, replica } from '../steps/machine-driver.ts';
@@ -66,6 +68,28 @@ describe('a member', () => {
     });
   });
 
+  test('is reported as down although each search of the processes outlasts its question [AVAIL-2]', async () => {
+    const storage = families.expand(`local://${join(root, 'data/a')}`);
+    const instance = await families.open(storage, 'create', { files: nodeFileLayer });
+    await instance.apply({ meta: { term: 1n } });
+    await instance.close();
+    const searches: ((holders: FileHolder[]) => void)[] = [];
+    const slow: AgentContext = {
+      ...failing('refused'),
+      findHolders: () => new Promise((end) => searches.push(end)),
+    };
+    const absence = new PromptAbsence();
+    const ask = () => readMember(slow, request({ storage }), absence.check(0));
+
+    expect([(await ask()).absence, (await ask()).absence]).toEqual([undefined, undefined]);
+    await expect.poll(() => searches.length).toBe(1);
+    searches[0]?.([]);
+    expect(await ask()).toMatchObject({ absence: 'no-process', problem: 'it is down: refused' });
+    await expect.poll(() => searches.length).toBe(2);
+    searches[1]?.([{ pid: 7, command: 'node', what: 'cwd', path: root }]);
+    expect((await ask()).absence).toBeUndefined();
+  });
+
   test('that gives no answer is told with its record, and why', async () => {
     const source = families.expand(`local://${join(root, 'data/a')}`);
     await (await families.open(source, 'create', { files: nodeFileLayer })).close();
@@ -77,7 +101,7 @@ describe('a member', () => {
     while (driver.memory.view?.phase !== 'copy') await driver.perform(await driver.next());
 
     const answer = await readMember(failing('connect ECONNREFUSED'), request());
-    expect(answer).toMatchObject({ raft: null, problem: 'connect ECONNREFUSED' });
+    expect(answer).toMatchObject({ raft: null, problem: 'it is down: connect ECONNREFUSED' });
     expect(answer.binding).toMatchObject({
       migrationId: 'm1',
       phase: 'copy',

@@ -3,14 +3,16 @@ import { describe, expect, test } from 'vitest';
 import type { BindingView } from '../../../activities/contract.ts';
 import { firstPhase, nextPhase, phaseNames, type Phase } from '../../../core/phases.ts';
 import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
+import { clusterView } from '../../../core/view/cluster-view.ts';
 import { progressView } from '../../../core/view/progress-view.ts';
 import { replicaView, type ReplicaReport } from '../../../core/view/replica-view.ts';
+import { clusterStatus } from '../../../workflows/cluster/status.ts';
 import type { Waiting } from '../../../workflows/messages.ts';
 import { afterStep, takeView } from '../../../workflows/replica/results.ts';
 import { ReplicaState } from '../../../workflows/replica/state.ts';
 import { replicaStatus } from '../../../workflows/replica/status.ts';
 import { noteBeginning } from '../../../workflows/replica/timeline.ts';
-import { migration, nowMs, view } from '../../workflows/situations.ts';
+import { cluster, migration, nowMs, view } from '../../workflows/situations.ts';
 
 const copying = {
   entriesDone: 10,
@@ -168,4 +170,23 @@ test.each([
   const attempt = { taken, heartbeatAt: new Date(nowMs - agoMs).toISOString() };
   const progress = currentProgress(copying, { attempt, nowMs });
   expect(progress && progressView(progress).text).toBe(text);
+});
+
+test('a pending choice of loss is named in place of resume, also by the rollout', () => {
+  const failed = waits('failed');
+  const state = at('start', {
+    ...failed,
+    problem: failed.waiting,
+    choices: ['target-lost', 'target-behind'],
+  });
+  const next = 'quorumshift accept kv/n1 <target-lost|target-behind>';
+  expect(seen(state).next).toBe(next);
+  const run = 'running';
+  const migrations = [{ ...state.input, run, status: replicaStatus(state), progress: null }];
+  expect(clusterView({ run, status: clusterStatus(cluster(), nowMs), migrations }).next).toBe(next);
+});
+
+test('a paused migration says that its rollback waits', () => {
+  const state = at('soak', { paused: true, rollback: asked, ...waits('paused') });
+  expect(seen(state).waiting?.reason).toContain('nothing moves until you resume');
 });

@@ -127,6 +127,19 @@ describe('the view of a fleet', () => {
     return fleetStatus(state, nowMs);
   }
 
+  test.for([{ stopped: asked }, { paused: true }])(
+    'that is held (%#) says that its rollback waits',
+    (held) => {
+      const viewWith = (changes: Partial<FleetState>) =>
+        fleetView({ run: 'running', status: statusAfter([...second, set(changes)]) });
+      expect(viewWith(held).waiting?.reason).not.toContain('rollback');
+      expect(viewWith({ ...held, rollback: asked })).toMatchObject({
+        waiting: { reason: expect.stringContaining('nothing moves until you resume') },
+        next: 'quorumshift fleet resume f',
+      });
+    },
+  );
+
   test.each<readonly [string, readonly Step[], string, string, string | null]>([
     ['running', [begin(0, 'under-way')], '*running pending', '1 in progress, 2 not started', null],
     [

@@ -1,0 +1,29 @@
+/** Asks a Vault server about its seal. It answers that without a token, and while it is sealed. */
+import { z } from 'zod';
+
+import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { ServerApi } from './server-api.ts';
+
+const sealSchema = z.object({
+  type: z.string(),
+  recovery_seal: z.boolean().default(false),
+  t: z.int(),
+  n: z.int(),
+  progress: z.int(),
+});
+
+export interface UnsealKeys {
+  readonly needed: number;
+  readonly existing: number;
+  /** Since it was sealed. */
+  readonly entered: number;
+}
+
+/** Null for a server that unseals itself, that has no seal, or that does not tell. */
+export async function unsealKeys(access: ServerAccess | null): Promise<UnsealKeys | null> {
+  if (access?.kind !== 'vault') return null;
+  const seal = await new ServerApi(access).get('sys/seal-status', sealSchema).catch(() => null);
+  // With an automatic seal, the numbers are those of the recovery keys.
+  if (seal?.type !== 'shamir' || seal.recovery_seal) return null;
+  return { needed: seal.t, existing: seal.n, entered: seal.progress };
+}
