@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import { migrateHome } from '../core/migrate-launcher.ts';
+import type { NewFile } from '../install/wanted-files.ts';
 import type { EnrollmentCalls } from './enrollment.ts';
 import type { FoundCluster } from '../activities/members/adapters/server-program.ts';
 import type { ConfigFlags } from '../activities/server/server-config.ts';
@@ -60,12 +61,7 @@ export const overrideNames = ['url', 'serverName', 'unit', 'raftDir', 'serverCon
 
 export type Overrides = Partial<Record<(typeof overrideNames)[number], string>>;
 
-export interface NewFile {
-  /** Relative to the new directory. */
-  readonly path: string;
-  readonly text: string;
-  readonly mode: number;
-}
+export type { NewFile };
 
 export interface Question extends Overrides {
   readonly program: ProgramName;

@@ -1,16 +1,15 @@
 /** What `enroll` keeps on a machine besides the files of `setup`, and the calls between the two. */
 import { z } from 'zod';
 
+import { launcher, programDirectory } from '../core/installed-paths.ts';
+import type { FileChange } from '../install/change-files.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import type { TrustedKey } from '../control/signing/key-directory.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 
-/** Has one directory for each build that a process still runs. */
-export const programDirectory = '/opt/quorumshift-agent';
+export { launcher, programDirectory };
 
-/** The units run this script, so an upgrade replaces one file, and none that operators edit. */
-export const launcher = `${programDirectory}/quorumshift`;
 export const commandPath = '/usr/local/bin/quorumshift';
 
 /** For the certificates that `temporal.env` names. */
@@ -117,18 +116,7 @@ export interface TemporalSettings {
   readonly files: Readonly<Record<string, string>>;
 }
 
-export interface FileChange {
-  readonly path: string;
-  /** As surveyed. Null is no file. */
-  readonly before: string | null;
-  readonly text: string | null;
-  /** A file that exists keeps its own, unless it must be private (0600). */
-  readonly mode: number;
-  /** If absent, a new file is root's, and one that exists keeps its owner. */
-  readonly owner?: string;
-  /** A new file gets this user's group. */
-  readonly groupOf?: string;
-}
+export type { FileChange };
 
 export interface MachineChange {
   /** In this order. */

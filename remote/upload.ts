@@ -26,7 +26,7 @@ export interface Upload {
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
 const layers =
-  'activities cli client commands control core host native remote schemas storage worker workflows';
+  'activities cli client commands control core host install native remote schemas storage worker workflows';
 
 /** The API, the control store, the bundler of workflows, and types. */
 const unusedPackages =

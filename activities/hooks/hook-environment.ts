@@ -1,4 +1,6 @@
 /** The variables that a hook and its check receive (docs/integrate/hooks.md). */
+import { fileURLToPath } from 'node:url';
+
 import type { ReplicaName } from '../../core/ids.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
@@ -30,5 +32,7 @@ export function hookVariables(
     QUORUMSHIFT_SNAPSHOT_URI: uris.snapshot,
     QUORUMSHIFT_SOURCE_URI: given.source.log,
     QUORUMSHIFT_TARGET_URI: given.target.log,
+    QUORUMSHIFT_NODE: process.execPath,
+    QUORUMSHIFT_PROGRAM: fileURLToPath(new URL('../../../bin/quorumshift.mjs', import.meta.url)),
   };
 }

@@ -4,9 +4,11 @@
  * The command appends (`O_APPEND`), so its file can be truncated while it runs, and later output
  * goes to the new end. Only the output between reading the tail and truncating is lost.
  */
-import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
-import { open, rename, type FileHandle } from 'node:fs/promises';
+import { constants, fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
+import { rename, type FileHandle } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+
+import { openGuarded } from '../../storage/os/guarded-path.ts';
 
 export interface HookOutput {
   readonly stdout: FileHandle;
@@ -29,9 +31,10 @@ const tailBytes = 4096;
 
 export async function openOutput(ledgerPath: string): Promise<HookOutput> {
   // Append, because a leftover process and the next command may share the file.
-  const stdout = await open(`${ledgerPath}.stdout`, 'a+');
+  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
+  const stdout = await openGuarded(`${ledgerPath}.stdout`, flags);
   try {
-    return { stdout, stderr: await open(`${ledgerPath}.stderr`, 'a+') };
+    return { stdout, stderr: await openGuarded(`${ledgerPath}.stderr`, flags) };
   } catch (error) {
     await stdout.close();
     throw error;

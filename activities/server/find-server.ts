@@ -63,21 +63,20 @@ export async function findServer(context: AgentContext, node: NodeOnStorage): Pr
   }
   const running = pid === undefined ? null : await runningProcess(pid, unit);
   const script = repoint === 'none' ? '' : await withScripts(repoint.exec);
+  return { program, unit, running, stopHook, edited: editedBy(script) };
+}
+
+/** An operator may have corrected the script, so it decides, whichever release has written it. */
+export function editedBy(script: string): Server['edited'] {
   const path = script.includes('write_setting()') ? variableOf(script, 'config') : undefined;
-  const writesJson = script.includes('zz-quorumshift.json');
-  return {
-    program,
-    unit,
-    running,
-    stopHook,
-    edited: path === undefined ? null : { path, writesJson },
-  };
+  const writesJson = /zz-quorumshift\.json|--config-format/.test(script);
+  return path === undefined ? null : { path, writesJson };
 }
 
 export function unitNamedIn(stopHook: string): string | undefined {
   return (
     variableOf(stopHook, 'unit') ??
-    /systemctl stop ['"]?(\w[\w@.:-]*)['"]?(?:[\s;]|$)/.exec(stopHook)?.[1]
+    /systemctl stop ['"]?(\w[\w@.:\\-]*)['"]?(?:[\s;]|$)/.exec(stopHook)?.[1]
   );
 }
 
@@ -116,7 +115,7 @@ export async function commandsText(unit: Unit | null, ...properties: string[]): 
 }
 
 /** The value of a shell variable, unless it is computed. */
-function variableOf(script: string, name: string): string | undefined {
+export function variableOf(script: string, name: string): string | undefined {
   const word = new RegExp(String.raw`^${name}=((?:'[^']*'|"[^"$]*"|\\.|[^\s'"$\\])+)(?:\s|$)`, 'm');
   return word.exec(script)?.[1]?.replaceAll(/'([^']*)'|"([^"]*)"|\\(.)/g, '$1$2$3');
 }

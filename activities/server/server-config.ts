@@ -1,10 +1,10 @@
 /** The configuration that a server would read at its next start. */
-import { lstat, readdir, readFile } from 'node:fs/promises';
+import { lstat, readdir, readFile, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
-import { statOf, type RunningProcess } from './find-server.ts';
+import type { RunningProcess } from './find-server.ts';
 import { flagsOf } from './server-settings.ts';
 
 export interface ConfigFile {
@@ -45,7 +45,7 @@ export async function configAt(paths: readonly string[], format?: string): Promi
       ?.filter((name) => format !== undefined || /^(?!\.#).*\.(hcl|json)$/.test(name))
       .map((name) => join(given, name));
     for (const path of inside?.toSorted() ?? [given]) {
-      const found = await statOf(path);
+      const found = await stat(path).catch(() => null);
       if (inside !== undefined && found?.isDirectory() === true) continue;
       const text = found?.isFile() === true ? await readFile(path, 'utf8').catch(() => null) : null;
       files.push({ path, text });
@@ -62,7 +62,7 @@ export const allPaths = ({ paths, files }: ServerConfig): string[] => [
 export async function changedSince(paths: readonly string[], sinceMs: number): Promise<string[]> {
   const changed = [];
   for (const path of paths) {
-    const both = [await statOf(path), await lstat(path).catch(() => null)];
+    const both = [await stat(path).catch(() => null), await lstat(path).catch(() => null)];
     if (both.some((found) => found !== null && found.ctimeMs > sinceMs)) changed.push(path);
   }
   return changed;

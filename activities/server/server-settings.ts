@@ -3,45 +3,63 @@
 export type Setting = readonly [name: string, value: string];
 
 const tokens =
-  /(?:#|\/\/).*|\/\*[^]*?\*\/|<<-?(\w+)[^]*?\n\s*\1\b|"(?:[^"\\]|\\.)*"|[\w.+-]+|[=:{}[\]]/g;
+  /(?:#|\/\/).*|\/\*[^]*?\*\/|<<-?(\w+)[^]*?\n\s*\1(?= *$)|"(?:[^"\\]|\\.)*"|[\w.+-]+|[=:{}[\]]/gm;
 
 /**
  * The scalar settings by path, such as `listener/tcp/address`, in one list for each block that has
  * some. A block may be repeated.
  */
 export function blocksOf(text: string): Setting[][] {
-  return parse(text)
-    .map(({ settings }) => settings)
+  return scan(text)
+    .blocks.map(({ scalars }) => scalars.map(({ name, value }): Setting => [name, value]))
     .filter((settings) => settings.length > 0);
 }
 
 /** The path of every block, also of an empty one. */
 export function blockPathsOf(text: string): string[] {
-  return parse(text).map(({ path }) => path.join('/'));
+  return scan(text).blocks.map(({ path }) => path.join('/'));
 }
 
-function parse(text: string) {
-  const top = { path: [] as string[], isList: false, settings: [] as Setting[] };
-  const [all, open] = [[top], [top]];
+export interface Block {
+  readonly path: readonly string[];
+  readonly isList: boolean;
+  /** The offset after its bracket, and 0 for the file itself. */
+  readonly start: number;
+  /** Each with the offset of its value, inside any quotes. */
+  readonly scalars: { readonly name: string; readonly value: string; readonly start: number }[];
+}
+
+/**
+ * HCL and JSON have the same tokens, so one scanner reads both. `isWhole` says that the brackets
+ * match and nothing was skipped. Unlike {@link faultyLine}, it accepts a template's bare words.
+ */
+export function scan(text: string): { blocks: Block[]; isWhole: boolean } {
+  const top: Block = { path: [], isList: false, start: 0, scalars: [] };
+  const [blocks, open] = [[top], [top]];
   let names: string[] = [];
   let isAssigned = false;
-  for (const [token] of text.matchAll(tokens)) {
+  for (const { 0: token, index } of text.matchAll(tokens)) {
     const block = open.at(-1) ?? top;
-    const word = token.replace(/^"([^]*)"$/, '$1');
+    const path = [...block.path, ...names];
+    const value = token.replace(/^"([^]*)"$/, '$1');
     if (/^[#/]/.test(token)) continue;
     if (token === '=' || token === ':') isAssigned = true;
     else if (token === '}' || token === ']') open.pop();
     else if (token === '{' || token === '[') {
-      const inner = { path: [...block.path, ...names], isList: token === '[', settings: [] };
-      all.push(inner);
+      const inner = { path, isList: token === '[', start: index + 1, scalars: [] };
+      blocks.push(inner);
       open.push(inner);
       [names, isAssigned] = [[], false];
     } else if (isAssigned) {
-      block.settings.push([[...block.path, ...names].join('/'), word]);
+      block.scalars.push({
+        name: path.join('/'),
+        value,
+        start: value === token ? index : index + 1,
+      });
       [names, isAssigned] = [[], false];
-    } else if (!block.isList) names.push(word);
+    } else if (!block.isList) names.push(value);
   }
-  return all;
+  return { blocks, isWhole: open.at(-1) === top && !/[^\s,]/.test(text.replaceAll(tokens, '')) };
 }
 
 /** The line of the first mistake in the syntax; null if none is found. */

@@ -11,7 +11,7 @@ export function settingText(program: ProgramName, store: LogStore): string {
   return block.reduceRight((inner, name) => `${name} { ${inner} }`, line);
 }
 
-function spellings(program: ProgramName, block: readonly string[]): string[] {
+export function spellings(program: ProgramName, block: readonly string[]): string[] {
   const { formerWord = block[0] } = programs[program].setting;
   return [block.join('/'), [formerWord, ...block.slice(1)].join('/')];
 }
@@ -33,5 +33,9 @@ export function selectedStore(program: ProgramName, files: readonly ConfigFile[]
       .slice(isMerged ? 0 : -1)
       .flatMap(({ text }) => blocksOf(text ?? '').flat())
       .findLast(([name]) => names.includes(name)) ?? [];
+  return storeOf(value);
+}
+
+export function storeOf(value: string): LogStore {
   return /^(wal|1|t|true)$/i.test(value) ? 'wal' : 'boltdb';
 }

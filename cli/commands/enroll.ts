@@ -34,7 +34,7 @@ export async function enroll(
   // Text for people does not mix with JSON.
   const display = new Display(output === 'text' ? process.stdout : process.stderr);
   const { say } = display;
-  const tools = ['runuser', ...(program === undefined ? [] : ['curl', 'awk'])];
+  const tools = ['runuser', ...(program === undefined ? [] : ['curl'])];
   const result = await withControl(options, async (control) => {
     const upload = await packUpload(say);
     const machines = new Machines({ purpose: 'enroll', upload, password, directory, tools, say });

@@ -1,18 +1,19 @@
 /** `quorumshift init`: writes the files of a rollout for a Consul, Nomad or Vault cluster. */
 import { randomUUID } from 'node:crypto';
-import { lstat, mkdir, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { lstat, mkdir, rename, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import { programs, type LogStore, type ProgramName } from '../../core/raft/programs.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import { changeFiles } from '../../install/change-files.ts';
 import { askCluster } from '../../remote/ask-cluster.ts';
 import { serverAccessSchema, type ServerAccess } from '../../schemas/agent-config.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
-import { clusterFiles, uriOf, type NewFile } from '../init/cluster-files.ts';
-import { clusterSetup, type ClusterSetup, type SetupOptions } from '../init/cluster-setup.ts';
+import { clusterFiles, uriOf, type NewFile } from '../../install/cluster-files.ts';
+import { clusterSetup, type ClusterSetup, type SetupOptions } from '../../install/cluster-setup.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
 interface InitOptions extends SetupOptions {
@@ -77,10 +78,7 @@ async function writeDirectory(directory: string, files: readonly NewFile[]): Pro
   const staging = `${directory}.${randomUUID().slice(0, 8)}.new`;
   await mkdir(staging);
   try {
-    for (const { path, text, mode } of files) {
-      await mkdir(dirname(join(staging, path)), { recursive: true });
-      await writeFile(join(staging, path), text, { mode });
-    }
+    await changeFiles(files.map((file) => ({ ...file, path: join(staging, file.path) })));
     await rename(staging, directory);
   } finally {
     await rm(staging, { recursive: true, force: true });

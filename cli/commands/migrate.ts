@@ -32,7 +32,7 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
       process.exit(interruptedCode);
     });
   }
-  const tools = program === undefined ? [] : ['curl', 'awk'];
+  const tools = program === undefined ? [] : ['curl'];
   const machines = new Machines({ upload: await packUpload(say), password, directory, tools, say });
   try {
     const found = await findJob(machines, options, say);

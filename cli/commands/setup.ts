@@ -1,14 +1,23 @@
 /** `quorumshift setup`: writes what is missing of a role's files, and checks all of them. */
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { chmod, chown, mkdir, rename, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 
+import { changeFiles } from '../../install/change-files.ts';
+import { wantedFiles } from '../../install/wanted-files.ts';
+import { readText } from '../../schemas/parsing/text-file.ts';
 import { createUserAndKey, requireFirstControl } from '../setup/first-control.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
-import { readInitFiles } from '../setup/init-files.ts';
+import { readInitFiles } from '../../install/init-files.ts';
 import { roleChecks, userOf } from '../setup/role-checks.ts';
-import { configPath, keyDir, roleFiles, type Role, type RoleOptions } from '../setup/role-files.ts';
+import {
+  configPath,
+  environmentPath,
+  installationOf,
+  keyDir,
+  type Role,
+  type RoleOptions,
+} from '../setup/role-files.ts';
 import { agentWarnings, unusedOptions } from '../setup/role-warnings.ts';
 import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
@@ -32,32 +41,28 @@ export async function setup(role: Role, options: SetupOptions): Promise<void> {
   if (init && existsSync(config)) await readAgentConfig(config);
   // A unit that exists is kept, so a rule must be for its user.
   const user = (await userOf(root, role)) ?? options.user;
+  const present: Record<string, string> = {};
+  for (const path of [configPath(role), environmentPath])
+    if (existsSync(join(root, path)))
+      present[path] = await readText(join(root, path)).catch(() => '');
   // All contents first, so that a wrong option leaves nothing behind.
-  const files = roleFiles(role, { ...options, hasKeys, user, ...init }).map((file) => {
+  const installation = installationOf(role, { ...options, hasKeys, user, ...init }, present);
+  const files = wantedFiles(installation, present).map((file) => {
     const path = join(root, file.path);
-    if (!existsSync(path)) return { path, mode: file.mode, content: file.content(), owner: null };
-    const owner = statSync(path);
-    const content = file.update?.(readFileSync(path, 'utf8')) ?? null;
-    return { path, mode: owner.mode & 0o777, content, owner };
+    const isFromInit = init && ['script', 'config'].includes(file.kind);
+    return { ...file, path, written: isFromInit || !existsSync(path) };
   });
   process.umask(0o022);
   const created = first ? await createUserAndKey(user) : [];
-  for (const { path, mode, content, owner } of files) {
-    if (content === null) continue;
-    await mkdir(dirname(path), { recursive: true });
-    await writeFile(`${path}.tmp`, content, { mode, flush: true });
-    if (owner !== null) await chown(`${path}.tmp`, owner.uid, owner.gid);
-    await chmod(`${path}.tmp`, mode);
-    await rename(`${path}.tmp`, path);
-  }
-  const kept = files.flatMap(({ path, content }) => (content === null ? path : []));
+  await changeFiles(files.filter(({ written }) => written));
+  const kept = files.flatMap(({ path, written }) => (written ? [] : path));
   const checks = [
     ...(await unusedOptions(role, { ...options, root }, kept)),
     ...(await roleChecks(role, root)),
     ...(role === 'agent' ? await agentWarnings(root) : []),
   ];
   const ok = checks.every((check) => check.ok);
-  const listed = files.map(({ path, content }) => ({ path, written: content !== null }));
+  const listed = files.map(({ path, written }) => ({ path, written }));
   const next = ok
     ? `Start it: systemctl daemon-reload && systemctl enable --now quorumshift-${role}${init ? '\nIf it is running already, restart it.' : ''}`
     : 'Correct that, and run this command again. It keeps the files that exist.';

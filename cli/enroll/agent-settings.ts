@@ -3,7 +3,7 @@ import { configPath, keyDir } from '../../core/installed-paths.ts';
 import { secretNames } from '../../remote/contract.ts';
 import { agentConfigSchema, type AgentConfig } from '../../schemas/agent-config.ts';
 import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
-import { merged, settingsIn, unitedLists, within, withSettings } from './kept-edits.ts';
+import { merged, settingsIn, unitedLists, within, withSettings } from '../../install/kept-edits.ts';
 import { refused, secretPath, type Settings, type WantedMachine } from './plan.ts';
 
 export interface AgentUser {
@@ -60,7 +60,7 @@ export function agentSettings(
     last,
     handWritten,
   }: { readonly cluster: string; readonly last: Settings; readonly handWritten: Settings },
-): { readonly text: string; readonly config: AgentConfig } {
+): { readonly text: string; readonly written: Settings; readonly config: AgentConfig } {
   const before = survey.files[configPath('agent')];
   const present: Settings = { replicas: {}, ...settingsIn(before) };
   const kept = within(
@@ -87,13 +87,14 @@ export function agentSettings(
         ? entry
         : { ...entry, adapter: { ...within(adapter), ...given } };
   }
-  const text = withSettings(before, {
+  const written = {
     host,
     signing: { keyDir, enforce: true },
     ...kept,
     ...unitedLists(present, { ...settings, roots }),
     replicas,
-  });
+  };
+  const text = withSettings(before, written);
   const checked = checkYaml(text, agentConfigSchema);
   if (!checked.ok)
     throw refused(
@@ -103,5 +104,5 @@ export function agentSettings(
   const { stateDir } = survey.config ?? agentConfigSchema.parse({ host, roots });
   if (checked.value.stateDir !== stateDir && (survey.config !== null || survey.records.length > 0))
     throw refused(host, `its records are in ${stateDir}, so "stateDir" must stay that`);
-  return { text, config: checked.value };
+  return { text, written, config: checked.value };
 }

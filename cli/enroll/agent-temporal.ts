@@ -10,7 +10,7 @@ import { readText, unreadableFile } from '../../schemas/parsing/text-file.ts';
 import { connectConfig } from '../../worker/temporal/connect-config.ts';
 import { readGiven, usage } from '../migrate/options.ts';
 import { targetOf } from '../options/temporal-address.ts';
-import { variablesIn } from '../setup/environment-file.ts';
+import { variablesIn } from '../../install/environment-file.ts';
 import type { EnrollOptions, Linked, Run, WantedMachine } from './plan.ts';
 
 const caVariable = 'TEMPORAL_TLS_SERVER_CA_CERT_PATH';

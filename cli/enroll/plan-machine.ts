@@ -12,6 +12,8 @@ import {
 } from '../../control/signing/key-directory.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { configPath, environmentPath, keyDir, unitPath } from '../../core/installed-paths.ts';
+import { unitText, withUser } from '../../install/unit-text.ts';
+import { wantedFiles, type Installation, type WantedFile } from '../../install/wanted-files.ts';
 import { secretNames } from '../../remote/contract.ts';
 import {
   commandPath,
@@ -27,10 +29,8 @@ import {
 } from '../../remote/enrollment.ts';
 import { isOlder } from '../../remote/upload-needs.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
-import { withVariables } from '../setup/environment-file.ts';
-import { polkitRule, unitText, withUser } from '../setup/role-files.ts';
 import { agentSettings, agentUser, handWrittenEntries } from './agent-settings.ts';
-import { settingsIn, unitedLists, withSettings } from './kept-edits.ts';
+import { settingsIn, unitedLists, withSettings } from '../../install/kept-edits.ts';
 import {
   changesMachine,
   refused,
@@ -78,6 +78,8 @@ class Planning {
   readonly #changesUser: boolean;
   readonly #files: FileChange[] = [];
   readonly #renewed: FileChange[] = [];
+  /** Of the hooks and rules that are ours. */
+  readonly #digests: Record<string, string> = {};
   readonly #actions: string[] = [];
   readonly #notes: string[] = [];
 
@@ -107,28 +109,38 @@ class Planning {
   }
 
   plan(): MachinePlan {
-    const { host, members } = this.#wanted;
-    const { cluster } = this.#terms;
-    const { text, config } = agentSettings(this.#wanted, {
+    const { host, members, units } = this.#wanted;
+    const { cluster, options, temporal } = this.#terms;
+    const user = this.#user;
+    const { written, config } = agentSettings(this.#wanted, {
       cluster,
       last: this.#receipt?.settings ?? {},
       handWritten: this.#handWritten,
     });
     this.#noteSettings(config);
     // Each file precedes those that name it.
-    this.#program();
+    const keepsHooks =
+      !this.#program() ||
+      this.#survey.records.some(
+        ({ replica, phase }) => replica.cluster === cluster && phase !== null,
+      );
     const keys = this.#keys(config.signing?.keyDir ?? keyDir);
     this.#credentials();
-    const digests = this.#hooksAndRules();
-    this.#write(configPath('agent'), text);
+    const scripts = Object.entries(this.#wanted.scripts)
+      // A migration rolls back with the generated hooks that it began with.
+      .filter(([path]) => !(keepsHooks && this.#wanted.isDiscovered && path in this.#survey.files))
+      .map(([path, text]) => ({ path, text }));
+    const unit = unitText('agent', { ...options, user }, [launcher]);
+    const { variables } = temporal;
+    this.#install({ role: 'agent', user, config: written, scripts, units, variables, unit });
     const agent = this.#agent();
     const storageHost = this.#storageHost(config);
-    this.#writeReceipt(digests);
+    this.#writeReceipt();
     const change = {
       files: this.#files,
       agent,
       storageHost,
-      user: this.#user,
+      user,
       removed: null,
       former: this.#former(),
     };
@@ -166,6 +178,16 @@ class Planning {
       );
   }
 
+  #install(installation: Installation): void {
+    for (const file of wantedFiles(installation, this.#survey.files)) {
+      const { kind, path, text } = file;
+      const getsUser = path === unitPath('agent') && this.#changesUser;
+      if (kind === 'environment') this.#writeEnvironment(file);
+      else if (kind === 'script' || kind === 'rule') this.#writeUnlessEdited(file);
+      else this.#write(path, getsUser ? withUser(text, this.#user) : text);
+    }
+  }
+
   #write(path: string, text: string, mode = 0o644): void {
     const before = this.#survey.files[path] ?? null;
     const group = mode === ownScriptMode && { groupOf: this.#user };
@@ -182,24 +204,27 @@ class Planning {
     else if (before !== text) this.#renewed.push(file);
   }
 
-  #program(): void {
+  /** @returns false if it keeps a program that may be too old for the hooks */
+  #program(): boolean {
     const { agent, storageHost, version: present, files } = this.#survey;
     const { version, digest } = this.#terms;
-    if (agent?.isOurs === false) {
+    if (agent?.isOurs === false)
       this.#notes.push('its agent was installed by hand, and keeps its program');
-      if (!(storageHost?.isOurs ?? this.#wanted.storageHost !== null)) return;
-    }
+    const isForUnit =
+      agent?.isOurs !== false || (storageHost?.isOurs ?? this.#wanted.storageHost !== null);
+    const isForHooks = Object.values(this.#wanted.scripts).some((text) => text.includes(launcher));
+    if (!isForUnit && !isForHooks) return true;
     if (present !== null && isOlder(version, present)) {
       this.#notes.push(`it keeps ${present}, which is newer than this command`);
-      return;
+      return true;
     }
     if (present !== null && this.#survey.busy !== null && agent?.isActive === false) {
       this.#notes.push(`it keeps its program for now, because ${this.#survey.busy}`);
-      return;
+      return false;
     }
     this.#write(launcher, launcherText(digest), 0o755);
-    this.#write(commandPath, files[commandPath] ?? commandText, 0o755);
-    if (present === null || files[launcher] === launcherText(digest)) return;
+    if (isForUnit) this.#write(commandPath, files[commandPath] ?? commandText, 0o755);
+    if (present === null || files[launcher] === launcherText(digest)) return true;
     this.#actions.push(
       present === version
         ? `upgrade to this build of ${version}`
@@ -207,6 +232,7 @@ class Planning {
     );
     if (storageHost?.isOurs === true)
       this.#notes.push('its storage host is upgraded when you restart it');
+    return true;
   }
 
   /** @returns the lines for the control plane */
@@ -244,7 +270,7 @@ class Planning {
 
   #credentials(): void {
     const { cluster, temporal } = this.#terms;
-    const { files, receipts } = this.#survey;
+    const { receipts } = this.#survey;
     for (const one of new Set([cluster, ...receipts.map((receipt) => receipt.cluster)])) {
       const given = one === cluster ? this.#wanted.secrets : {};
       for (const name of secretNames) this.#writeCredential(secretPath(one, name), given[name]);
@@ -252,60 +278,44 @@ class Planning {
     for (const path of new Set(Object.values(temporal.variables)))
       if (path.startsWith(`${temporalDirectory}/`))
         this.#writeCredential(path, temporal.files[path]);
-    const before = files[environmentPath] ?? null;
-    const text = withVariables(before ?? '', temporal.variables);
+  }
+
+  #writeEnvironment({ path, text, mode }: WantedFile): void {
+    const before = this.#survey.files[path] ?? null;
     if (text === before) return;
     // A migration cannot leave its step while the agent's API key is refused.
     const isUrgent =
       this.#survey.busy !== null &&
       this.#survey.agent?.isActive === true &&
       this.#receipt !== undefined;
-    (isUrgent ? this.#renewed : this.#files).push({
-      path: environmentPath,
-      before,
-      text,
-      mode: 0o600,
-    });
+    (isUrgent ? this.#renewed : this.#files).push({ path, before, text, mode });
     if (isUrgent)
       this.#notes.push(
         `${this.#survey.busy}, so run "systemctl restart quorumshift-agent" there yourself, to apply ${environmentPath}`,
       );
   }
 
-  /** @returns the digests of those that are ours */
-  #hooksAndRules(): Record<string, string> {
-    const { scripts, units } = this.#wanted;
+  #writeUnlessEdited({ kind, path, text, mode }: WantedFile): void {
     const { agent, files, receipts } = this.#survey;
-    const rules = this.#user === 'root' ? [] : units.map((unit) => polkitRule(this.#user, unit));
-    const digests = { ...this.#receipt?.digests };
-    for (const { path, text, mode } of [
-      ...Object.entries(scripts).map((script) => ({
-        path: script[0],
-        text: script[1],
-        mode: this.#wanted.isDiscovered ? 0o755 : ownScriptMode,
-      })),
-      ...rules.map((rule) => ({ ...rule, text: rule.content() })),
-    ]) {
-      const present = files[path];
-      const known = receipts.flatMap((receipt) => receipt.digests[path] ?? []);
-      // A rule of `setup` stays the operator's.
-      if (agent?.isOurs === false && present === text && known.length === 0 && !(path in scripts))
-        continue;
-      if (present === undefined || present === text || known.includes(sha256(present))) {
-        this.#write(path, text, mode);
-        digests[path] = sha256(text);
-      } else this.#notes.push(`${path} was edited, and stays; delete it to get the current one`);
-    }
-    return digests;
+    const present = files[path];
+    const known = receipts.flatMap((receipt) => receipt.digests[path] ?? []);
+    // A rule of `setup` stays the operator's.
+    if (agent?.isOurs === false && present === text && known.length === 0 && kind === 'rule')
+      return;
+    if (present === undefined || [sha256(text), ...known].includes(sha256(present))) {
+      this.#write(
+        path,
+        text,
+        kind === 'script' && !this.#wanted.isDiscovered ? ownScriptMode : mode,
+      );
+      this.#digests[path] = sha256(text);
+    } else this.#notes.push(`${path} was edited, and stays; delete it to get the current one`);
   }
 
   #agent(): MachineChange['agent'] {
     const { agent, files, version } = this.#survey;
-    const { options } = this.#terms;
-    const user = this.#user;
-    const unit = files[unitPath('agent')] ?? unitText('agent', { ...options, user }, [launcher]);
-    this.#write(unitPath('agent'), this.#changesUser ? withUser(unit, user) : unit);
-    if (options.listen !== undefined && !unit.includes(options.listen))
+    const { listen = '' } = this.#terms.options;
+    if (files[unitPath('agent')]?.includes(listen) === false)
       this.#notes.push(
         `--listen is not applied, because ${unitPath('agent')} exists; add it there`,
       );
@@ -329,13 +339,9 @@ class Planning {
     const path = configPath('host');
     const own =
       files[path] === undefined ? { ...wanted, stateDir, adminSocket } : settingsIn(files[path]);
-    const text = withSettings(files[path], { ...own, ...unitedLists(own, wanted) });
-    this.#write(path, text);
-    this.#write(
-      unitPath('host'),
-      files[unitPath('host')] ?? unitText('host', { user: this.#user }, [launcher]),
-    );
-    if (present?.isActive === true && text !== files[path])
+    const unit = unitText('host', { user: this.#user }, [launcher]);
+    this.#install({ role: 'host', config: { ...own, ...unitedLists(own, wanted) }, unit });
+    if (present?.isActive === true && this.#files.some((file) => file.path === path))
       this.#notes.push(`its storage host reads the new ${path} when you restart it`);
     if (present !== null && (present.isEnabled || !present.isOurs)) return 'keep';
     this.#actions.push('install the storage host');
@@ -346,7 +352,7 @@ class Planning {
    * It follows its files, so that those of the last run do not look edited after an interruption.
    * In a first run, one without settings also precedes them, so that they can be removed.
    */
-  #writeReceipt(digests: Record<string, string>): void {
+  #writeReceipt(): void {
     const { name, overrides, units, roots, settings } = this.#wanted;
     const { cluster, addresses } = this.#terms;
     const receipt: Receipt = {
@@ -358,7 +364,7 @@ class Planning {
       roots: [...roots],
       settings,
       handWritten: this.#handWritten,
-      digests,
+      digests: { ...this.#receipt?.digests, ...this.#digests },
     };
     const path = receiptPath(cluster);
     this.#write(path, withSettings(this.#survey.files[path], receipt), 0o600);

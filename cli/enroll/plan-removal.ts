@@ -19,7 +19,7 @@ import {
 import { destinationsOf, firstDestination, sshHostOf } from '../migrate/options.ts';
 import { staleNotes } from './advice.ts';
 import { runningRollout, schedulesWith } from './control-side.ts';
-import { settingsIn, within, withSettings } from './kept-edits.ts';
+import { settingsIn, within, withSettings } from '../../install/kept-edits.ts';
 import { commandText } from './plan-machine.ts';
 import {
   refused,
@@ -161,11 +161,17 @@ export function removalOf(survey: Survey, cluster: string, fleet: Fleet): Machin
     const edited =
       config === null ? [] : changed(configPath('agent'), withoutCluster(survey, cluster));
     const restarts = agent !== null && (agent.isActive || agent.isEnabled);
+    // Beside an agent from `setup`, only the hooks may have used the program.
+    const isUsed =
+      agent?.isOurs !== false ||
+      storageHost?.isOurs ||
+      receipts.length > 1 ||
+      files[commandPath] === commandText;
     return {
       ...nothing,
       change: {
         ...unchanged,
-        files: [...edited, ...ofCluster],
+        files: [...edited, ...(isUsed ? [] : deleted(launcher)), ...ofCluster],
         agent: restarts ? 'restart' : 'keep',
       },
       actions: [`remove ${cluster} from the agent`],

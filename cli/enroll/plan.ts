@@ -11,6 +11,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import type { Settings } from '../../install/kept-edits.ts';
 import type { Overrides, Secrets } from '../../remote/contract.ts';
 import {
   clusterDirectory,
@@ -60,7 +61,7 @@ export interface Run {
   readonly say: Log;
 }
 
-export type Settings = Record<string, unknown>;
+export type { Settings };
 
 export interface WantedMachine {
   readonly survey: Survey;

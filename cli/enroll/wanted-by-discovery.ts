@@ -1,15 +1,14 @@
 /** What the servers of Consul, Nomad or Vault should have: the files of `init`, with no guesses. */
-import { basename } from 'node:path';
 
 import type { DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { assert } from '../../core/errors.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { home, secretNames, type Secrets } from '../../remote/contract.ts';
-import { clusterDirectory, type Survey } from '../../remote/enrollment.ts';
+import { clusterDirectory, launcher, type Survey } from '../../remote/enrollment.ts';
 import { shellCredentials } from '../../remote/shell-credentials.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
-import { machineFiles, uriOf } from '../init/cluster-files.ts';
+import { describeServer, uriOf } from '../../install/cluster-files.ts';
 import {
   askServers,
   findServers,
@@ -24,7 +23,6 @@ import {
   storedCluster,
   type Linked,
   type Run,
-  type Settings,
   type WantedCluster,
   type WantedMachine,
 } from './plan.ts';
@@ -93,15 +91,15 @@ async function wantedMachine(
     ...found.access,
     ...Object.fromEntries(sent.map((name) => [name, secretPath(cluster, name)])),
   };
-  const agentDir = clusterDirectory(cluster);
   const setup = setupOf(
     { server: { ...server, name: member }, found: { ...found, access } },
-    { cluster, agentDir },
+    { cluster, agentDir: clusterDirectory(cluster), command: [launcher] },
   );
-  const [config, script] = setup.machines.flatMap((machine) => machineFiles(setup, machine));
-  assert(config !== undefined && script !== undefined, 'a server has a configuration and hooks');
-  const { roots, replicas } = JSON.parse(config.text) as { roots: string[]; replicas: Settings };
-  const { raftId, raftDir, serverConfig, unit, from } = found;
+  const [machine] = setup.machines;
+  assert(machine !== undefined, 'a server has a machine');
+  const { config, scripts, units } = describeServer(setup, machine);
+  const { roots, replicas } = config;
+  const { raftId, raftDir, serverConfig, from } = found;
   const present = requestedUris(families, uriOf(setup, from, raftDir));
   // An open migration may still roll back.
   const isOpen = survey.records.some(
@@ -124,9 +122,9 @@ async function wantedMachine(
     }),
     roots,
     settings: { replicas },
-    scripts: { [`${agentDir}/${basename(script.path)}`]: script.text },
+    scripts: Object.fromEntries(scripts.map(({ path, text }) => [path, text])),
     secrets: Object.fromEntries(sent.map((name) => [name, secrets[name]])),
-    units: [unit],
+    units,
     overrides: overridesOf(options, server.name, address),
     storageHost: null,
     canTransfer: setup.canTransfer,

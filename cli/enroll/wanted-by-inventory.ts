@@ -9,13 +9,14 @@ import {
   type DeclaredMember,
 } from '../../control/inventory/inventory-file.ts';
 import { selectClusters } from '../../control/rollouts/rollout-input.ts';
+import { readMovedFiles } from '../../install/init-files.ts';
 import { clusterDirectory, type Survey } from '../../remote/enrollment.ts';
 import { agentConfigSchema, type AgentConfig } from '../../schemas/agent-config.ts';
 import { hostConfigSchema } from '../../schemas/host-config.ts';
 import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
-import { agentFiles, configFileOf } from '../migrate/declared-cluster.ts';
+import { configFileOf } from '../migrate/declared-cluster.ts';
 import { destinationsOf, overridesOf, requireKnownNames, usage } from '../migrate/options.ts';
 import { withNames } from './machine-names.ts';
 import {
@@ -96,16 +97,10 @@ async function readMachine(
   host: string,
 ): Promise<Omit<WantedMachine, 'survey' | 'owner'>> {
   const directory = clusterDirectory(cluster);
-  const [own, ...beside] = await agentFiles(
-    configFileOf(options, host, 'agent.json'),
-    host,
-    directory,
-  );
-  const config = JSON.parse(own?.text ?? '') as AgentConfig;
+  const file = configFileOf(options, host, 'agent.json');
+  const { config, scripts: beside } = await readMovedFiles(file, { host, directory });
   const { roots, hooks, schemes, clusters, replicas, signing: _ours, ...general } = config;
-  const scripts = Object.fromEntries(
-    beside.map(({ path, text }) => [`${directory}/${path}`, text]),
-  );
+  const scripts = Object.fromEntries(beside.map(({ path, text }) => [path, text]));
   const members = all.filter((member) => member.host === host);
   const shared = { hooks, ...(schemes && { schemes }), ...clusters[cluster] };
   const entries = members

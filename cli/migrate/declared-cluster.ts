@@ -10,16 +10,16 @@ import {
 } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
+import { readMovedFiles } from '../../install/init-files.ts';
+import { portableFiles } from '../../install/wanted-files.ts';
 import { home } from '../../remote/contract.ts';
-import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { identity } from '../connection/identity.ts';
-import type { NewFile } from '../init/cluster-files.ts';
+import type { NewFile } from '../../install/cluster-files.ts';
 import { textTable } from '../text/text-table.ts';
-import { readGiven, requireKnownNames, usage, type MigrateOptions } from './options.ts';
+import { requireKnownNames, usage, type MigrateOptions } from './options.ts';
 
 /** A migration that has not been confirmed. */
 export interface Draft {
@@ -96,32 +96,12 @@ export function configFileOf(
   return existsSync(own) ? own : join(dirname(inventory), name);
 }
 
-/**
- * The configuration, and each script beside it that a command names as `./name` or as `init` does.
- * @param directory of the scripts on the machine
- */
+/** @param directory of the scripts on the machine */
 export async function agentFiles(
   file: string,
   host: string,
   directory: string,
 ): Promise<NewFile[]> {
-  const config = await readConfiguration(file, agentConfigSchema.partial({ host: true }));
-  const scripts = new Set<string>();
-  const moved = (word: string) => {
-    const name = /^(?:\.|\/etc\/quorumshift)\/([^/]+)$/.exec(word)?.[1];
-    if (name === undefined) return word;
-    if (word.startsWith('/') && !existsSync(join(dirname(file), name))) return word;
-    scripts.add(name);
-    return `${directory}/hook-${name}`;
-  };
-  const text = JSON.stringify({ ...config, host }, (key, value: unknown) =>
-    (key === 'exec' || key === 'check') && Array.isArray(value) ? value.map(moved) : value,
-  );
-  const files = [{ path: 'agent.json', text, mode: 0o600 }];
-  for (const name of scripts) {
-    const script = await readGiven(join(dirname(file), name));
-    if (script.includes('\0')) throw usage(`${name} is not a script: install it on the machines`);
-    files.push({ path: `hook-${name}`, text: script, mode: 0o700 });
-  }
-  return files;
+  const files = portableFiles(await readMovedFiles(file, { host, directory }));
+  return files.map((one) => ({ ...one, mode: one.mode & 0o700 }));
 }

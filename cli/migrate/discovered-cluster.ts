@@ -1,4 +1,5 @@
 /** Prepares a rollout as `init` does, but asks each server on its own machine. */
+import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { settingText } from '../../activities/server/store-setting.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
@@ -8,8 +9,13 @@ import { home, type Discovered, type Secrets } from '../../remote/contract.ts';
 import type { Link } from '../../remote/link.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
-import { clusterFiles, machineFiles } from '../init/cluster-files.ts';
-import { clusterSetup, named, type ClusterSetup } from '../init/cluster-setup.ts';
+import { clusterFiles, machineFiles } from '../../install/cluster-files.ts';
+import {
+  clusterSetup,
+  named,
+  type ClusterSetup,
+  type SetupOptions,
+} from '../../install/cluster-setup.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 import { questionOf } from './credentials.ts';
@@ -79,9 +85,7 @@ export async function askServers(
 /** The setup of that server alone. Without `to`, it keeps its log store. */
 export function setupOf(
   { server, found }: Omit<AskedServer, 'link'>,
-  given: {
-    readonly cluster: string;
-    readonly agentDir: string;
+  given: Pick<SetupOptions, 'cluster' | 'agentDir' | 'command'> & {
     readonly to?: LogStore | undefined;
   },
 ): ClusterSetup {
@@ -107,7 +111,9 @@ export async function discoveredCluster(
   const { program, cluster = program } = options;
   const { addresses } = servers;
   const asked = await askServers(machines, servers, options);
-  const setups = asked.map((one) => setupOf(one, { cluster, agentDir: home, to: options.to }));
+  const setups = asked.map((one) =>
+    setupOf(one, { cluster, agentDir: home, command: [migrateLauncher], to: options.to }),
+  );
   const all = setups
     .flatMap((setup) => setup.machines.map((machine) => ({ ...machine, setup })))
     .toSorted((a, b) => (a.member < b.member ? -1 : 1));

@@ -88,6 +88,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     'Run in production:',
     [
       ['setup', 'write and check a configuration and its systemd unit', () => import('./setup.ts')],
+      ['setting', "select a server's log store, from a hook", () => import('./setting.ts')],
       ['agent', 'run the agent, which carries out steps on this machine', processes],
       ['control', 'run a control worker, which runs the workflows', processes],
       ['api', 'serve the HTTP API and the web page', () => import('./api.ts')],

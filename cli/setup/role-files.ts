@@ -1,13 +1,11 @@
-/** The files that a role needs on its machine. The units are those of examples/systemd. */
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+/** Describes the installation that the options of `setup` ask for. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-import { stringify } from 'yaml';
-
-import { launcher, programDirectory } from '../../remote/enrollment.ts';
+import { settingsIn, type Settings } from '../../install/kept-edits.ts';
+import { placeOf, requireUserName, unitText } from '../../install/unit-text.ts';
+import { ruleFile, wantedFiles, type Installation } from '../../install/wanted-files.ts';
 import {
   configPath,
   environmentPath,
@@ -16,14 +14,15 @@ import {
   unitPath,
   type Role,
 } from '../../core/installed-paths.ts';
-import { variablesText } from './environment-file.ts';
 import { fail } from '../../core/errors.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema, postgresSchema } from '../../schemas/control-config.ts';
 import type { TemporalOptions } from '../options/temporal-options.ts';
-import { mergedConfig, type InitFiles } from './init-files.ts';
+import { mergedConfig, type InitFiles } from '../../install/init-files.ts';
 
 export { configPath, environmentPath, keyDir, polkitDirectory, unitPath, type Role };
+/** @public */
+export { inPackage, requireUserName, unitText, withUser } from '../../install/unit-text.ts';
 
 export interface RoleOptions extends TemporalOptions {
   readonly user: string;
@@ -50,33 +49,53 @@ export interface RoleFile {
   update?(present: string): string;
 }
 
-export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
-  requireUserName(options.user);
+/** @param present the machine's files by their paths @throws `usage.invalid` */
+export function installationOf(
+  role: Role,
+  options: RoleOptions,
+  present: Readonly<Record<string, string>>,
+): Installation {
   const { init, user } = options;
+  requireUserName(user);
   const units = [...(options.unit ?? []), ...(init?.units ?? [])];
   if (role !== 'agent' && (init !== undefined || units.length > 0)) {
     throw invalid('--from and --unit are options of the role agent');
   }
-  const update = init && { update: (present: string) => mergedConfig(present, init) };
-  return [
-    // Before the configuration that names them.
-    ...(init?.scripts ?? []).map(({ path, text }) => {
-      return { path, mode: 0o755, content: () => text, update: () => text };
-    }),
-    ...(user === 'root' ? [] : units.map((name) => polkitRule(user, name))),
-    { path: configPath(role), mode: 0o644, content: () => configuration(role, options), ...update },
-    // systemd reads it as root, and it may have an API key.
-    ...(role === 'host'
-      ? []
-      : [{ path: environmentPath, mode: 0o600, content: () => environment(options) }]),
-    { path: unitPath(role), mode: 0o644, content: () => unitText(role, options) },
-  ];
+  const own = present[configPath(role)];
+  const config =
+    own === undefined ? configuration(role, options) : init && settingsIn(mergedConfig(own, init));
+  return {
+    role,
+    user,
+    units,
+    scripts: init?.scripts ?? [],
+    unit: unitText(role, options),
+    ...(config && { config }),
+    ...(!(environmentPath in present) && { variables: environment(options) }),
+  };
 }
 
-function configuration(role: Role, options: RoleOptions): string {
-  const json = (value: object) => `${JSON.stringify(value, null, 2)}\n`;
+/** @public The wanted files in the form of earlier releases. */
+export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
+  const { init } = options;
+  return wantedFiles(installationOf(role, options, {})).map(({ kind, path, mode, text }) => ({
+    path,
+    mode,
+    content: () => text,
+    ...(kind === 'script' && { update: () => text }),
+    ...(kind === 'config' && init && { update: (present: string) => mergedConfig(present, init) }),
+  }));
+}
+
+/** @public */
+export function polkitRule(user: string, name: string): RoleFile {
+  const { path, mode, text } = ruleFile(user, name);
+  return { path, mode, content: () => text };
+}
+
+function configuration(role: Role, options: RoleOptions): Settings {
   if (role === 'control' || role === 'api') {
-    return controlConfiguration(options) + (options.hasKeys === true ? stringify({ keyDir }) : '');
+    return { ...controlConfiguration(options), ...(options.hasKeys === true && { keyDir }) };
   }
   const given = options.init?.config;
   const roots = [...(options.storage ?? []), ...(given?.roots ?? [])].map((path) => resolve(path));
@@ -85,47 +104,29 @@ function configuration(role: Role, options: RoleOptions): string {
     const metrics = options.listen === undefined ? null : placeOf(options.listen);
     if (metrics !== null && isIP(metrics.address) === 0)
       throw invalid('--listen needs an IP address');
-    return json({ roots, replicas: [], metrics });
+    return { roots, replicas: [], metrics };
   }
   const signing = options.hasKeys === true && { signing: { keyDir, enforce: true } };
   const config = { ...given, host: options.host ?? given?.host ?? hostname(), roots, ...signing };
-  if (agentConfigSchema.safeParse(config).success) return json(config);
+  if (agentConfigSchema.safeParse(config).success) return config;
   throw invalid(`"${config.host}" cannot be the name of a machine, so choose one with --host`);
 }
 
-export function polkitRule(user: string, name: string): RoleFile {
-  if (!/^[\w@:.-]+$/.test(name)) throw invalid(`"${name}" is not the name of a unit`);
-  const service = name.endsWith('.service') ? name : `${name}.service`;
-  const text = `// Lets Quorumshift's agent stop and start this service.
-polkit.addRule(function (action, subject) {
-  if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "${user}" &&
-      action.lookup("unit") == "${service}" &&
-      ["start", "stop", "reset-failed"].indexOf(action.lookup("verb")) >= 0)
-    return polkit.Result.YES;
-});
-`;
-  return {
-    path: `${polkitDirectory}/50-quorumshift-${service}.rules`,
-    mode: 0o644,
-    content: () => text,
-  };
-}
-
-function controlConfiguration({ postgres: url, postgresPasswordFile }: RoleOptions): string {
+function controlConfiguration({ postgres: url, postgresPasswordFile }: RoleOptions): Settings {
   const { controlDir } = controlConfigSchema.parse({});
   if (url === undefined) {
-    if (postgresPasswordFile === undefined) return stringify({ controlDir });
+    if (postgresPasswordFile === undefined) return { controlDir };
     throw invalid('--postgres-password-file needs --postgres');
   }
   const passwordFile = postgresPasswordFile && resolve(postgresPasswordFile);
   const { data: postgres, error } = postgresSchema.safeParse({ url, passwordFile });
-  if (error === undefined) return stringify({ controlDir, postgres });
+  if (error === undefined) return { controlDir, postgres };
   throw invalid(
     '--postgres must be like postgres://user@host:5432/database, and the password belongs in --postgres-password-file',
   );
 }
 
-function environment({ address, namespace }: RoleOptions): string {
+function environment({ address, namespace }: RoleOptions): Record<string, string> {
   const given = {
     ...process.env,
     ...(address && { TEMPORAL_ADDRESS: address }),
@@ -134,59 +135,7 @@ function environment({ address, namespace }: RoleOptions): string {
   const variables = Object.entries(given)
     .filter(([name]) => name.startsWith('TEMPORAL_'))
     .map(([name, value]) => [name, /_(PATH|FILE)$/.test(name) ? resolve(value) : value] as const);
-  return variablesText(Object.fromEntries(variables));
-}
-
-export function inPackage(path: string): string {
-  return fileURLToPath(new URL(`../../../${path}`, import.meta.url));
-}
-
-/** An upgrade by `enroll` deletes this build, but keeps its launcher. */
-function ownCommand(): string[] {
-  const isEnrolled =
-    existsSync(launcher) && process.execPath.startsWith(`${realpathSync(programDirectory)}/`);
-  return isEnrolled ? [launcher] : [process.execPath, inPackage('bin/quorumshift.mjs')];
-}
-
-/** @param command runs Quorumshift on the unit's machine */
-export function unitText(
-  role: Role,
-  { user, listen }: RoleOptions,
-  command = ownCommand(),
-): string {
-  const template = readFileSync(inPackage(`examples/systemd/quorumshift-${role}.service`), 'utf8');
-  const program = command.map(unitWord).join(' ');
-  if (listen !== undefined) placeOf(listen);
-  const more = listen === undefined || role === 'host' ? '' : ` --listen ${listen}`;
-  const written = template.replace(
-    /^ExecStart=\S+(.*)$/m,
-    (_, rest: string) => `ExecStart=${program}${rest}${more}`,
-  );
-  return withUser(written, user);
-}
-
-export function withUser(unit: string, user: string): string {
-  const written = unit.replace(/^User=.*$/m, `User=${user}`);
-  // Root would be unable to read the files of another user.
-  return user === 'root' ? written.replace('CapabilityBoundingSet=\n', '') : written;
-}
-
-/** @throws `usage.invalid` */
-export function requireUserName(user: string): void {
-  if (!/^[\w][\w.-]{0,31}$/.test(user)) throw invalid('--user must be the name of a user');
-}
-
-/** systemd.service(5), "Command lines". */
-function unitWord(word: string): string {
-  return /^[\w/.@+-]+$/.test(word) ? word : JSON.stringify(word).replaceAll(/[%$]/g, '$&$&');
-}
-
-function placeOf(listen: string): { address: string; port: number } {
-  const [, bracketed, address = bracketed, port] =
-    /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(listen) ?? [];
-  if (address === undefined || Number(port) > 65_535)
-    throw invalid('--listen must be like 0.0.0.0:9465');
-  return { address, port: Number(port) };
+  return Object.fromEntries(variables);
 }
 
 function invalid(reason: string): Error {

@@ -10,10 +10,12 @@
  * lock. Both files are read for each use, so a change needs no restart.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { mkdir, open, readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { constants } from 'node:fs';
+import { mkdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { fail, messageOf } from '../../core/errors.ts';
+import { openGuarded, syncParent } from '../../storage/os/guarded-path.ts';
 import { publicKeyOf } from './signatures.ts';
 
 export interface TrustedKey {
@@ -106,7 +108,7 @@ async function readKeyFile(file: string): Promise<string> {
 export async function createSigningKey(keyDir: string): Promise<string> {
   const { text, key } = newSigningKey();
   await mkdir(keyDir, { recursive: true });
-  await writeSynced(signingKeyFile(keyDir), { text, flags: 'wx', mode: 0o600 });
+  await writeSynced(signingKeyFile(keyDir), { text, flags: constants.O_EXCL, mode: 0o600 });
   return key;
 }
 
@@ -122,7 +124,7 @@ export async function appendKeys(keyDir: string, keys: readonly TrustedKey[]): P
   const file = trustedKeysFile(keyDir);
   await mkdir(keyDir, { recursive: true });
   const text = linesAfter(await readFile(file, 'utf8').catch(() => ''), keys);
-  await writeSynced(file, { text, flags: 'a', mode: 0o644 });
+  await writeSynced(file, { text, flags: constants.O_APPEND, mode: 0o644 });
 }
 
 /** What to append to a `trusted-keys`. A revoked key gets the line that revokes it. */
@@ -137,19 +139,14 @@ export function linesAfter(present: string, keys: readonly TrustedKey[]): string
 
 async function writeSynced(
   path: string,
-  { text, flags, mode }: { readonly text: string; readonly flags: string; readonly mode: number },
+  { text, flags, mode }: { readonly text: string; readonly flags: number; readonly mode: number },
 ): Promise<void> {
-  const file = await open(path, flags, mode);
+  const file = await openGuarded(path, constants.O_WRONLY | constants.O_CREAT | flags, mode);
   try {
     await file.writeFile(text);
     await file.sync();
   } finally {
     await file.close();
   }
-  const directory = await open(dirname(path), 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+  await syncParent(path);
 }

@@ -360,6 +360,12 @@ export const storageErrors = {
     remedy:
       'Choose another path, or add the directory to "roots" in the agent’s configuration. For a replica that registers itself, add it to the storage host’s configuration.',
   },
+  'path.foreign-link': {
+    ...refused,
+    message:
+      'Root does not write through the link {link}, because another user could have made it, and does not own {directory}',
+    remedy: 'Remove the link, or name the real path instead.',
+  },
   'path.file-in-way': {
     ...refused,
     message: 'Cannot create directory "{path}": a file is in the way',

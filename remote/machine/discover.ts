@@ -14,7 +14,7 @@ import { pathToEdit, settingProblem } from '../../activities/server/setting-chec
 import { programs } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import type { Discovered, Question, Secrets } from '../contract.ts';
-import { storeAt } from '../detect-store.ts';
+import { storeAt } from '../../install/detect-store.ts';
 import { secretFiles } from './secrets.ts';
 import { findAccess } from './server-access.ts';
 

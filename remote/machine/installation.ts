@@ -1,7 +1,7 @@
 /** The files and the unit of `migrate` on a machine. They are durable before any stop. */
 import { execFile } from 'node:child_process';
 import { existsSync, lstatSync } from 'node:fs';
-import { chmod, readFile, realpath, rename, rm } from 'node:fs/promises';
+import { readFile, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -17,9 +17,9 @@ import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import { changeFiles } from '../../install/change-files.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
-import { writeDurably } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
@@ -63,10 +63,8 @@ KillMode=process
 WantedBy=multi-user.target
 `;
 
-async function write(path: string, text: string, mode = 0o600): Promise<void> {
-  await writeDurably(nodeFileLayer, path, Buffer.from(text));
-  await chmod(path, mode);
-}
+const write = (path: string, text: string, mode = 0o600): Promise<void> =>
+  changeFiles([{ path, text, mode }]);
 
 export async function readJob(): Promise<Job | null> {
   return existsSync(jobFile) ? jobSchema.parse(JSON.parse(await readFile(jobFile, 'utf8'))) : null;

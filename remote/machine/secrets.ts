@@ -3,11 +3,10 @@
  * are links into /run, which is memory. A rescue after a reboot then needs them on disk.
  */
 import { existsSync, lstatSync } from 'node:fs';
-import { chmod, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { writeDurably } from '../../storage/files/durable-files.ts';
-import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { changeFiles } from '../../install/change-files.ts';
 import { home, jobFile, secretNames, type Secrets } from '../contract.ts';
 
 const memory = '/run/quorumshift-migrate';
@@ -62,6 +61,5 @@ async function inMemory(secrets: Secrets): Promise<Secrets> {
 }
 
 async function store(name: string, text: string): Promise<void> {
-  await writeDurably(nodeFileLayer, join(home, name), Buffer.from(text));
-  await chmod(join(home, name), 0o600);
+  await changeFiles([{ path: join(home, name), text, mode: 0o600 }]);
 }

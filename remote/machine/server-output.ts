@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
+import { unitNamedIn } from '../../activities/server/find-server.ts';
 import { serverOutputFile } from '../../activities/server/server-output.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentConfigFile, home, type OutputQuestion } from '../contract.ts';
@@ -42,5 +43,5 @@ async function unitOf(cluster: string): Promise<string | undefined> {
   const scripts = ['', 'hook-'].map((prefix) =>
     readFile(`${home}/${prefix}${cluster}-hooks`, 'utf8').catch(() => ''),
   );
-  return /^unit='?([^'\n]+)/m.exec((await Promise.all(scripts)).join('\n'))?.[1];
+  return unitNamedIn((await Promise.all(scripts)).join('\n'));
 }

@@ -13,7 +13,7 @@ import { unitName } from '../../core/installed-paths.ts';
 import { openJobText } from '../machine-obstacles.ts';
 import { applyChange, settleChange, undoChange } from './enrollment/change.ts';
 import { discoverAgain } from './enrollment/discover-again.ts';
-import { changeFiles } from './enrollment/files.ts';
+import { changeFiles } from '../../install/change-files.ts';
 import { probeTemporal } from './enrollment/probe-temporal.ts';
 import { stateOf } from './enrollment/services.ts';
 import { storageOwner } from './enrollment/storage-owner.ts';

@@ -32,6 +32,7 @@ import { promisify } from 'node:util';
 import koffi from 'koffi';
 
 import { fail } from '../../core/errors.ts';
+import { atGuardedPath } from '../os/guarded-path.ts';
 import { programOf } from '../os/process-info.ts';
 import { writerOf } from '../os/writing-process.ts';
 import { isErrno, writeSynced } from './durable-files.ts';
@@ -178,16 +179,16 @@ async function openFile(path: string, mode: FileOpenMode, how?: OpenHow): Promis
 /** A new file belongs to the owner of its directory, as far as this process may give it. */
 async function openOwned(path: string, flags: number, how?: OpenHow): Promise<number> {
   if ((flags & constants.O_CREAT) === 0) return openAsync(path, flags);
-  if (how?.isPrivate === true) return openAsync(path, flags, privateMode);
+  if (how?.isPrivate === true) return create(path, flags, privateMode);
   const { mode, owner, named } = inheritedAccess(path, fileMode);
-  if (owner === null && named === undefined) return openAsync(path, flags, mode);
+  if (owner === null && named === undefined) return create(path, flags, mode);
   let fd: number;
   try {
     fd = await openAsync(path, flags | constants.O_EXCL, mode);
   } catch (error) {
     // An existing file keeps its owner.
     if (!isErrno(error, 'EEXIST') || (flags & constants.O_EXCL) !== 0) throw error;
-    return openAsync(path, flags, mode);
+    return create(path, flags, mode);
   }
   try {
     if (named !== undefined) inheritAcl(fd, path, named);
@@ -197,6 +198,15 @@ async function openOwned(path: string, flags: number, how?: OpenHow): Promise<nu
     await closeAsync(fd);
     throw error;
   }
+}
+
+/** The service's user may have put a link in the place of a temporary file (SITE-9). */
+function create(path: string, flags: number, mode: number): Promise<number> {
+  const opened = (at: string): Promise<number> => openAsync(at, flags | constants.O_NOFOLLOW, mode);
+  return opened(path).catch((error: unknown) => {
+    if (!isErrno(error, 'ELOOP')) throw error;
+    return atGuardedPath(path, { follows: true }, opened);
+  });
 }
 
 async function makeDirectory(path: string): Promise<void> {

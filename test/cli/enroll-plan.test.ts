@@ -14,7 +14,7 @@ import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
 import { removalOf } from '../../cli/enroll/plan-removal.ts';
 import { changesMachine, type MachinePlan, type WantedMachine } from '../../cli/enroll/plan.ts';
 import { packageVersion } from '../../cli/package-version.ts';
-import { variablesIn, withVariables } from '../../cli/setup/environment-file.ts';
+import { variablesIn, withVariables } from '../../install/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
 import type { TrustedKey } from '../../control/signing/key-directory.ts';

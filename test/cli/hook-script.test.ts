@@ -1,4 +1,4 @@
-/** The script that `init` writes, run by a user who is not root. */
+/** The script that `init` writes, run by a user who is not root, and the edits that it asks for. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -9,17 +9,25 @@ import {
   rmSync,
   statSync,
   writeFileSync,
+  chownSync,
+  symlinkSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
-import { clusterSetup } from '../../cli/init/cluster-setup.ts';
-import { hookScript } from '../../cli/init/hook-script.ts';
-import type { ProgramName } from '../../core/raft/programs.ts';
+import { editedBy, unitNamedIn } from '../../activities/server/find-server.ts';
+import { clusterSetup } from '../../install/cluster-setup.ts';
+import { hookScript } from '../../install/hook-script.ts';
+import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
+import { checkSetting, writeSetting } from '../../install/setting-files.ts';
 
 const isRoot = process.getuid?.() === 0;
+const program = resolve('bin/quorumshift.mjs');
+const nobody = { uid: 65534, gid: 65534 };
+/** The checkout may be in root's home. */
+const isShared = isRoot && spawnSync(process.execPath, [program, '-V'], nobody).status === 0;
 const ours = 'zz-quorumshift.hcl';
 
 /** A server whose configuration has these read-only files. @param commands scripts on its PATH */
@@ -65,20 +73,40 @@ function machine(
   ) => {
     const env = {
       PATH: `${root}:/usr/bin:/bin`,
+      QUORUMSHIFT_NODE: process.execPath,
+      QUORUMSHIFT_PROGRAM: program,
       QUORUMSHIFT_DIRECTION: direction,
       QUORUMSHIFT_FAMILY: direction === 'back' ? from : to,
       QUORUMSHIFT_SOURCE_URI: `${from}:///r`,
       QUORUMSHIFT_TARGET_URI: `${to}://${path}?bytes=a`,
     };
-    const user = isRoot && { uid: 65534, gid: 65534 };
+    const user = isRoot && (isShared || !hook.endsWith('repoint')) && nobody;
     const { status, stderr } = spawnSync('/bin/sh', ['hooks', hook], { cwd: root, env, ...user });
     return status === 0 ? '' : `${status} ${stderr.toString()}`;
+  };
+  /** What the script requests for these hooks, without its two processes. */
+  const edit = (hook: string, { from = 'boltdb', to = 'wal', direction = 'forward' } = {}) => {
+    const isRollback = direction === 'back';
+    const memory = { path: join(root, 'hooks.setting'), migration: 'none' };
+    const request = {
+      program: kind,
+      config: join(config, paths.at(-1) ?? ''),
+      others: [],
+      format,
+      isRollback,
+      memory,
+    };
+    const store = (isRollback ? from : to) as LogStore;
+    return (hook === 'repoint' ? writeSetting(request, store) : checkSetting(request)).then(
+      () => '',
+      String,
+    );
   };
   const read = () =>
     Object.fromEntries(
       readdirSync(config).map((name) => [name, readFileSync(join(config, name), 'utf8')]),
     );
-  return { config, run, read };
+  return { root, config, run, edit, read };
 }
 
 /** `«before|after»` marks the change. */
@@ -109,15 +137,17 @@ test.for([
   ['nomad', 'n.json', '{"server": {"raft_logstore": {"backend": "«boltdb|wal»"}}}'],
 ] as const)(
   '%s: one setting of %s changes, and a rollback restores it (%#)',
-  ([kind, name, text]) => {
+  async ([kind, name, text]) => {
     const filesOf = (side: string) => ({ [name]: `${text.replace(/«(.*)\|(.*)»/s, side)}\n` });
-    const { config, run, read } = machine(kind, filesOf('$1'));
-    expect([run('check-repoint'), read()]).toEqual(['', filesOf('$1')]);
+    const { config, edit, read } = machine(kind, filesOf('$1'));
+    expect([await edit('check-repoint'), read()]).toEqual(['', filesOf('$1')]);
     for (const [direction, side] of [
       ['forward', '$2'],
       ['back', '$1'],
     ] as const) {
-      expect(run('repoint', { direction }) + run('repoint', { direction })).toBe('');
+      expect((await edit('repoint', { direction })) + (await edit('repoint', { direction }))).toBe(
+        '',
+      );
       expect(read()).toEqual(filesOf(side));
     }
     expect(statSync(join(config, name)).mode & 0o777).toBe(0o440);
@@ -129,16 +159,20 @@ test.for([
   ['nomad', 'server {\n# raft_boltdb {}\n}\n'],
 ] as const)(
   '%s: a rollback removes our file, unless an earlier migration needs it',
-  ([kind, text]) => {
-    const { run, read } = machine(kind, { 'a.hcl': text });
-    expect(run('repoint') + run('repoint') + run('repoint', { direction: 'back' })).toBe('');
+  async ([kind, text]) => {
+    const { edit, read } = machine(kind, { 'a.hcl': text });
+    expect(
+      (await edit('repoint')) +
+        (await edit('repoint')) +
+        (await edit('repoint', { direction: 'back' })),
+    ).toBe('');
     expect(read()).toEqual({ 'a.hcl': text });
-    run('repoint');
+    await edit('repoint');
     const onWal = read();
     expect(onWal[ours]).toContain('"wal"');
-    run('repoint', { from: 'wal', to: 'boltdb' });
+    await edit('repoint', { from: 'wal', to: 'boltdb' });
     expect(read()[ours]).toContain('"boltdb"');
-    for (const _ of [1, 2]) run('repoint', { from: 'wal', to: 'boltdb', direction: 'back' });
+    for (const _ of [1, 2]) await edit('repoint', { from: 'wal', to: 'boltdb', direction: 'back' });
     expect(read()).toEqual(onWal);
   },
 );
@@ -165,32 +199,34 @@ test.for([
   ['consul', 'raft_logstore { backend = "«boltdb|wal»" }\n'],
 ] as const)(
   '%s reads a single file, which gets the block until a rollback (%#)',
-  ([kind, text]) => {
+  async ([kind, text]) => {
     const filesOf = (side: string) => ({ only: text.replace(/«(.*)\|(.*)»/s, side) });
-    const { run, read } = machine(kind, filesOf('$1'), {}, { paths: ['only'] });
-    const back = () => run('repoint', { direction: 'back' });
-    expect([run('check-repoint') + back(), read()]).toEqual(['', filesOf('$1')]);
-    expect([run('repoint') + run('repoint'), read()]).toEqual(['', filesOf('$2')]);
-    expect([back() + back(), read()]).toEqual(['', filesOf('$1')]);
+    const { edit, read } = machine(kind, filesOf('$1'), {}, { paths: ['only'] });
+    const back = () => edit('repoint', { direction: 'back' });
+    expect([(await edit('check-repoint')) + (await back()), read()]).toEqual(['', filesOf('$1')]);
+    expect([(await edit('repoint')) + (await edit('repoint')), read()]).toEqual([
+      '',
+      filesOf('$2'),
+    ]);
+    expect([(await back()) + (await back()), read()]).toEqual(['', filesOf('$1')]);
   },
 );
 
 test.for([
   [{}, { format: 'json' }],
   [{ 'server.conf': '\n{"server": true}' }, {}],
-] as const)('a Consul that may read only JSON gets JSON (%#)', ([files, flags]) => {
-  const { run, read } = machine('consul', files, {}, flags);
+] as const)('a Consul that may read only JSON gets JSON (%#)', async ([files, flags]) => {
+  const { edit, read } = machine('consul', files, {}, flags);
   const onWal = { ...files, 'zz-quorumshift.json': '{"raft_logstore": {"backend": "wal"}}\n' };
-  expect([run('repoint'), read()]).toEqual(['', onWal]);
-  run('repoint', { from: 'wal', to: 'boltdb' });
+  expect([await edit('repoint'), read()]).toEqual(['', onWal]);
+  await edit('repoint', { from: 'wal', to: 'boltdb' });
   expect(JSON.parse(read()['zz-quorumshift.json'] ?? '')).toEqual({
     raft_logstore: { backend: 'boltdb' },
   });
-  expect([run('repoint', { from: 'wal', to: 'boltdb', direction: 'back' }), read()]).toEqual([
-    '',
-    onWal,
-  ]);
-  expect([run('repoint', { direction: 'back' }), read()]).toEqual(['', files]);
+  expect([await edit('repoint', { from: 'wal', to: 'boltdb', direction: 'back' }), read()]).toEqual(
+    ['', onWal],
+  );
+  expect([await edit('repoint', { direction: 'back' }), read()]).toEqual(['', files]);
 });
 
 test('raft_boltdb in another of the server’s paths is refused', () => {
@@ -217,7 +253,7 @@ test('another data directory, and a read-only or missing configuration, are refu
   const { config, run } = machine('consul', {});
   expect(run('check-repoint', { path: '/other' })).toContain('migrate in place');
   chmodSync(config, 0o555);
-  expect(run('check-repoint')).toContain('is not writable');
+  if (isShared || !isRoot) expect(run('check-repoint')).toContain('is not writable');
   rmSync(config, { recursive: true });
   expect(run('check-repoint')).toContain('does not exist');
 });
@@ -237,4 +273,58 @@ test('a probe that fails already refuses a migration, but no rollback', () => {
   const { run } = machine('consul', {}, { curl: 'echo bad certificate >&2; exit 60' });
   expect(run('check-probe')).toContain('bad certificate');
   expect(run('check-probe', { direction: 'back' })).toBe('');
+});
+
+test('the hook of an earlier release is understood, and today’s undoes its change [SITE-7]', () => {
+  const files = { 'v.hcl': 'storage "raft" { raft_wal = "0" }' };
+  const { root, config, run, read } = machine('vault', files);
+  const earlier = readFileSync('test/golden/vault-hooks-1.sh', 'utf8').replace(
+    /^config=.*/m,
+    `config=${config}`,
+  );
+  for (const [script, direction, value] of [
+    [earlier, 'forward', '"true"'],
+    [readFileSync(join(root, 'hooks'), 'utf8'), 'back', '"0"'],
+  ] as const) {
+    expect([unitNamedIn(script), editedBy(script)?.path]).toEqual(['vault', config]);
+    writeFileSync(join(root, 'hooks'), script);
+    expect(run('repoint', { direction })).toBe('');
+    expect(read()['v.hcl']).toContain(value);
+  }
+});
+
+test('a template’s words, and bytes that are not UTF-8, stay', async () => {
+  const { config, edit } = machine('vault', {});
+  const bytes = (value: string) =>
+    Buffer.from(`# caf\xe9\nstorage "raft" { raft_wal = ${value}, node_id = NAME }`, 'latin1');
+  writeFileSync(join(config, 'v.hcl'), bytes('false'));
+  expect(await edit('repoint')).toBe('');
+  expect(readFileSync(join(config, 'v.hcl'))).toEqual(bytes('true'));
+});
+
+test.runIf(isRoot).for([
+  ['consul', ours],
+  ['vault', 'v.hcl'],
+] as const)(
+  'root follows the link of %s’s user only to that user’s directory [SITE-9]',
+  async ([kind, name]) => {
+    const { root, config, edit } = machine(kind, {});
+    const [target, text] = [join(root, 'other/file'), 'storage "raft" {}'];
+    mkdirSync(join(root, 'other'));
+    writeFileSync(target, text);
+    symlinkSync(target, join(config, name));
+    for (const hook of ['check-repoint', 'repoint'])
+      expect(await edit(hook)).toContain(`the link ${config}/${name}`);
+    expect(readFileSync(target, 'utf8')).toBe(text);
+    chownSync(join(root, 'other'), nobody.uid, nobody.gid);
+    expect(await edit('repoint')).toBe('');
+    expect(readFileSync(target, 'utf8')).toContain('wal');
+  },
+);
+
+test('a rollback removes a link in the place of our file, and not its target [SITE-9]', async () => {
+  const { root, config, edit, read } = machine('consul', {});
+  symlinkSync(join(root, 'curl'), join(config, ours));
+  expect([await edit('repoint', { direction: 'back' }), read()]).toEqual(['', {}]);
+  expect(readFileSync(join(root, 'curl'), 'utf8')).toContain('echo :');
 });

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -36,7 +36,11 @@ async function init(program: string, answers: Answers, ...options: string[]) {
 /** With a `systemctl` that only prints its arguments. */
 async function hook(program: string, name: string, variables: Record<string, string>) {
   await writeFile(join(root, 'systemctl'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-  const env = { PATH: `${root}:${process.env['PATH']}`, ...variables };
+  const agent = {
+    QUORUMSHIFT_NODE: process.execPath,
+    QUORUMSHIFT_PROGRAM: resolve('bin/quorumshift.mjs'),
+  };
+  const env = { ...agent, PATH: `${root}:${process.env['PATH']}`, ...variables };
   return promisify(execFile)(join(root, `out/machines/s2/${program}-hooks`), [name], { env });
 }
 

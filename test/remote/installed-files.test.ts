@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
-import { changeFiles, textAt, type Undo } from '../../remote/machine/enrollment/files.ts';
+import { changeFiles, textAt, type Undo } from '../../install/change-files.ts';
 
 test.runIf(process.geteuid?.() === 0)(
   'an undo passes through the states of its change, and a later edit stops both [ENROLL-5]',

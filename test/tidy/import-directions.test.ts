@@ -7,6 +7,7 @@ const layers = [
   'library',
   'cli',
   'remote',
+  'install',
   'api',
   'web',
   'client',

@@ -6,7 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { processes } from '../../../activities/server/processes.ts';
 import { home } from '../../contract.ts';
 import { buildOf, launcher, programDirectory } from '../../enrollment.ts';
-import { pathsIn, run, textAt } from './files.ts';
+import { pathsIn, run, textAt } from '../../../install/change-files.ts';
 
 /** Keeps the upload that this session runs, beside it. @returns its directory */
 export async function keepBuild(): Promise<string> {

@@ -6,17 +6,17 @@ import { statSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import type { HealthCheck } from '../../../client/temporal/health-checks.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { Role } from '../../../core/installed-paths.ts';
+import { installedChecks } from '../../../install/installed-checks.ts';
 import { namingAlone } from '../../../storage/binding/record/named-instances.ts';
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { makeDirectories } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import type { MachineChange } from '../../enrollment.ts';
 import { keepBuild, pruneBuilds } from './builds.ts';
-import { changeFiles, run, uidOf, type Undo } from './files.ts';
+import { changeFiles, run, uidOf, type Undo } from '../../../install/change-files.ts';
 import { hostedReplicas, reloadUnits, serviceOf, startStorageHost, systemctl } from './services.ts';
 import { stateDirectory, whyBusy } from './survey.ts';
 
@@ -107,17 +107,11 @@ async function giveStateTo(user: string): Promise<void> {
   await run('chown', '-R', '--', `${user}:`, `${directory}/`);
 }
 
-/** Runs the checks of `setup`, which keeps all files. The agent itself proves the connection. */
+/** The agent itself proves the connection to Temporal. */
 async function requireSetUp(build: string, role: Role): Promise<void> {
-  const args = [`${build}/bin/quorumshift.mjs`, 'setup', role, '-o', 'json'];
-  const printed = await run(`${build}/bin/node`, ...args).catch(
-    (error: Error & { stdout?: string }) => {
-      if (error.stdout?.includes('"checks"')) return error.stdout;
-      throw error;
-    },
-  );
-  const failed = (JSON.parse(printed) as { checks: HealthCheck[] }).checks
-    .filter(({ ok, check }) => !ok && check !== 'Temporal')
+  const program = [`${build}/bin/node`, `${build}/bin/quorumshift.mjs`];
+  const failed = (await installedChecks(role, { root: '/', program })).checks
+    .filter(({ ok }) => !ok)
     .map(({ check, measured, remedy }) => `${check}: ${measured}. ${remedy}`);
   if (failed.length > 0)
     throw new Error(`the checks of "setup ${role}" failed:\n${failed.join('\n')}`);

@@ -7,7 +7,7 @@ import { configPath, unitName, unitPath, type Role } from '../../../core/install
 import { adminSocketOf, hostConfigSchema } from '../../../schemas/host-config.ts';
 import { readConfiguration } from '../../../schemas/parsing/configuration-file.ts';
 import { launcher, type Service } from '../../enrollment.ts';
-import { run } from './files.ts';
+import { run } from '../../../install/change-files.ts';
 
 const hostStartMs = 60_000;
 

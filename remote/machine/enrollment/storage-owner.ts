@@ -3,7 +3,7 @@ import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 import type { StorageOwner, StorageQuestion } from '../../enrollment.ts';
-import { run } from './files.ts';
+import { run } from '../../../install/change-files.ts';
 
 /** systemd allocates these for `DynamicUser`, and they are gone while their service is stopped. */
 const isDynamic = (uid: number): boolean => uid >= 61_184 && uid <= 65_519;

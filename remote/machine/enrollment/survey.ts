@@ -37,7 +37,7 @@ import {
   type KnownReplica,
   type Survey,
 } from '../../enrollment.ts';
-import { pathsIn, textAt } from './files.ts';
+import { pathsIn, textAt } from '../../../install/change-files.ts';
 import { hasPolkit, hostedReplicas, serviceOf } from './services.ts';
 
 export async function survey(): Promise<Survey> {

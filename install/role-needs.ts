@@ -1,10 +1,10 @@
 /** What a role's process uses on its machine, according to its configuration. */
-import { readControlConfig } from '../../control/control-config-file.ts';
-import type { StoreLocation } from '../../control/store/store-messages.ts';
-import { hostConfigSchema } from '../../schemas/host-config.ts';
-import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
-import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
-import type { Role } from './role-files.ts';
+import { readControlConfig } from '../control/control-config-file.ts';
+import type { StoreLocation } from '../control/store/store-messages.ts';
+import { hostConfigSchema } from '../schemas/host-config.ts';
+import { readConfiguration } from '../schemas/parsing/configuration-file.ts';
+import { readAgentConfig } from '../worker/agent/agent-configuration.ts';
+import type { Role } from '../core/installed-paths.ts';
 
 export interface RoleNeeds {
   readonly reads: readonly string[];

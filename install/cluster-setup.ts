@@ -1,9 +1,10 @@
 /** Combines what a cluster reports with the options of `init` into the settings of each machine. */
+import { statSync } from 'node:fs';
 import { posix } from 'node:path';
 
-import type { ConfigFlags } from '../../activities/server/server-config.ts';
-import { fail } from '../../core/errors.ts';
-import { isName } from '../../core/ids.ts';
+import type { ConfigFlags } from '../activities/server/server-config.ts';
+import { fail } from '../core/errors.ts';
+import { isName } from '../core/ids.ts';
 import {
   isAtLeast,
   knowsWal,
@@ -13,10 +14,11 @@ import {
   walProblem,
   type LogStore,
   type ProgramName,
-} from '../../core/raft/programs.ts';
-import type { FoundCluster, FoundServer } from '../../remote/ask-cluster.ts';
-import { storeAt } from '../../remote/detect-store.ts';
-import type { ServerAccess } from '../../schemas/agent-config.ts';
+} from '../core/raft/programs.ts';
+import type { FoundCluster, FoundServer } from '../activities/members/adapters/server-program.ts';
+import { storeAt } from './detect-store.ts';
+import type { ServerAccess } from '../schemas/agent-config.ts';
+import { ownCommand } from './unit-text.ts';
 
 export interface SetupOptions {
   readonly cluster?: string;
@@ -28,6 +30,7 @@ export interface SetupOptions {
   readonly unit?: string;
   readonly agentDir: string;
   readonly agentStateDir?: string;
+  readonly command?: Machine['command'];
   readonly memberUrl?: readonly string[];
 }
 
@@ -43,6 +46,8 @@ export interface Machine {
   readonly configFlags?: ConfigFlags | undefined;
   readonly unit: string;
   readonly agentDir: string;
+  /** Runs Quorumshift there, for a hook that an operator or an earlier agent starts. */
+  readonly command?: readonly string[] | undefined;
   /** Null for the agent's default. */
   readonly stateDir: string | null;
 }
@@ -90,6 +95,7 @@ export function clusterSetup(
       from: options.from ?? storeAt(fill(raftDir)) ?? found.logStore,
       serverConfig: fill(serverConfig),
       configFlags: options.configFlags,
+      command: options.command ?? (ownCommand().every(isOnlyRoots) ? ownCommand() : undefined),
       unit: fill(unit),
       agentDir: fill(agentDir),
       stateDir: stateDir && fill(stateDir),
@@ -108,6 +114,12 @@ export function clusterSetup(
     to === 'wal' && from !== to && walCaution(program, found),
   ].filter((warning) => typeof warning === 'string');
   return { program, release, cluster, from, to, hasWal, canTransfer, machines, warnings };
+}
+
+/** On a server, any user might create a path that is below /tmp or a home directory here. */
+function isOnlyRoots(path: string): boolean {
+  const { uid, mode } = statSync(path);
+  return uid === 0 && (mode & 0o022) === 0 && (path === '/' || isOnlyRoots(posix.dirname(path)));
 }
 
 /** With names that Quorumshift accepts, in their order. */

@@ -3,8 +3,9 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { parse, parseDocument } from 'yaml';
 
-import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import type { Settings } from './plan.ts';
+import { replicaText, type ReplicaName } from '../core/ids.ts';
+
+export type Settings = Record<string, unknown>;
 
 const isSettings = (value: unknown): value is Settings =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -1,16 +1,20 @@
 /** The shell script with a server's four hooks and their checks. Operators read and edit it. */
-import { programs } from '../../core/raft/programs.ts';
-import { quoted } from '../../core/text/shell-word.ts';
-import type { ServerAccess } from '../../schemas/agent-config.ts';
+import type { ConfigFlags } from '../activities/server/server-config.ts';
+import { programs, programNames, type StoreSetting } from '../core/raft/programs.ts';
+import { quoted } from '../core/text/shell-word.ts';
+import type { ServerAccess } from '../schemas/agent-config.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
-import { settingFunctions } from './setting-script.ts';
 
 /** A server restores its whole snapshot before it responds. */
 export const probeSeconds = 600;
 
 export function hookScript(setup: ClusterSetup, machine: Machine): string {
   const setting = setup.hasWal
-    ? settingFunctions(programs[setup.program].setting, machine.serverConfig, machine.configFlags)
+    ? settingFunctions(programs[setup.program].setting, machine.serverConfig, {
+        paths: [],
+        ...machine.configFlags,
+        command: machine.command,
+      })
     : withoutWal(setup.release);
   return `#!/bin/sh
 # Quorumshift's hooks for the server ${machine.member} (${setup.release}).
@@ -100,6 +104,39 @@ case \${1-} in
   *) fail "usage: $0 stop|repoint|start|probe|check-stop|check-repoint|check-probe" ;;
 esac
 `;
+}
+
+/** Defines `check_setting` and `write_setting FAMILY`. Agents look for the latter, and `config`. */
+export function settingFunctions(
+  setting: StoreSetting,
+  serverConfig: string,
+  { paths, format = '', command }: ConfigFlags & Pick<Machine, 'command'> = { paths: [] },
+): string {
+  const program = programNames.find((name) => programs[name].setting.block[0] === setting.block[0]);
+  const others = paths.flatMap((path) =>
+    path === serverConfig ? [] : ` --also-reads ${quoted(path)}`,
+  );
+  const words = command?.map((word) => quoted(word));
+  const installed =
+    words &&
+    `elif ${words.map((word) => `[ -e ${word} ]`).join(' && ')}; then\n    ${words.join(' ')} "$@"\n  `;
+  return `config=${quoted(serverConfig)}
+format=${format && quoted(format)}
+memory=\${QUORUMSHIFT_REPLICA_DIR-$(dirname "$0")}/$(basename "$0").setting
+
+# Quorumshift edits the configuration. An agent names its own program in these variables.
+setting() {
+  set -- setting ${program} --server-config "$config" --config-format "$format"${others.join('')} "$@"
+  if [ -n "\${QUORUMSHIFT_PROGRAM-}" ]; then
+    "$QUORUMSHIFT_NODE" "$QUORUMSHIFT_PROGRAM" "$@"
+  ${installed ?? ''}else
+    quorumshift "$@"
+  fi || { [ $? = 1 ] && exit 1 || fail "this hook needs Quorumshift 0.8 or later: upgrade the agent"; }
+}
+
+check_setting() { setting; }
+
+write_setting() { setting --write "$1" --memory "$memory"; }`;
 }
 
 function withoutWal(release: string): string {

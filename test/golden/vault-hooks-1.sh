@@ -1,13 +1,27 @@
-/**
- * The part of the hook script that selects the log store in the server's configuration. It is shell
- * and awk, because the script runs on machines of which `init` knows nothing else.
- */
-import type { ConfigFlags } from '../../activities/server/server-config.ts';
-import type { StoreSetting } from '../../core/raft/programs.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+#!/bin/sh
+# Quorumshift's hooks for the server s (Vault 2.0).
+set -eu
+export LC_ALL=C
 
-/** HCL and JSON have the same tokens, so one scanner finds the path of each key in both. */
-const editFunction = String.raw`
+unit=vault
+user="user $(id -un 2>/dev/null || true)"
+direction=${QUORUMSHIFT_DIRECTION-forward}
+source=${QUORUMSHIFT_SOURCE_URI-}
+target=${QUORUMSHIFT_TARGET_URI-}
+
+fail() {
+  echo "$*" >&2
+  exit 1
+}
+
+config=/etc/vault.d/vault.hcl
+format=
+ours=$config/zz-quorumshift.hcl
+block=/storage/raft key=raft_wal wal=true boltdb=false
+former=/backend/raft adds=0 own=
+memory=${QUORUMSHIFT_REPLICA_DIR-$(dirname "$0")}/$(basename "$0").setting
+migration=${QUORUMSHIFT_MIGRATION-none}
+
 # edit FILE BLOCK FAMILY prints an HCL or JSON file with the family set in the block, and all else
 # unchanged. It exits with 3 if the file has no such block, and with 4 if it cannot be edited.
 # Without a family, it prints the present value.
@@ -80,9 +94,8 @@ edit() {
       printf "%s", text
     }
   ' "$1"
-}`;
+}
 
-const fileFunctions = String.raw`
 # find_block BLOCK PATH... sets $found to the last of your files that has this block. The server
 # reads them in this order.
 find_block() {
@@ -142,117 +155,107 @@ replace() {
   if [ -e "$file" ]; then
     [ "$2" != "$(cat "$file")" ] || return 0
     ending=$(cat "$file" && echo .)
-    ending=${'${ending#"$(cat "$file")"}'}
+    ending=${ending#"$(cat "$file")"}
     mode=$(stat -c %a "$file")
     cp -p "$file" "$file.new"
     chmod u+w "$file.new"
   fi
-  printf %s "$2${'${ending%.}'}" >"$file.new"
+  printf %s "$2${ending%.}" >"$file.new"
   chmod "$mode" "$file.new"
   sync "$file.new"
   mv -f "$file.new" "$file"
   sync "$(dirname "$file")"
-}`;
-
-/** Defines `check_setting` and `write_setting FAMILY`. */
-export function settingFunctions(
-  setting: StoreSetting,
-  serverConfig: string,
-  { paths, format }: ConfigFlags = { paths: [] },
-): string {
-  const { block, formerWord, key, values, isOptional } = setting;
-  const former = formerWord === undefined ? '' : `/${block.with(0, formerWord).join('/')}`;
-  const others = paths.filter((path) => path !== serverConfig);
-  return `config=${quoted(serverConfig)}
-format=${format === undefined ? '' : quoted(format)}
-ours=$config/zz-quorumshift.hcl
-block=/${block.join('/')} key=${key} wal=${values.wal} boltdb=${values.boltdb}
-former=${former} adds=${isOptional ? 1 : 0} own=
-memory=\${QUORUMSHIFT_REPLICA_DIR-$(dirname "$0")}/$(basename "$0").setting
-migration=\${QUORUMSHIFT_MIGRATION-none}
-${editFunction}
-${fileFunctions}
+}
 
 # Sets $found to the file to change.
 check_setting() {
-  ${checkLines(setting, others).join('\n  ')}
+  [ -e "$config" ] || fail "$config does not exist: correct config= in $0"
+  find_block $block "$config"
+  [ -n "$found" ] || ! grep -rqsE '^[^#]*ha_(storage|backend)' "$config" ||
+    fail "$config has no block 'storage raft', and the log store of ha_storage is not migrated"
+  [ -n "$found" ] || fail "$config has no block 'storage raft': correct config= in $0"
+  require_replaceable "$found"
 }
-${isOptional ? ownFileFunction(setting) : ''}
+
 write_setting() {
   # A setting that has gone with its file needs no undoing.
   [ -e "$config" ] || [ "$direction $1" != "back boltdb" ] || return 0
-  check_setting${isOptional ? '\n  [ "$found" != "$ours" ] || { write_ours "$1"; return; }' : ''}
+  check_setting
   own_value "$1"
   text=$(edit "$found" $block "$1")
-  replace "$found" "$text"${isOptional ? '\n  remove_ours' : ''}
-}`;
+  replace "$found" "$text"
 }
 
-function checkLines(
-  { block, isOptional, isMerged, rival }: StoreSetting,
-  others: readonly string[],
-): string[] {
-  const lacks = `$config has no block '${block.join(' ')}'`;
-  const paths = ['"$config"', ...others.map((path) => quoted(path))].join(' ');
-  return [
-    '[ -e "$config" ] || fail "$config does not exist: correct config= in $0"',
-    isMerged && '# With -config-format=json, the server reads every file as JSON.',
-    isMerged && '! has_only_json || ours=$config/zz-quorumshift.json',
-    rival && `found=\n  [ "$direction" = back ] || find_block /${rival.block.join('/')} ${paths}`,
-    rival &&
-      `[ -z "$found" ] ||
-    fail "$found has ${rival.block.at(-1)}, which the server refuses beside ${block.at(-1)}: ${rival.remedy}"`,
-    'find_block $block "$config"',
-    isMerged && '# The server merges the blocks, so our file overrides one key of those before it.',
-    isMerged && String.raw`[ -f "$config" ] || expr "x$found" \> "x$ours" >/dev/null || found=`,
-    isOptional && '[ -n "$found" ] || [ -f "$config" ] || found=$ours',
-    isOptional && '[ -n "$found" ] || ! edit "$config" $block wal >/dev/null || found=$config',
-    !isOptional &&
-      `[ -n "$found" ] || ! grep -rqsE '^[^#]*ha_(storage|backend)' ${paths} ||
-    fail "${lacks}, and the log store of ha_storage is not migrated"`,
-    `[ -n "$found" ] || fail "${lacks}: correct config= in $0"`,
-    'require_replaceable "$found"',
-  ].filter((line) => typeof line === 'string');
+# A sealed server passes. The rollout waits until it is unsealed, and shows that reason.
+serves() {
+  curl --silent --show-error --fail --globoff --noproxy '*' --max-time 5 \
+    'http://server.invalid/v1/sys/health?standbyok=true&perfstandbyok=true&sealedcode=200' | grep initialized
 }
 
-function ownFileFunction({ block, key }: StoreSetting): string {
-  const text = block.reduceRight(
-    (inner, name) => `${name} { ${inner} }`,
-    String.raw`${key} = \"$value\"`,
-  );
-  const json = [...block, key].reduceRight(
-    (inner, name) => String.raw`{\"${name}\": ${inner}}`,
-    String.raw`\"$value\"`,
-  );
-  return `
-has_only_json() {
-  [ "$format" != json ] && [ ! -e "$config/zz-quorumshift.json" ] || return 0
-  for file in "$config"/*; do
-    [ -d "$file" ] || [ "$(cat "$file" 2>/dev/null | tr -d '[:space:]' | cut -c1)" = '{' ] || return 1
-  done
+# A compaction changes no setting.
+keeps_family() { [ -n "$source" ] && [ "${source%%:*}" = "${target%%:*}" ]; }
+
+directory_of() {
+  path=${1#*://}
+  realpath -m "/${path%%[?]*}"
 }
 
-remove_ours() {
-  [ ! -e "$ours" ] || { rm -f "$ours" && sync "$config"; }
+check_repoint() {
+  [ "$direction" = back ] || [ "$(directory_of "$source")" = "$(directory_of "$target")" ] ||
+    fail "$0 does not change the server's data directory: migrate in place"
+  [ "$direction" = forward ] || [ -e "${config-}" ] || return 0
+  keeps_family || check_setting
 }
 
-# A rollback removes the file, unless an earlier migration had written it.
-write_ours() {
-  [ "$1" = wal ] && value=$wal || value=$boltdb
-  text="${text}"
-  note='# replaces the setting of an earlier migration'
-  # JSON has no comments, so its note is white space.
-  case $ours in *.json) text="${json}" note='  ' ;; esac
-  if grep -qsF "$text" "$ours"; then
-    return 0
-  elif [ "$direction" = forward ]; then
-    [ ! -e "$ours" ] || text="$text $note"
-    replace "$ours" "$text"
-  elif grep -qsF "$note" "$ours"; then
-    replace "$ours" "$text"
-  else
-    remove_ours
+# systemd has no dry run. The last two requests need the same permission as a stop, and leave a unit
+# that runs as it is. Exit code 77 means that the check cannot tell.
+check_unit() {
+  command -v systemctl >/dev/null || fail "systemctl is not on PATH"
+  said=$(systemctl show "$unit" -p LoadState -p RefuseManualStop -p RefuseManualStart 2>&1 |
+    grep -E '=(not-found|masked|bad-setting|error|yes)$') && fail "the unit $unit has $said"
+  if ! systemctl is-active --quiet "$unit"; then
+    ! serves >/dev/null 2>&1 || fail "the server runs, but not as the unit $unit: correct unit= in $0"
+    [ "$(id -u)" != 0 ] || return 0
+    echo "$unit is not running, so the permission of $user cannot be tried" >&2
+    exit 77
   fi
+  systemctl reset-failed "$unit" 2>/dev/null || said=$(systemctl start "$unit" --job-mode=fail 2>&1) ||
+    fail "$user may not stop and start $unit; run the agent as root, or add a polkit rule: $said"
 }
-`;
+
+# A server that does not serve must still be able to roll back.
+check_probe() {
+  command -v curl >/dev/null || fail "curl is not on PATH"
+  [ "$direction" = forward ] && systemctl is-active --quiet "$unit" || return 0
+  for _ in 1 2 3 4 5 6 7 8; do
+    said=$(serves 2>&1) && return 0
+    sleep 1
+  done
+  fail "$unit runs, but does not pass the probe: ${said:-it knows no leader}"
 }
+
+case ${1-} in
+  check-stop) check_unit ;;
+  check-repoint) check_repoint ;;
+  check-probe) check_probe ;;
+  stop)
+    # A setting that cannot be changed is found while the server still runs.
+    [ "${QUORUMSHIFT_PHASE-}" != stop ] || check_repoint
+    systemctl stop "$unit"
+    ;;
+  repoint) keeps_family || write_setting "$QUORUMSHIFT_FAMILY" ;;
+  start)
+    # After several failed starts, systemd would also refuse the start of a rollback.
+    systemctl reset-failed "$unit" 2>/dev/null || true
+    systemctl start "$unit"
+    ;;
+  probe)
+    end=$(($(date +%s) + 600))
+    until said=$(serves 2>&1); do
+      systemctl is-active --quiet "$unit" || fail "$unit is not running: see journalctl -u $unit"
+      [ "$(date +%s)" -lt $end ] || fail "$unit does not serve after 600 s: $said"
+      sleep 0.5
+    done
+    ;;
+  *) fail "usage: $0 stop|repoint|start|probe|check-stop|check-repoint|check-probe" ;;
+esac

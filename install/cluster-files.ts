@@ -1,16 +1,17 @@
 /** The files that `init` writes. Each is checked by the code that reads it later. */
 import { posix } from 'node:path';
 
-import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
-import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
-import { fail } from '../../core/errors.ts';
-import { programs, type LogStore } from '../../core/raft/programs.ts';
-import type { NewFile } from '../../remote/contract.ts';
-import { agentConfigSchema } from '../../schemas/agent-config.ts';
-import { checkYaml, problemText } from '../../schemas/parsing/yaml-file.ts';
-import { controlPlaneFamilies } from '../../storage/families/registry.ts';
+import { parseInventory, parsePolicy } from '../control/inventory/inventory-file.ts';
+import { clusterRollouts } from '../control/rollouts/rollout-input.ts';
+import { fail } from '../core/errors.ts';
+import { programs, type LogStore } from '../core/raft/programs.ts';
+import { agentConfigSchema } from '../schemas/agent-config.ts';
+import { checkYaml, problemText } from '../schemas/parsing/yaml-file.ts';
+import { controlPlaneFamilies } from '../storage/families/registry.ts';
 import type { ClusterSetup, Machine } from './cluster-setup.ts';
 import { hookScript, probeSeconds } from './hook-script.ts';
+import type { Settings } from './kept-edits.ts';
+import { portableFiles, type NewFile, type ServerDescription } from './wanted-files.ts';
 
 export type { NewFile };
 
@@ -27,20 +28,24 @@ export function clusterFiles(setup: ClusterSetup): NewFile[] {
 }
 
 export function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
-  const directory = `machines/${machine.member}`;
-  const script = `${setup.cluster}-hooks`;
-  const path = `${directory}/agent.json`;
-  const config = agentConfig(setup, machine, posix.join(machine.agentDir, script));
-  const text = `${JSON.stringify(config, null, 2)}\n`;
-  const checked = checkYaml(text, agentConfigSchema);
+  return portableFiles(describeServer(setup, machine), `machines/${machine.member}/`);
+}
+
+type AgentSettings = { host: string; roots: string[]; replicas: Settings };
+
+/** @throws `config.invalid` */
+export function describeServer(
+  setup: ClusterSetup,
+  machine: Machine,
+): ServerDescription<AgentSettings> {
+  const path = posix.join(machine.agentDir, `${setup.cluster}-hooks`);
+  const config = agentConfig(setup, machine, path);
+  const checked = checkYaml(JSON.stringify(config, null, 2), agentConfigSchema);
   if (!checked.ok) {
     const reason = checked.problems.map(problemText).join('; ');
-    throw fail('config.invalid', { file: path, reason });
+    throw fail('config.invalid', { file: `machines/${machine.member}/agent.json`, reason });
   }
-  return [
-    { path, text, mode: 0o644 },
-    { path: `${directory}/${script}`, text: hookScript(setup, machine), mode: 0o755 },
-  ];
+  return { config, scripts: [{ path, text: hookScript(setup, machine) }], units: [machine.unit] };
 }
 
 /** The replica has its own entry, so that the files of two programs on a machine can be merged. */
@@ -48,7 +53,7 @@ function agentConfig(
   { program, cluster, hasWal }: ClusterSetup,
   machine: Machine,
   script: string,
-): object {
+): AgentSettings {
   const { member, stateDir, raftDir, access } = machine;
   const { timeoutSeconds: _default, ...adapter } = access;
   const hooks = {
