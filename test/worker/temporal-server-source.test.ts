@@ -1,10 +1,12 @@
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
+import { downloadTemporal } from '../../worker/dev/temporal-binary.ts';
 import { resolveTemporalServer } from '../../worker/dev/temporal-server-source.ts';
 import { eventually } from '../e2e/support/migration-environment.ts';
 import { freePort } from '../setup/free-ports.ts';
@@ -129,6 +131,13 @@ describe('nothing on this machine', () => {
     expect(await readdir(join(scratch, 'cache', 'bin'))).toEqual(['temporal']);
   });
 
+  test('an archive that is not the release’s is not unpacked', async () => {
+    const { QUORUMSHIFT_TEMPORAL_SHA256: digest, ...env } = await serveArchive();
+    const target = join(scratch, 'cache', 'temporal');
+    expect(await downloadTemporal({ target, env, log: () => {} })).toContain(`SHA-256 ${digest}`);
+    expect(await readdir(join(scratch, 'cache'))).toEqual([]);
+  });
+
   test('a site that is down is passed over, and Go builds the pinned version', async () => {
     const calls = join(scratch, 'calls');
     const script = [
@@ -207,5 +216,6 @@ async function serveArchive(): Promise<NodeJS.ProcessEnv> {
   return environment({
     PATH: process.env['PATH'] ?? '',
     QUORUMSHIFT_TEMPORAL_SITE: `http://127.0.0.1:${address.port}`,
+    QUORUMSHIFT_TEMPORAL_SHA256: createHash('sha256').update(bytes).digest('hex'),
   });
 }

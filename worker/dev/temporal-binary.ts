@@ -4,9 +4,10 @@
  * The program appears there by an atomic rename, so concurrent installations do no harm.
  */
 import { execFile, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -14,6 +15,14 @@ import type { Log } from '../../core/log.ts';
 
 /** The newest version that `go install` can build; newer ones have replace directives. */
 const temporalCliVersion = 'v1.5.1';
+
+/** The SHA-256 of that release's archives. micromamba and Go check their downloads themselves. */
+const archiveDigests: Readonly<Record<string, string>> = {
+  'linux-amd64': 'ddc95e08b0b076efd4ea9733a3f488eb7d2be875f8834e616cd2a37358b4852d',
+  'linux-arm64': 'bd1b0db9f18b051026de8bf6cc1505f2510f14bbb7a8b9a4a91fff46c77454f5',
+  'darwin-amd64': 'bbb73e2a31135abe50a1f1cdb35030c42961df618e8ce9c60ae89f201540c5d9',
+  'darwin-arm64': 'cca01b7ea35ad56e2a328d9ae596bf716bd22313ef63c7a761c88354457c2415',
+};
 
 /** The build of conda-forge, one file that needs no library. */
 const condaPackage = 'temporalio-cli=1.7.0';
@@ -51,6 +60,15 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
     const { archiveUrl, fileToExtract } = await describeDownload(url);
     const archive = join(directory, 'archive.tar.gz');
     await fetchTo(archiveUrl, archive, options.log);
+    const digest = createHash('sha256')
+      .update(await readFile(archive))
+      .digest('hex');
+    const expected =
+      options.env['QUORUMSHIFT_TEMPORAL_SHA256'] ?? archiveDigests[`${platform}-${architecture}`];
+    if (digest !== expected?.toLowerCase())
+      throw new Error(
+        `${archiveUrl} has the SHA-256 ${digest}, which is not that of ${temporalCliVersion} or QUORUMSHIFT_TEMPORAL_SHA256`,
+      );
     await promisify(execFile)('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
     return join(directory, fileToExtract);
   });
