@@ -1,4 +1,5 @@
 /** Finds everything that a machine lacks, from the output of `inspectScript`. Pure. */
+import { quoted } from '../core/text/shell-word.ts';
 import type { Purpose } from './contract.ts';
 import { bytesText } from '../core/text/amount-text.ts';
 import { oneLine } from '../core/text/one-line.ts';
@@ -40,6 +41,11 @@ export function obstaclesIn(
       has.includes('agent') &&
       'it has an installed agent; use "cluster start", or run "systemctl disable --now quorumshift-agent" there',
     tools.length > 0 && `it lacks ${tools.join(', ')}; install that with its package manager`,
+    ...openPaths(facts, 'own').map(
+      (path) =>
+        `${path} can be changed by other users, and root would run what is in it; remove it, or give it to root alone`,
+    ),
+    ...(isInUse(facts) ? [] : ofParents(facts)),
     ...(has.includes('runtime') || has.includes('build')
       ? []
       : [...ofLibraries(facts, needs), ofDirectory(facts, needs)]),
@@ -48,10 +54,41 @@ export function obstaclesIn(
 
 export function warningsIn(facts: string, { addonGlibc }: UploadNeeds): string[] {
   const glibc = glibcIn(facts);
-  if (addonGlibc === null || glibc === null || !isOlder(glibc, addonGlibc)) return [];
+  const [directory = ''] = valuesOf(facts, 'directory');
+  const [label] = valuesOf(facts, 'label');
   return [
-    `the native addon needs glibc ${addonGlibc}, and it has ${glibc}, so its copy and its downtime take longer`,
-  ];
+    addonGlibc !== null &&
+      glibc !== null &&
+      isOlder(glibc, addonGlibc) &&
+      `the native addon needs glibc ${addonGlibc}, and it has ${glibc}, so its copy and its downtime take longer`,
+    label !== undefined &&
+      `SELinux labels ${directory} as ${label}, which a unit may not run; if the agent does not start, choose a directory with usr_t or bin_t, as with --remote-dir ${valuesOf(facts, 'usable')[0] ?? '<directory>'}`,
+    valuesOf(facts, 'has').includes('fapolicyd') &&
+      `fapolicyd runs, and by default denies the agent's node and its .node libraries; allow ${directory}/quorumshift-migrate/ and ${directory}/quorumshift-agent/ in /etc/fapolicyd/rules.d`,
+    ...(isInUse(facts) ? ofParents(facts) : []),
+  ].flatMap((text) => (text === false ? [] : oneLine(text)));
+}
+
+/** It may have an open migration, which a refusal would block. */
+function isInUse(facts: string): boolean {
+  return valuesOf(facts, 'has').some((what) => what === 'job' || what === 'agent');
+}
+
+/** /opt counts with any --remote-dir, because it has the link by which root finds the agent. */
+function ofParents(facts: string): string[] {
+  return openPaths(facts, 'owner').map(
+    (path) =>
+      `${path} can be changed by other users, who could replace the agent that root runs; run "chown root ${quoted(path)}; chmod go-w ${quoted(path)}" there`,
+  );
+}
+
+/** Those in which another user can replace a file of root's. With an ACL, the group is a mask. */
+function openPaths(facts: string, name: 'own' | 'owner'): string[] {
+  return [...new Set(valuesOf(facts, name))].flatMap((line) => {
+    const [uid, mode = '', gid, ...path] = line.split(' ');
+    const isShared = mode[8] === 'w' || (mode[5] === 'w' && (gid !== '0' || mode[10] === '+'));
+    return uid !== '0' || (isShared && !/^l|t/i.test(mode)) ? path.join(' ') : [];
+  });
 }
 
 function glibcIn(facts: string): string | null {
@@ -82,9 +119,8 @@ function ofDirectory(facts: string, { diskBytes }: UploadNeeds): string | false 
     flaws.push(
       `has ${bytesText(blocks * blockBytes)} free, of ${bytesText(diskBytes)} that the agent needs`,
     );
-  // Root runs the agent from there.
-  if (directory !== '/opt' && valuesOf(facts, 'owner').some((one) => /^[1-9]|w.$/.test(one)))
-    flaws.push('can be changed by other users');
+  if (/^(\/var)?\/tmp\/?$/.test(directory))
+    flaws.push('is emptied by the system, and can be changed by other users');
   const other = valuesOf(facts, 'usable').find((one) => one !== directory) ?? '<directory>';
   return (
     flaws.length > 0 &&

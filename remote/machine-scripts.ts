@@ -15,7 +15,7 @@ export interface Placement {
 }
 
 /** Offered if the directory is not usable. */
-const otherDirectories = '/usr/local/lib /var/lib /srv /root';
+const otherDirectories = '/usr/local/lib /usr/local/share /var/lib /srv /root';
 
 const runtime = (digest: string, within = home): string => `${within}/${digest.slice(0, 16)}`;
 
@@ -44,8 +44,13 @@ export function inspectScript(
     `[ -d "$dir" ] || [ "$dir" = ${dirname(home)} ] || echo flaw=missing`,
     'for flaw in $(flaws "$dir"); do echo flaw=$flaw; done',
     'stat -fc "free=%a %S" "$dir"',
-    'stat -Lc "owner=%u %A" "$dir"',
-    `for other in ${otherDirectories}; do [ -w $other ] && [ -z "$(flaws $other)" ] && echo usable=$other; done`,
+    'owner() { stat -c "$1=%u $(ls -ld "$2" | cut -d " " -f 1) %g %n" "$2"; } 2>/dev/null',
+    `for at in "$dir" ${dirname(home)} "$(realpath -m "$dir")" "$(realpath -m ${dirname(home)})"; do while [ "\${#at}" -gt 1 ]; do owner owner "$at"; at=$(dirname "$at"); done; done`,
+    `for own in ${home} ${programDirectory}; do owner own $own; owner own "$dir/\${own##*/}"; done`,
+    'systemctl -q is-active fapolicyd 2>/dev/null && echo has=fapolicyd',
+    'label() { grep -qs 1 /sys/fs/selinux/enforce && stat -Lc %C "$1" | cut -d : -f 3 | grep -vxE "usr_t|bin_t"; }',
+    'for type in $(label "$dir"); do echo label=$type; done',
+    `for other in ${otherDirectories}; do [ -w $other ] && [ -z "$(flaws $other; label $other)" ] && echo usable=$other; done`,
     'true',
   ].join('; ');
 }
@@ -70,8 +75,11 @@ export function unpackScript(
     `if [ -d ${programDirectory} ]; then real=$(dirname "$(realpath ${programDirectory})")/${basename(home)}; fi`,
     // A link may lead to a disk that is not mounted, with the job of an open migration.
     `if [ -L ${home} ] || [ -d ${home} ]; then real=$(realpath -e ${home}); fi`,
-    'install -d -m 700 -o 0 "$real"',
+    // In a sticky directory, another user may have taken one of the names since the inspection.
+    '(umask 022; mkdir -p -m 700 "$real")',
     `[ -d ${home} ] || { ln -sT "$real" ${home}; sync ${dirname(home)}; }`,
+    `for own in "$real" ${home}; do [ "$(stat -c %u "$own")" = 0 ] || { echo "$own belongs to another user" >&2; exit 1; }; done`,
+    'chmod 700 "$real"',
     `new=$(mktemp -d ${home}/new.XXXXXX)`,
     `trap 'rm -rf "$new"; if rmdir "$real" 2>/dev/null; then rm -f ${home}; fi' EXIT`,
     'cd "$new"',
@@ -88,7 +96,7 @@ export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate
 
 /** Changes nothing. An installation of 6acfd42 prints only its job. */
 export const statusScript: string = [
-  `[ -e ${jobFile} ] || exit 0`,
+  `[ -e ${jobFile} ] && [ "$(stat -c %u ${home})" = 0 ] || exit 0`,
   'echo',
   `printf 'job=%s\\n' "$(tr -d '\\n' <${jobFile})"`,
   `if [ -x ${statusCommand} ]; then ${statusCommand}; fi`,

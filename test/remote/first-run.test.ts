@@ -116,6 +116,35 @@ describe('a machine’s obstacles', () => {
     );
   });
 
+  test.for([
+    ['owner=0 drwxrwxrwx 0 /opt', true],
+    ['owner=0 drwxrwsr-x 50 /usr/local', true],
+    ['owner=0 drwxrwxr-x+ 0 /opt', true],
+    ['owner=7 drwxr-xr-t 0 /opt', true],
+    ['own=7 lrwxrwxrwx 0 /opt/quorumshift-migrate\nhas=job', true],
+    ['owner=0 drwxrwxrwt 0 /opt', false],
+    ['owner=0 drwxrwxr-x. 0 /opt', false],
+    ['owner=0 lrwxrwxrwx 0 /opt', false],
+    ['owner=0 drwxrwxrwx 0 /opt\nhas=job', false],
+  ] as const)('include %j: %s', ([lines, isRefused]) => {
+    expect(obstaclesIn(`${fit}has=runtime\n${lines}`, needs)).toHaveLength(Number(isRefused));
+  });
+
+  test('include a parent of --remote-dir that others may write', async () => {
+    const parent = await mkdtemp(join(tmpdir(), 'quorumshift-open-'));
+    onTestFinished(() => rm(parent, { recursive: true }));
+    const script = inspectScript({ digest: 'none', directory: `${parent}/a` }, ['sh']);
+    const facts = execFileSync('sh', ['-ec', `mkdir ${parent}/a; chmod 777 ${parent}; ${script}`]);
+    expect(obstaclesIn(fit + facts.toString(), needs).join()).toContain(`chmod go-w ${parent}"`);
+  });
+
+  test('come with warnings about SELinux and fapolicyd', () => {
+    const facts = `${fit}label=lib_t\nusable=/usr/local/share\nhas=fapolicyd`;
+    expect(warningsIn(facts, needs).join()).toMatch(
+      /SELinux .* lib_t.*--remote-dir \/usr\/local\/share.*fapolicyd .*\.node/,
+    );
+  });
+
   test('do not include the libraries of a node that runs on it', async () => {
     const script = inspectScript({ digest: 'none', directory: '/tmp' }, ['sh', 'no-such-tool']);
     const found = obstaclesIn(

@@ -1,7 +1,7 @@
 /** The permanent copies of the upload. A running process keeps its own, so none is ever changed. */
-import { existsSync } from 'node:fs';
+import { existsSync, lstatSync } from 'node:fs';
 import { readlink, realpath, rename, rm, rmdir, symlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 
 import { processes } from '../../../activities/server/processes.ts';
 import { home } from '../../contract.ts';
@@ -12,12 +12,19 @@ import { pathsIn, run, textAt } from '../../../install/change-files.ts';
 export async function keepBuild(): Promise<string> {
   const upload = dirname(dirname(process.execPath));
   const build = join(programDirectory, basename(upload));
-  if (existsSync(build)) return build;
   if (!existsSync(programDirectory)) {
     const real = join(dirname(await realpath(home)), basename(programDirectory));
-    await run('install', '-d', '-m', '755', real);
+    await run('mkdir', '-p', '-m', '755', real);
     if (!existsSync(programDirectory)) await symlink(real, programDirectory);
   }
+  // In a sticky directory, another user may have taken the name since the inspection.
+  for (const path of [
+    programDirectory,
+    await readlink(programDirectory).catch(() => programDirectory),
+  ])
+    if (lstatSync(resolve(dirname(programDirectory), path)).uid !== 0)
+      throw new Error(`${path} belongs to another user; remove it`);
+  if (existsSync(build)) return build;
   const staging = `${build}.tmp`;
   await run('rm', '-rf', staging);
   await run('cp', '-alT', upload, staging).catch(() => run('cp', '-aT', upload, staging));
