@@ -7,6 +7,11 @@ import { join } from 'node:path';
 import { fail, messageOf } from '../core/errors.ts';
 import { clientSettings } from '../core/raft/client-settings.ts';
 import type { ProgramName } from '../core/raft/programs.ts';
+import {
+  certificatesIn,
+  credentialIn,
+  type CredentialKind,
+} from '../schemas/parsing/credential-text.ts';
 import { secretNames, type Secrets } from './contract.ts';
 
 export interface ShellCredentials {
@@ -32,11 +37,12 @@ export async function shellCredentials(
   const sources: string[] = [];
   for (const name of secretNames.filter((one) => given[one] === undefined)) {
     for (const source of clientSettings[program][name]) {
-      const text = await contentOf(source, env).catch((cause: unknown) => {
-        const reason = `the ${titles[name]} from ${source} cannot be read: ${messageOf(cause)}`;
+      const text = await contentOf(name, source, env).catch((cause: unknown) => {
+        const file = isInline(source) || !env[source] ? '' : ` in ${env[source]}`;
+        const reason = `the ${titles[name]} from ${source} cannot be read${file}: ${messageOf(cause)}`;
         throw fail('usage.invalid', { reason }, { cause });
       });
-      if (text.trim() === '') continue;
+      if (text === '') continue;
       secrets[name] = text;
       sources.push(`the ${titles[name]} from ${source}`);
       break;
@@ -45,23 +51,26 @@ export async function shellCredentials(
   return { secrets, sources };
 }
 
+const isInline = (source: string): boolean => /_(TOKEN|BYTES)$/.test(source);
+
 /** Empty if it is not set. */
-async function contentOf(source: string, env: NodeJS.ProcessEnv): Promise<string> {
+async function contentOf(
+  kind: CredentialKind,
+  source: string,
+  env: NodeJS.ProcessEnv,
+): Promise<string> {
+  const parsed = (bytes: Buffer): string => bytes.toString().trim() && credentialIn(kind, bytes);
   if (source.startsWith('~/')) {
     const file = join(env['HOME'] ?? homedir(), source.slice(2));
-    return existsSync(file) ? readFile(file, 'utf8') : '';
+    return existsSync(file) ? parsed(await readFile(file)) : '';
   }
   const value = env[source] ?? '';
-  if (value === '' || /_(TOKEN|BYTES)$/.test(source)) return value;
-  if (!source.endsWith('PATH')) return readFile(value, 'utf8');
+  if (value === '' || isInline(source)) return parsed(Buffer.from(value));
+  if (!source.endsWith('PATH')) return parsed(await readFile(value));
   const paths = (await readdir(value, { recursive: true })).map((name) => join(value, name));
   const files = paths.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   const texts = await Promise.all(files.map((file) => readFile(file, 'utf8')));
   return certificatesIn(texts.join('\n'));
 }
 
-/** Without the private keys that may be stored beside them. */
-export function certificatesIn(text: string): string {
-  const certificates = text.match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
-  return [...new Set(certificates)].join('\n');
-}
+export { certificatesIn };

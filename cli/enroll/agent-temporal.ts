@@ -2,18 +2,25 @@
 import { dirname, resolve } from 'node:path';
 
 import { certificatesIn } from '../../remote/shell-credentials.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, messageOf } from '../../core/errors.ts';
 import { environmentPath } from '../../core/installed-paths.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { temporalDirectory, type TemporalSettings } from '../../remote/enrollment.ts';
+import { credentialIn, type CredentialKind } from '../../schemas/parsing/credential-text.ts';
 import { readText, unreadableFile } from '../../schemas/parsing/text-file.ts';
 import { connectConfig } from '../../worker/temporal/connect-config.ts';
 import { readGiven, usage } from '../migrate/options.ts';
 import { targetOf } from '../options/temporal-address.ts';
-import { variablesIn } from '../../install/environment-file.ts';
+import { variablesIn, givenVariables, type GivenVariable } from '../../install/environment-file.ts';
 import type { EnrollOptions, Linked, Run, WantedMachine } from './plan.ts';
 
 const caVariable = 'TEMPORAL_TLS_SERVER_CA_CERT_PATH';
+
+const pemKinds: Readonly<Record<string, CredentialKind>> = {
+  TEMPORAL_TLS_SERVER_CA_CERT: 'caFile',
+  TEMPORAL_TLS_CLIENT_CERT: 'certFile',
+  TEMPORAL_TLS_CLIENT_KEY: 'keyFile',
+};
 
 const isCredential = (name: string): boolean =>
   /^TEMPORAL_(API_KEY|TLS_CLIENT_|GRPC_META_)/.test(name);
@@ -92,16 +99,35 @@ async function readSettings(file: string): Promise<TemporalSettings> {
   const text = await readText(file).catch((cause: unknown) => {
     throw unreadableFile(file, cause) ?? usage(`${file} is not text`);
   });
-  const variables = variablesIn(text);
-  if (Object.keys(variables).length === 0)
-    throw usage(`${file} must have lines such as TEMPORAL_API_KEY=<key>`);
-  const files: Record<string, string> = {};
-  for (const [name, value] of Object.entries(variables)) {
+  const [variables, files]: [Record<string, string>, Record<string, string>] = [{}, {}];
+  for (const { name, value, line } of linesOf(file, text)) {
+    const wrong = (reason: string): Error => usage(`line ${line} of ${file} ${reason}`);
+    // A key in base64 that is alone on its line looks like a name.
     if (!/^TEMPORAL_(?!CONFIG_FILE|PROFILE)/.test(name))
-      throw usage(`${file} sets ${name}, but may have only TEMPORAL_* variables, and no profile`);
-    if (!name.endsWith('_PATH')) continue;
-    variables[name] = placeOf(name);
-    files[placeOf(name)] = await readGiven(resolve(dirname(file), value));
+      throw wrong('must set a TEMPORAL_* variable, and no profile');
+    const kind = pemKinds[name.replace(/_(PATH|DATA)$/, '')];
+    if (name.endsWith('_PATH')) {
+      if (value.includes('-----')) throw wrong('must name a file');
+      variables[name] = placeOf(name);
+      files[placeOf(name)] = await readGiven(resolve(dirname(file), value), kind);
+      continue;
+    }
+    try {
+      variables[name] = kind && value ? credentialIn(kind, Buffer.from(value)) : value;
+    } catch (error) {
+      throw wrong(`cannot be used: ${messageOf(error)}`);
+    }
   }
   return { variables, files };
+}
+
+function linesOf(file: string, text: string): GivenVariable[] {
+  const form = `${file} must have lines such as TEMPORAL_API_KEY=<key>`;
+  try {
+    const lines = givenVariables(text);
+    if (lines.length > 0) return lines;
+  } catch (error) {
+    throw usage(`${form}, but ${messageOf(error)}`);
+  }
+  throw usage(form);
 }

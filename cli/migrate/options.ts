@@ -7,6 +7,11 @@ import type { Override } from '../../core/migration/overrides.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
 import { overrideNames, secretNames, type Overrides, type Secrets } from '../../remote/contract.ts';
 import type { Destination } from '../../remote/root-shell.ts';
+import {
+  credentialIn,
+  plainText,
+  type CredentialKind,
+} from '../../schemas/parsing/credential-text.ts';
 import type { OutputFormat } from '../text/output.ts';
 
 /** Each value is for all machines, or has the form `<name>=<value>`. */
@@ -127,10 +132,10 @@ export function destinationOf(options: PerMachine, name: string, address: string
   if (first === null) return null;
   const { before, after } = partsOf(first);
   const given = byName(options.ssh);
+  const host = address.replaceAll(/^\[|\]$/g, '');
+  const isBracketed = before.startsWith('ssh://') && host.includes(':');
   return (
-    given.get(name) ??
-    given.get(address) ??
-    `${before}${address.replaceAll(/^\[|\]$/g, '')}${after}`
+    given.get(name) ?? given.get(address) ?? `${before}${isBracketed ? `[${host}]` : host}${after}`
   );
 }
 
@@ -150,17 +155,20 @@ export function goalOf({ program, to, compact }: MigrateOptions): string {
   return words.filter(Boolean).join(' ');
 }
 
-export function readGiven(file: string): Promise<string> {
-  return readFile(file, 'utf8').catch((cause: unknown) => {
-    throw usage(`${file} cannot be read: ${messageOf(cause)}`);
-  });
+/** The file's text, or only its credential of this kind. */
+export function readGiven(file: string, kind?: CredentialKind): Promise<string> {
+  return readFile(file)
+    .then((bytes) => (kind === undefined ? plainText(bytes) : credentialIn(kind, bytes)))
+    .catch((cause: unknown) => {
+      throw usage(`${file} cannot be read: ${messageOf(cause)}`);
+    });
 }
 
 export async function readSecrets(options: Secrets): Promise<Secrets> {
   const secrets: Secrets = {};
   for (const name of secretNames) {
     const file = options[name];
-    if (file !== undefined) secrets[name] = await readGiven(file);
+    if (file !== undefined) secrets[name] = await readGiven(file, name);
   }
   return secrets;
 }

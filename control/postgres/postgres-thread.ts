@@ -8,6 +8,7 @@ import { workerData } from 'node:worker_threads';
 import { Client, DatabaseError, types } from 'pg';
 
 import { messageOf } from '../../core/errors.ts';
+import { plainText } from '../../schemas/parsing/credential-text.ts';
 import type { Row, Value } from '../store/store-database.ts';
 import { connectWithChannelBinding, resolveSystemRoots } from './libpq-options.ts';
 import {
@@ -51,7 +52,7 @@ async function connect(): Promise<void> {
   // Gives `sslmode` the meaning that it has for psql.
   url.searchParams.set('uselibpqcompat', 'true');
   if (config.passwordFile !== undefined) {
-    const password = await readFile(config.passwordFile, 'utf8');
+    const password = plainText(await readFile(config.passwordFile));
     url.searchParams.set('password', password.replace(/\r?\n$/, ''));
   }
   resolveSystemRoots(url);

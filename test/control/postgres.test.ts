@@ -127,7 +127,7 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       await postgres.restart();
 
       const passwordFile = join(controlDir, 'password');
-      writeFileSync(passwordFile, `${password}\n`);
+      writeFileSync(passwordFile, `\ufeff${password}\n`);
       const plain = `postgres://guarded@localhost:${postgres.port}${urlOf(controlDir).pathname}`;
       const url = `${plain}?sslmode=verify-full&sslrootcert=${certificate}`;
       const open = async (given: { url: string; passwordFile?: string }) =>

@@ -3,8 +3,37 @@ import { existsSync } from 'node:fs';
 
 import { loadClientConnectConfig } from '@temporalio/envconfig';
 
+import { fail, messageOf } from '../../core/errors.ts';
+import { credentialIn, type CredentialKind } from '../../schemas/parsing/credential-text.ts';
+
+type ConnectConfig = ReturnType<typeof loadClientConnectConfig>;
+
+/** @throws `file.unreadable` for a certificate or key that TLS could not use */
+export function connectConfig(): ConnectConfig {
+  const config = loaded();
+  const { tls } = config.connectionOptions;
+  if (typeof tls !== 'object' || tls === null) return config;
+  const { serverRootCACertificate: ca, clientCertPair: pair } = tls;
+  if (ca) tls.serverRootCACertificate = pem('caFile', 'SERVER_CA_CERT', ca);
+  if (pair)
+    tls.clientCertPair = {
+      crt: pem('certFile', 'CLIENT_CERT', pair.crt),
+      key: pem('keyFile', 'CLIENT_KEY', pair.key),
+    };
+  return config;
+}
+
+function pem(kind: CredentialKind, name: string, bytes: Uint8Array): Buffer {
+  try {
+    return Buffer.from(credentialIn(kind, Buffer.from(bytes)));
+  } catch (cause) {
+    const file = process.env[`TEMPORAL_TLS_${name}_PATH`] ?? `Temporal’s ${name.toLowerCase()}`;
+    throw fail('file.unreadable', { file, reason: messageOf(cause) }, { cause });
+  }
+}
+
 /** A home directory that a sandbox hides has no profile, unless one is asked for by name. */
-export function connectConfig(): ReturnType<typeof loadClientConnectConfig> {
+function loaded(): ConnectConfig {
   try {
     return loadClientConnectConfig();
   } catch (error) {

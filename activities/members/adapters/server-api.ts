@@ -12,6 +12,8 @@ import type { z } from 'zod';
 import { messageOf } from '../../../core/errors.ts';
 import { programs } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { credentialIn, type CredentialKind } from '../../../schemas/parsing/credential-text.ts';
+import { isErrno } from '../../../storage/files/durable-files.ts';
 import { callMember, StatusError, type Call } from './http-call.ts';
 
 /** Make one for each query: all of its requests together have the adapter's time limit. */
@@ -66,6 +68,12 @@ export class ServerApi {
         ...(token !== null && { secret: { header: programs[kind].tokenHeader, value: token } }),
       });
     } catch (error) {
+      if (isErrno(error, 'ERR_OSSL_X509_KEY_VALUES_MISMATCH')) {
+        const { keyFile, certFile } = this.#access;
+        throw new Error(`${keyFile} is not the key of the certificate in ${certFile}`, {
+          cause: error,
+        });
+      }
       if (!(error instanceof StatusError) || ![401, 403].includes(error.status)) throw error;
       const { tokenFile } = this.#access;
       const who = tokenFile === undefined ? 'without a token' : `to the token in ${tokenFile}`;
@@ -75,10 +83,7 @@ export class ServerApi {
 
   async #token(): Promise<string | null> {
     const { tokenFile } = this.#access;
-    if (tokenFile === undefined) return null;
-    const token = (await this.#read('token', tokenFile)).trim();
-    if (/^[!-~]+$/.test(token)) return token;
-    throw new Error(`the token file ${tokenFile} must contain one token and nothing else`);
+    return tokenFile === undefined ? null : this.#read('tokenFile', tokenFile);
   }
 
   async #tls(): Promise<NonNullable<Call['tls']>> {
@@ -86,21 +91,23 @@ export class ServerApi {
     return {
       // As for the programs' own clients, an intermediate CA is enough.
       ...(caFile !== undefined && {
-        ca: await this.#read('CA', caFile),
+        ca: await this.#read('caFile', caFile),
         allowPartialTrustChain: true,
       }),
-      ...(certFile !== undefined && { cert: await this.#read('certificate', certFile) }),
-      ...(keyFile !== undefined && { key: await this.#read('key', keyFile) }),
+      ...(certFile !== undefined && { cert: await this.#read('certFile', certFile) }),
+      ...(keyFile !== undefined && { key: await this.#read('keyFile', keyFile) }),
       ...(serverName !== undefined && { servername: serverName }),
     };
   }
 
-  async #read(what: string, file: string): Promise<string> {
-    try {
-      return await readFile(file, { encoding: 'utf8', signal: this.#signal });
-    } catch (cause) {
+  async #read(kind: CredentialKind, file: string): Promise<string> {
+    const what = { tokenFile: 'token', caFile: 'CA', certFile: 'certificate', keyFile: 'key' }[
+      kind
+    ];
+    const bytes = await readFile(file, { signal: this.#signal }).catch((cause: unknown) => {
       throw new Error(`the ${what} file ${file} cannot be read: ${messageOf(cause)}`, { cause });
-    }
+    });
+    return credentialIn(kind, bytes, `the ${what} file ${file}`);
   }
 }
 
