@@ -14,6 +14,8 @@ export class LineCipher {
   /** The first line to send. */
   readonly greeting = `quorumshift-key ${this.#exchange.generateKeys('hex')}`;
   #key: Buffer | null = null;
+  /** Each line is bound to its sender's greeting, so that an echo is not taken for an answer. */
+  #otherGreeting = '';
 
   get isReady(): boolean {
     return this.#key !== null;
@@ -22,14 +24,17 @@ export class LineCipher {
   /** Ignores any line but the other side's greeting. */
   takeGreeting(line: string): void {
     const other = /^quorumshift-key (04[0-9a-f]{128})$/.exec(line)?.[1];
-    if (other === undefined) return;
+    if (other === undefined || line === this.greeting) return;
+    this.#otherGreeting = line;
     const shared = this.#exchange.computeSecret(other, 'hex');
     this.#key = Buffer.from(hkdfSync('sha256', shared, '', 'quorumshift-lines/1', 32));
   }
 
   encrypt(text: string): string {
     const iv = randomBytes(ivBytes);
-    const cipher = createCipheriv(algorithm, this.#agreedKey(), iv);
+    const cipher = createCipheriv(algorithm, this.#agreedKey(), iv).setAAD(
+      Buffer.from(this.greeting),
+    );
     const parts = [iv, cipher.update(text, 'utf8'), cipher.final(), cipher.getAuthTag()];
     return Buffer.concat(parts).toString('base64');
   }
@@ -39,7 +44,7 @@ export class LineCipher {
     const bytes = Buffer.from(line, 'base64');
     const iv = bytes.subarray(0, ivBytes);
     const cipher = createDecipheriv(algorithm, this.#agreedKey(), iv, { authTagLength: tagBytes });
-    cipher.setAuthTag(bytes.subarray(-tagBytes));
+    cipher.setAAD(Buffer.from(this.#otherGreeting)).setAuthTag(bytes.subarray(-tagBytes));
     return Buffer.concat([
       cipher.update(bytes.subarray(ivBytes, -tagBytes)),
       cipher.final(),

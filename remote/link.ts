@@ -24,7 +24,10 @@ import {
 } from './root-shell.ts';
 import type { Upload } from './upload.ts';
 
-const reconnectMs = 2_000;
+/** Doubles up to a minute, because many failed logins get an address or an account blocked. */
+export function reconnectMs(failures: number): number {
+  return Math.min(60_000, 1_000 * 2 ** failures);
+}
 
 /** The time that `ssh` gets to end by itself, and to say why. */
 const lastWordsMs = 2_000;
@@ -53,7 +56,7 @@ export class Link {
     null;
   #has: readonly string[] = [];
   #isClaimed = false;
-  #isClosed = false;
+  readonly #closing = new AbortController();
 
   constructor(destination: Destination, options: LinkOptions) {
     this.name = destination ?? 'this machine';
@@ -116,11 +119,12 @@ export class Link {
   async stayConnected(runId: string, namespace: string): Promise<void> {
     const { say } = this.#options;
     let lastProblem = '';
-    for (let wasConnected = true; ; await delay(reconnectMs)) {
+    const { signal } = this.#closing;
+    for (let failures = 0; ; await delay(reconnectMs(failures), null, { signal }).catch(() => {})) {
       await this.#session?.ended;
-      if (this.#isClosed) return;
-      if (wasConnected) say(`${this.name}: disconnected; its agent restarts a stopped server`);
-      wasConnected = false;
+      if (signal.aborted) return;
+      if (failures === 0) say(`${this.name}: disconnected; its agent restarts a stopped server`);
+      failures += 1;
       try {
         await this.#connect();
         const reason = 'another command has taken the migration over';
@@ -128,12 +132,12 @@ export class Link {
           throw fail('migrate.refused', { machine: this.name, reason });
         await this.call('admitAgent', namespace);
         say(`${this.name}: connected again`);
-        [wasConnected, lastProblem] = [true, ''];
+        [failures, lastProblem] = [0, ''];
       } catch (error) {
         if (!hasCode(error, 'migrate.unreachable') || this.#session?.shell.lacksPassword())
           throw error;
         // Only the operator can renew an SSH certificate, for example.
-        if (!this.#isClosed && messageOf(error) !== lastProblem)
+        if (!signal.aborted && messageOf(error) !== lastProblem)
           say(`waiting: ${messageOf(error)}`);
         lastProblem = messageOf(error);
       }
@@ -146,7 +150,7 @@ export class Link {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     // The session would do that too, but only after this command has returned.
     if (this.job === null) await this.call('uninstall').catch(() => {});
     this.#session?.peer.close();

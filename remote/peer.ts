@@ -13,6 +13,8 @@ import { LineCipher } from './line-cipher.ts';
 type Calls<T> = Record<keyof T, (given: never) => Promise<unknown>>;
 
 const messageSchema = z.object({
+  /** Counts a side's messages from 1, so that a repeated, damaged or lost line is noticed. */
+  line: z.int().optional(),
   id: z.int(),
   call: z.string().optional(),
   value: z.unknown().optional(),
@@ -33,7 +35,7 @@ export const silenceMs = beatMs * silentBeats;
 export class Disconnected extends Error {}
 
 export class Peer<Remote extends Calls<Remote>> {
-  /** Resolves when the other side has ended, or has fallen silent after its first message. */
+  /** Resolves when the other side has ended or fallen silent, or its lines are out of order. */
   readonly closed: Promise<void>;
   readonly #output: Writable;
   readonly #waiting = new Map<number, (answer: Message | null) => void>();
@@ -42,6 +44,8 @@ export class Peer<Remote extends Calls<Remote>> {
   /** Until the other side has sent its key. */
   readonly #unsent: Message[] = [];
   #lastId = 0;
+  #sent = 0;
+  #received = 0;
 
   constructor(input: Readable, output: Writable, served: object) {
     this.#output = output;
@@ -64,7 +68,9 @@ export class Peer<Remote extends Calls<Remote>> {
       source.on('error', () => this.close()).on('close', () => this.close());
     lines.on('line', (line) => {
       const message = this.#read(line);
+      if (this.#cipher.isReady) missed = Math.max(missed, 0);
       if (message === null || !this.isOpen) return;
+      if (message.line !== (this.#received += 1)) return this.close();
       missed = 0;
       if (message.call === undefined) this.#waiting.get(message.id)?.(message);
       else void this.#serve(served, message);
@@ -114,12 +120,13 @@ export class Peer<Remote extends Calls<Remote>> {
 
   #send(message: Message): void {
     if (!this.isOpen) return;
-    if (this.#cipher.isReady)
-      this.#output.write(`\n${this.#cipher.encrypt(JSON.stringify(message))}\n`);
-    else this.#unsent.push(message);
+    if (!this.#cipher.isReady) return void this.#unsent.push(message);
+    const text = JSON.stringify({ ...message, line: this.#sent + 1 });
+    this.#sent += 1;
+    this.#output.write(`\n${this.#cipher.encrypt(text)}\n`);
   }
 
-  /** Null for other text, such as the output of a login script. */
+  /** Null for other text, such as the output of a login script. The next beat shows a loss. */
   #read(line: string): Message | null {
     if (line === '') return null;
     try {

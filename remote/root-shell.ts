@@ -41,6 +41,12 @@ const sshOptions = [
 
 const keptCharacters = 4_000;
 
+/** A question that nothing follows for this long waits for an answer. */
+const questionMs = 3_000;
+
+/** Other words may ask for an approval on a phone. */
+const approvalMs = 120_000;
+
 /** @throws `usage.invalid` for a name that `ssh` or a ProxyCommand could read as anything else */
 export function rootCommand(
   destination: Destination,
@@ -56,11 +62,15 @@ export function rootCommand(
   ];
   const command: [string, ...string[]] = ['sh', '-c', asRoot.join('; '), script];
   if (destination === null) return command;
-  if (!/^(ssh:\/\/)?(\w[\w.@-]*@)?[\w:][\w.:-]*$/.test(destination)) {
+  // `ssh` refuses a URL with an IPv6 address, so it gets the parts.
+  const [, login = destination, port] = /^ssh:\/\/(.*?)(?::(\d+))?$/.exec(destination) ?? [];
+  const plain = login.replace(/\[([\da-f:.]+)\]$/i, '$1');
+  if (!/^(\w([\w.@-]|\\\w)*@)?[\w:][\w.:-]*$/.test(plain)) {
     const reason = `${JSON.stringify(destination)} is not an SSH destination such as admin@vault-1`;
     throw fail('usage.invalid', { reason });
   }
-  return ['ssh', '-T', ...sshOptions, '--', destination, command.map(quoted).join(' ')];
+  const options = [...sshOptions, ...(port === undefined ? [] : ['-p', port])];
+  return ['ssh', '-T', ...options, '--', plain, command.map(quoted).join(' ')];
 }
 
 export function startAsRoot(
@@ -75,7 +85,13 @@ export function startAsRoot(
   /** Since the last mark. */
   let said = '';
   let prompts = 0;
+  let isLoggedIn = false;
   let isRoot = false;
+  let unanswered: NodeJS.Timeout | undefined;
+  // sudo-rs puts our prompt in brackets before that of PAM, which may ask for something else.
+  const prompt = new RegExp(
+    String.raw`(?<!\[sudo: )${mark}-prompt$|${mark}-prompt\] [^\n]*Password[^\n]*: ?$`,
+  );
   let noPassword: string | null = null;
 
   function passes(name: string): boolean {
@@ -85,24 +101,43 @@ export function startAsRoot(
   }
 
   async function answerPrompt(): Promise<void> {
+    said = '';
+    if (noPassword !== null) return;
     try {
       const text = await password(destination, prompts++);
       if (!isRoot) child.stdin.write(`${text}\n`);
     } catch (error) {
-      noPassword = messageOf(error);
-      child.stdin.end();
+      giveUp(messageOf(error));
     }
+  }
+
+  function giveUp(reason: string): void {
+    noPassword ??= reason;
+    child.stdin.end();
+  }
+
+  function awaitMore(): void {
+    const words = oneLine(said.replaceAll(`[sudo: ${mark}-prompt]`, '').trim()).slice(-300);
+    const reason = `sudo asks "${words}", and only a password can be answered; log in as root, or let this user run sudo without that question`;
+    unanswered = setTimeout(
+      giveUp,
+      /[:?>\]] *$/.test(said) ? questionMs : approvalMs,
+      reason,
+    ).unref();
   }
 
   child.stdin.on('error', () => {});
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     said = `${said.slice(-keptCharacters)}${text}`;
     if (isRoot) return;
-    passes('login\n');
+    clearTimeout(unanswered);
+    isLoggedIn ||= passes('login\n');
     isRoot = passes('root\n');
     if (isRoot) input.pipe(child.stdin);
-    else if (said.endsWith(`${mark}-prompt`) && passes('prompt')) void answerPrompt();
+    else if (prompt.test(said)) void answerPrompt();
+    else if (isLoggedIn && said.trim() !== '') awaitMore();
   });
+  child.on('close', () => clearTimeout(unanswered));
   const problem = new Promise<string | null>((resolve) => {
     child.on('error', ({ message }) => resolve(message));
     child.on('close', (code) => resolve(code === 0 ? null : (noPassword ?? lastWords(said))));
@@ -128,6 +163,7 @@ function lastWords(said: string): string {
   if (said.includes('must have a tty'))
     return 'sudo has "requiretty", and a terminal would corrupt the upload; add "Defaults:<user> !requiretty" with visudo, or log in as root';
   // That message would quote the whole script.
-  if (said.includes('is not allowed to execute')) return 'sudo does not let this user run sh';
+  if (/is not allowed to execute|I'm afraid I can't/.test(said))
+    return 'sudo does not let this user run sh';
   return oneLine(said.trim()).slice(-1_000) || 'the connection was lost';
 }
