@@ -74,8 +74,10 @@ export interface KnownReplica {
 /** What a machine has of Quorumshift. Null means that it lacks that part. */
 export interface Survey {
   readonly hostname: string;
-  /** The texts of all files that `enroll` may change, secrets included. */
+  /** The texts of all files that `enroll` may change, but no secret (concealed-files.ts). */
   readonly files: Readonly<Record<string, string>>;
+  /** The certificates of each CA's file in which an earlier release has installed a private key. */
+  readonly withoutKeys?: Readonly<Record<string, string>>;
   readonly config: AgentConfig | null;
   readonly receipts: readonly (Receipt & { readonly cluster: string })[];
   readonly agent: Service | null;

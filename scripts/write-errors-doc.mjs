@@ -21,7 +21,8 @@ const exitMeanings = {
   needsOperator: 'a run failed, was terminated, or waits for an operator to fix something',
   rolledBack: 'the watched run was rolled back',
   abandoned: 'the watched run was abandoned, or another run replaced it',
-  partly: 'the watched rollout skipped or rolled back some members or clusters',
+  partly:
+    'the watched rollout skipped or rolled back some members or clusters, or `enroll` stopped midway',
   timedOut: '`--timeout` has expired; the watched run continues',
   missed: 'the watched run ended without reaching the `--until` state',
 };

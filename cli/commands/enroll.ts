@@ -4,6 +4,7 @@
  */
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, hasCode } from '../../core/errors.ts';
+import { clientSettings } from '../../core/raft/client-settings.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
 import { packUpload } from '../../remote/upload.ts';
@@ -12,7 +13,7 @@ import { withControl } from '../enroll/control-side.ts';
 import { planEnrollment } from '../enroll/plan-enrollment.ts';
 import { planRemoval } from '../enroll/plan-removal.ts';
 import { planText, resultOf, resultText, type Result } from '../enroll/plan-text.ts';
-import { hasWork, type EnrollOptions, type Run } from '../enroll/plan.ts';
+import { hasWork, storedCluster, type EnrollOptions, type Run } from '../enroll/plan.ts';
 import { declaredIn } from '../enroll/wanted-by-inventory.ts';
 import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
 import { Display } from '../migrate/text/display.ts';
@@ -25,6 +26,11 @@ export async function enroll(
   given: EnrollOptions,
 ): Promise<void> {
   const options = { ...given, program };
+  const policy = program && clientSettings[program].policy;
+  if (options.printPolicy === true) {
+    if (policy === undefined) throw usage('name a program, as in "enroll vault --print-policy"');
+    return print(options.output, { t: 'policy', program, policy }, () => policy);
+  }
   requireUsable(options);
   const declared = await declaredIn(options);
   const cluster = declared?.cluster ?? options.cluster ?? program;
@@ -36,6 +42,13 @@ export async function enroll(
   const { say } = display;
   const tools = ['runuser', ...(program === undefined ? [] : ['curl'])];
   const result = await withControl(options, async (control) => {
+    if (
+      policy &&
+      (options.tokenFile ?? options.remove ?? storedCluster({ control, cluster })) === null
+    )
+      display.write(
+        `If the servers require a token, give --token-file one with this policy:\n${policy}\n`,
+      );
     const upload = await packUpload(say);
     const machines = new Machines({ purpose: 'enroll', upload, password, directory, tools, say });
     try {
@@ -75,6 +88,7 @@ async function planAndRun(run: Run, display: Display): Promise<Result> {
 
 function requireUsable(options: EnrollOptions): void {
   const { program, inventory, agentConfig, live, remove, user, yes, dryRun } = options;
+  if (options.ssh === undefined) throw usage('name one server with --ssh <user>@<host>');
   if (program !== undefined && (inventory ?? agentConfig ?? live) !== undefined)
     throw usage(
       '--inventory, --agent-config and --live are for other programs than Consul, Nomad and Vault',

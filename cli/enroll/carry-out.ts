@@ -3,6 +3,7 @@ import { HealthChecks, type HealthCheck } from '../../client/temporal/health-che
 import { MachineClient } from '../../client/temporal/machine-client.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { appendKeys, readTrustedKeys } from '../../control/signing/key-directory.ts';
+import { fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { identity } from '../connection/identity.ts';
 import { audited } from '../options/audited.ts';
@@ -28,9 +29,11 @@ export function carryOut(
 ): Promise<void> {
   const { store } = run.control;
   const { remove = false } = run.options;
+  const changed = new Set<string>();
   const storeCluster = async (): Promise<void> => {
-    if (!isSame(before, after))
-      await store.inventories.replaceCluster({ name, before, after, by: identity() });
+    if (isSame(before, after)) return;
+    await store.inventories.replaceCluster({ name, before, after, by: identity() });
+    changed.add('the inventory');
   };
   const reason = machines.map((one) => `${one.host}: ${actionsText(one)}`).join('; ');
   return audited(
@@ -43,16 +46,36 @@ export function carryOut(
         await storeCluster();
       }
       for (const { link, host, renewed } of machines.filter((one) => one.renewed.length > 0)) {
+        changed.add(host);
         await link.call('replaceFiles', renewed);
         run.say(`${host}: replaced its credentials`);
       }
-      for (const machine of machines) await changeMachine(run, machine);
+      for (const machine of machines) await changeMachine(run, machine, changed);
       if (!remove) await storeCluster();
     },
-  );
+  ).catch((error: unknown) => {
+    throw failureAfter([...changed], error);
+  });
 }
 
-async function changeMachine(run: Run, machine: Linked<MachinePlan>): Promise<void> {
+/** A refusal's exit code would say that nothing was changed. */
+export function failureAfter(changed: readonly string[], cause: unknown): unknown {
+  if (changed.length === 0) return cause;
+  const {
+    machine,
+    subject = machine,
+    reason,
+  } = cause instanceof QuorumshiftError ? cause.details : {};
+  const why = subject && reason ? `${subject}: ${reason}` : messageOf(cause);
+  return fail('enroll.incomplete', { changed: changed.join(', '), reason: why }, { cause });
+}
+
+/** @param changed gets what may no longer be as it was */
+async function changeMachine(
+  run: Run,
+  machine: Linked<MachinePlan>,
+  changed: Set<string>,
+): Promise<void> {
   const { link, host, change, keys } = machine;
   const { keyDir } = run.control;
   // A later run could not tell which key a machine had before its files changed.
@@ -60,9 +83,16 @@ async function changeMachine(run: Run, machine: Linked<MachinePlan>): Promise<vo
     keyDir,
     keys.filter(({ isRevoked }) => isRevoked),
   );
+  if (keys.some(({ isRevoked }) => isRevoked)) changed.add('the trusted keys');
   if (changesMachine(change)) {
     run.say(`${host}: ${actionsText(machine)}`);
-    await link.call('applyChange', change);
+    await link.call('applyChange', change).catch((error: unknown) => {
+      const isUndone =
+        hasCode(error, 'migrate.refused') && error.details['machineCode'] !== 'enroll.incomplete';
+      if (!isUndone) changed.add(host);
+      throw error;
+    });
+    changed.add(host);
   }
   if (change.removed === null || change.agent === 'restart') await requireAnswer(run, machine);
   await link.call('settleChange', change);
@@ -70,6 +100,7 @@ async function changeMachine(run: Run, machine: Linked<MachinePlan>): Promise<vo
     keyDir,
     keys.filter(({ isRevoked }) => !isRevoked),
   );
+  if (keys.length > 0) changed.add('the trusted keys');
 }
 
 /** Asks through Temporal, as a rollout will. Each question waits for some seconds. */

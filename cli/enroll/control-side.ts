@@ -50,7 +50,7 @@ export async function withControl<T>(
     );
   await access(trustedKeysFile(keyDir), constants.W_OK).catch(() => {
     throw usage(
-      `you may not write ${trustedKeysFile(keyDir)}: run this as root, with "sudo -E" to keep your SSH agent`,
+      `you may not write ${trustedKeysFile(keyDir)}: run this as root, with "sudo --preserve-env=SSH_AUTH_SOCK" to keep your SSH agent`,
     );
   });
   return withTemporal(options, async ({ client }) => {

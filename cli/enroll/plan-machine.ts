@@ -1,5 +1,4 @@
 /** The difference between what a machine has and what it should have. It reads no machine. */
-import { createHash } from 'node:crypto';
 
 import {
   linesAfter,
@@ -14,6 +13,7 @@ import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { configPath, environmentPath, keyDir, unitPath } from '../../core/installed-paths.ts';
 import { unitText, withUser } from '../../install/unit-text.ts';
 import { wantedFiles, type Installation, type WantedFile } from '../../install/wanted-files.ts';
+import { digestOf, isSameText } from '../../remote/concealed-files.ts';
 import { secretNames } from '../../remote/contract.ts';
 import {
   commandPath,
@@ -60,8 +60,6 @@ const readAtStart = [launcher, environmentPath, configPath('agent'), unitPath('a
 
 /** An operator's script may contain a password. */
 const ownScriptMode = 0o750;
-
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 /** @throws `enroll.refused` */
 export function planMachine(wanted: WantedMachine, terms: Terms): MachinePlan {
@@ -191,17 +189,25 @@ class Planning {
   #write(path: string, text: string, mode = 0o644): void {
     const before = this.#survey.files[path] ?? null;
     const group = mode === ownScriptMode && { groupOf: this.#user };
-    if (before !== text) this.#files.push({ path, before, text, mode, ...group });
+    if (!isSameText(path, before, text)) this.#files.push({ path, before, text, mode, ...group });
   }
 
   /** For a file that the agent reads at each use. Without a text, it only follows a new user. */
-  #writeCredential(path: string, text = this.#survey.files[path], mode = 0o600): void {
+  #writeCredential(path: string, given?: string, mode = 0o600): void {
     const before = this.#survey.files[path] ?? null;
-    if (text === undefined) return;
+    const withoutKey = this.#survey.withoutKeys?.[path];
+    if (withoutKey !== undefined)
+      this.#notes.push(
+        `${path} has a private key, which is removed; replace that key, because the agent’s user could read it`,
+      );
+    // Earlier releases kept the end of a token's line.
+    const isKept = given === undefined || isSameText(path, before, `${given}\n`);
+    const text = isKept ? (withoutKey ?? before) : given;
+    if (text === null) return;
     const file = { path, before, text, mode, owner: this.#user };
     if ((before === null && this.#receipt === undefined) || this.#changesUser)
       this.#files.push(file);
-    else if (before !== text) this.#renewed.push(file);
+    else if (!isSameText(path, before, text)) this.#renewed.push(file);
   }
 
   /** @returns false if it keeps a program that may be too old for the hooks */
@@ -282,7 +288,7 @@ class Planning {
 
   #writeEnvironment({ path, text, mode }: WantedFile): void {
     const before = this.#survey.files[path] ?? null;
-    if (text === before) return;
+    if (isSameText(path, before, text)) return;
     // A migration cannot leave its step while the agent's API key is refused.
     const isUrgent =
       this.#survey.busy !== null &&
@@ -302,13 +308,13 @@ class Planning {
     // A rule of `setup` stays the operator's.
     if (agent?.isOurs === false && present === text && known.length === 0 && kind === 'rule')
       return;
-    if (present === undefined || [sha256(text), ...known].includes(sha256(present))) {
+    if (present === undefined || [digestOf(text), ...known].includes(digestOf(present))) {
       this.#write(
         path,
         text,
         kind === 'script' && !this.#wanted.isDiscovered ? ownScriptMode : mode,
       );
-      this.#digests[path] = sha256(text);
+      this.#digests[path] = digestOf(text);
     } else this.#notes.push(`${path} was edited, and stays; delete it to get the current one`);
   }
 

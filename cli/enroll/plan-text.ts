@@ -1,5 +1,6 @@
 /** The plan and the result of `enroll`, for people and scripts. Neither has a file's content. */
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
+import { isSameText } from '../../remote/concealed-files.ts';
 import { checkText } from '../text/check-text.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
@@ -128,7 +129,7 @@ function filesOf({ renewed, change }: MachinePlan): ShownFile[] {
   const byPath = new Map([...renewed, ...change.files].map((file) => [file.path, file]));
   return [...byPath.values()].map(({ path, before, text }) => {
     if (text === null) return { path, action: 'delete' };
-    if (text === before) return { path, action: 'chown' };
+    if (isSameText(path, before ?? null, text)) return { path, action: 'chown' };
     return { path, action: before === null ? 'create' : 'update' };
   });
 }

@@ -28,6 +28,7 @@ import type { TemporalOptions } from '../options/temporal-options.ts';
 export interface EnrollOptions extends MigrateOptions, TemporalOptions {
   readonly controlConfig: string;
   readonly label?: readonly string[];
+  readonly printPolicy?: boolean;
   readonly remove?: boolean;
   readonly departed?: boolean;
   readonly without?: readonly string[];

@@ -20,6 +20,7 @@ Run it on the control machine. It stops no server. The credentials that the opti
 the servers, and your shell's token is never sent. Run it again to finish an interrupted run, add a
 server, replace a token or upgrade the agents.
 Exit code ${exitCodes.needsOperator}: the cluster is enrolled, but "doctor" has found a problem.
+Exit code ${exitCodes.partly}: it has stopped after some changes.
 
 Examples:
   quorumshift enroll vault --ssh admin@vault-1 --cluster payments --token-file token
@@ -33,7 +34,8 @@ export function addCommands(program: Command): void {
       'install permanent agents on a cluster’s servers over SSH, and add it to the stored inventory',
     )
     .addArgument(new Argument('[program]', 'the cluster’s program').choices(programNames))
-    .requiredOption('--ssh <destination>', 'one server, as user@host', repeated)
+    .option('--ssh <destination>', 'one server, as user@host', repeated)
+    .option('--print-policy', 'only print the policy that the agents’ token needs')
     .option('--cluster <name>', 'name of the cluster; by default the program’s, or the only one')
     .option('--label <name=value>', 'a label of the cluster; repeatable', repeated)
     .option('-y, --yes', 'ask nothing')

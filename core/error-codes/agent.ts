@@ -87,6 +87,12 @@ export const agentErrors = {
     message: 'Cannot change the enrollment of {subject}: {reason}',
     remedy: 'Correct that, and run the command again. See docs/operate/enroll.md.',
   },
+  'enroll.incomplete': {
+    ...refused,
+    exitCode: exitCodes.partly,
+    message: 'The command has stopped after it began to change {changed}. {reason}',
+    remedy: 'Correct the cause, and run the command again to finish the rest.',
+  },
   'enroll.no-temporal': {
     ...away,
     message:

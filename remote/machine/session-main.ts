@@ -11,9 +11,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { unitName } from '../../core/installed-paths.ts';
 import { openJobText } from '../machine-obstacles.ts';
-import { applyChange, settleChange, undoChange } from './enrollment/change.ts';
+import { applyChange, changePlanned, settleChange, undoChange } from './enrollment/change.ts';
 import { discoverAgain } from './enrollment/discover-again.ts';
-import { changeFiles } from '../../install/change-files.ts';
 import { probeTemporal } from './enrollment/probe-temporal.ts';
 import { stateOf } from './enrollment/services.ts';
 import { storageOwner } from './enrollment/storage-owner.ts';
@@ -141,7 +140,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   survey,
   storageOwner,
   probeTemporal: inTurn(probeTemporal),
-  replaceFiles: inTurn(changeFiles),
+  replaceFiles: inTurn(changePlanned),
   applyChange: inTurn(applyChange),
   agentState: () => stateOf('agent'),
   undoChange: inTurn(undoChange),

@@ -4,26 +4,35 @@ import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+import { runInNewContext } from 'node:vm';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
 import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
+import { failureAfter } from '../../cli/enroll/carry-out.ts';
 import { whyAhead } from '../../cli/enroll/control-side.ts';
 import { withNames } from '../../cli/enroll/machine-names.ts';
 import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
 import { removalOf } from '../../cli/enroll/plan-removal.ts';
-import { changesMachine, type MachinePlan, type WantedMachine } from '../../cli/enroll/plan.ts';
+import {
+  changesMachine,
+  refused,
+  type MachinePlan,
+  type WantedMachine,
+} from '../../cli/enroll/plan.ts';
 import { packageVersion } from '../../cli/package-version.ts';
 import { variablesIn, withVariables } from '../../install/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
-import type { TrustedKey } from '../../control/signing/key-directory.ts';
+import { newSigningKey, type TrustedKey } from '../../control/signing/key-directory.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { controlPoller } from '../../core/ids.ts';
 import { configPath, environmentPath, unitPath } from '../../core/installed-paths.ts';
+import { revealed, surveyedFiles } from '../../remote/concealed-files.ts';
 import { launcher, receiptPath, receiptSchema, type Survey } from '../../remote/enrollment.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { runCli } from './run-cli.ts';
 
 const orders: TrustedKey = { role: 'orders', name: 'api', key: 'a'.repeat(64), isRevoked: false };
 const noClusters = { version: 1, clusters: [] } as const;
@@ -67,7 +76,7 @@ class PaperMachine {
     );
     return {
       hostname: 'm1',
-      files: { ...files },
+      ...surveyedFiles(files),
       config: config in files ? agentConfigSchema.parse(parse(files[config] ?? '')) : null,
       receipts: ['consul', 'nomad']
         .filter((cluster) => receiptPath(cluster) in files)
@@ -131,7 +140,7 @@ class PaperMachine {
   apply({ renewed, change, keys } = this.plan(), count?: number): this {
     for (const { path, text } of [...renewed, ...change.files].slice(0, count))
       if (text === null) delete this.files[path];
-      else this.files[path] = text;
+      else this.files[path] = revealed(path, text, this.files[path] ?? '');
     if (count === undefined) this.keys.push(...keys);
     return this;
   }
@@ -305,10 +314,89 @@ describe('a machine', () => {
     expect(() => machine.plan()).toThrow('belongs to the replica old/n1');
   });
 
+  test('reports no secret, and keeps them all when its user and address change [ENROLL-3]', () => {
+    const machine = enrolled();
+    machine.files[environmentPath] += '# was secret\nTEMPORAL_API_KEY=secret\n';
+    const { survey } = machine;
+    expect(JSON.stringify(survey)).not.toMatch(/secret|PRIVATE KEY/);
+    const variables = {
+      ...variablesIn(survey.files[environmentPath] ?? ''),
+      TEMPORAL_ADDRESS: 'b',
+    };
+    machine.apply(
+      machine.plan(
+        { secrets: {} },
+        { options: { user: 'root' }, temporal: { variables, files: {} } },
+      ),
+    );
+    expect(machine.files).toMatchObject({
+      [token]: 'secret',
+      [environmentPath]: '# was secret\nTEMPORAL_API_KEY=secret\nTEMPORAL_ADDRESS="b"\n',
+      '/etc/quorumshift/keys/signing.key': expect.stringContaining('PRIVATE KEY'),
+    });
+  });
+
+  test('loses a private key that came with its CA, and the plan says so [ENROLL-3]', () => {
+    const [machine, ca] = [enrolled(), token.replace('token', 'ca.pem')];
+    const certificate = '-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n';
+    machine.files[ca] = newSigningKey().text + certificate;
+    expect(JSON.stringify(machine.survey)).not.toContain('PRIVATE KEY');
+    expect(machine.plan().notes.join()).toContain(`${ca} has a private key, which is removed`);
+    expect(machine.apply().files[ca]).toBe(certificate);
+    expect(machine.plan()).toMatchObject({ notes: [], renewed: [] });
+  });
+
+  test('gets a polkit rule in which the names of its user and unit stay text', () => {
+    const [user, unit] = ['CORP\\vault', 'vault@prod\\x2da.service'];
+    const { change } = new PaperMachine().plan({
+      owner: { user, whyRoot: null, mayConfigure: true },
+      units: [unit],
+    });
+    const action = {
+      id: 'org.freedesktop.systemd1.manage-units',
+      lookup: (key: string) => (key === 'unit' ? unit : 'stop'),
+    };
+    const addRule = (rule: (...given: object[]) => unknown) => rule(action, { user });
+    const text = change.files.find(({ path }) => path.endsWith('.rules'))?.text ?? '';
+    expect(runInNewContext(text, { polkit: { addRule, Result: { YES: 'yes' } } })).toBe('yes');
+  });
+
+  test('keeps its hooks while a migration is open', () => {
+    const machine = enrolled();
+    const replica = { cluster: 'consul', member: 'n1' };
+    machine.facts = { records: [{ replica, uris: memberOf('consul').source, phase: 'soak' }] };
+    expect(machine.plan({ scripts: { [hooks]: 'second' } }).change.files).toEqual([]);
+  });
+
+  test('with an agent from setup has our program for as long as its hooks need that', () => {
+    const machine = new PaperMachine();
+    machine.facts = { agent: { ...running, user: 'consul', isOurs: false } };
+    machine.apply(machine.plan({ scripts: { [hooks]: `${launcher} setting` } }));
+    expect(launcher in machine.files).toBe(true);
+    expect(launcher in machine.apply(machine.removal()).files).toBe(false);
+  });
+
   test('with a receipt of format 1 needs no change', () => {
     const machine = enrolled();
     machine.files[receiptPath('consul')] = readFileSync('test/golden/enrollment-1.json', 'utf8');
     expect(machine.plan()).toMatchObject({ notes: [], change: { files: [] } });
+  });
+});
+
+test('the policy of the token is printed without a machine or a control plane', async () => {
+  const { code, stdout } = await runCli(['enroll', 'consul', '--print-policy']);
+  expect([code, stdout.toString()]).toEqual([
+    0,
+    'agent_prefix "" { policy = "read" }\noperator = "write"\n',
+  ]);
+});
+
+test('a failure counts as a refusal only before the first change', () => {
+  const cause = refused('m2', 'it is busy');
+  expect(failureAfter([], cause)).toBe(cause);
+  expect(failureAfter(['m1'], cause)).toMatchObject({
+    code: 'enroll.incomplete',
+    message: expect.stringMatching(/change m1.*m2: it is busy/),
   });
 });
 
@@ -361,7 +449,8 @@ test('agents get the way to Temporal, and only the credentials that are named [E
   });
 
   const directory = await mkdtemp(join(tmpdir(), 'quorumshift-enroll-'));
-  await writeFile(join(directory, 'a key'), 'theirs');
+  const theirs = newSigningKey().text;
+  await writeFile(join(directory, 'a key'), theirs);
   await writeFile(
     join(directory, 'm1'),
     "\ufeff# agents\r\nexport TEMPORAL_TLS_CLIENT_KEY_PATH='a key'\r\n",
@@ -370,7 +459,7 @@ test('agents get the way to Temporal, and only the credentials that are named [E
   machine.files[environmentPath] = present;
   const { variables, files } = await settings({ temporalEnv: `${directory}/{host}` });
   const path = '/etc/quorumshift/temporal/client-key.pem';
-  expect(files).toEqual({ [path]: 'theirs' });
+  expect(files).toEqual({ [path]: theirs });
   expect(withVariables(present, variables)).toBe(
     `# near\nTEMPORAL_ADDRESS=near:1\nTEMPORAL_TLS_CLIENT_KEY_PATH="${path}"\n`,
   );

@@ -1,3 +1,4 @@
+import { execSync } from 'node:child_process';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
 import { openControlStore } from '../../control/store/control-store.ts';
+import { installedChecks } from '../../install/installed-checks.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { hostConfigSchema } from '../../schemas/host-config.ts';
 import { freePort } from '../setup/free-ports.ts';
@@ -86,6 +88,27 @@ describe.skipIf(missing('temporal'))('setup', () => {
       const controlDir = join(root, 'var/lib/quorumshift/control');
       expect((await stat(controlDir)).mode & 0o777).toBe(0o700);
       await expect(openControlStore({ controlDir })).rejects.toMatchObject({ code: 'store.moved' });
+    },
+  );
+
+  test.runIf(process.geteuid?.() === 0)(
+    'prints the command that lets its user read root’s password file',
+    async () => {
+      const { root, setup } = await machine();
+      await chmod(root, 0o755);
+      const file = join(root, 'a password');
+      await writeFile(file, 'secret', { mode: 0o600 });
+      const access = async () =>
+        (await installedChecks('control', { root, program: [] })).checks.find(
+          ({ check }) => check === 'access',
+        );
+      await setup('control', '--user', 'nobody', '--address', (await sharedTemporal()).address);
+      const postgres = { url: 'postgres://q@127.0.0.1/q', passwordFile: file };
+      await writeFile(join(root, 'etc/quorumshift/control.yaml'), JSON.stringify({ postgres }));
+      const remedy = (await access())?.remedy ?? '';
+      expect(remedy).toBe(`Run: chown nobody '${file}'`);
+      execSync(remedy.replace('Run: ', ''));
+      expect(await access()).toMatchObject({ ok: true });
     },
   );
 

@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { messageOf } from '../../../core/errors.ts';
+import { fail, messageOf } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { Role } from '../../../core/installed-paths.ts';
 import { installedChecks } from '../../../install/installed-checks.ts';
@@ -14,9 +14,17 @@ import { namingAlone } from '../../../storage/binding/record/named-instances.ts'
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { makeDirectories } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
+import { isSameText, revealed } from '../../concealed-files.ts';
 import type { MachineChange } from '../../enrollment.ts';
 import { keepBuild, pruneBuilds } from './builds.ts';
-import { changeFiles, run, uidOf, type Undo } from '../../../install/change-files.ts';
+import {
+  changeFiles,
+  run,
+  uidOf,
+  type Undo,
+  textAt,
+  type FileChange,
+} from '../../../install/change-files.ts';
 import { hostedReplicas, reloadUnits, serviceOf, startStorageHost, systemctl } from './services.ts';
 import { stateDirectory, whyBusy } from './survey.ts';
 
@@ -28,7 +36,8 @@ export async function applyChange(change: MachineChange): Promise<void> {
     await apply(change);
   } catch (error) {
     await undoChange().catch((failure: unknown) => {
-      throw new Error(`${messageOf(error)}; ${messageOf(failure)}`, { cause: error });
+      const reason = `${messageOf(error)}; ${messageOf(failure)}`;
+      throw fail('enroll.incomplete', { changed: 'this machine', reason }, { cause: error });
     });
     throw error;
   }
@@ -52,6 +61,17 @@ export async function settleChange({ storageHost, former }: MachineChange): Prom
   await pruneBuilds();
 }
 
+/** A file that differs from the survey keeps that `before`, which the writer then refuses. */
+export async function changePlanned(planned: readonly FileChange[], undo?: Undo[]): Promise<void> {
+  const changes = planned.map(async (file) => {
+    const { path, before = null, text } = file;
+    const present = await textAt(path);
+    if (present === null || !isSameText(path, before, present)) return file;
+    return { ...file, before: present, text: text === null ? null : revealed(path, text, present) };
+  });
+  await changeFiles(await Promise.all(changes), undo);
+}
+
 async function apply(change: MachineChange): Promise<void> {
   const { agent, storageHost, removed, user } = change;
   undos.push(pruneBuilds);
@@ -70,7 +90,7 @@ async function apply(change: MachineChange): Promise<void> {
     await stop('host', storageHost);
   }
   undos.push(reloadUnits);
-  await changeFiles(change.files, undos);
+  await changePlanned(change.files, undos);
   await reloadUnits();
   if (build !== null && storageHost === 'start') await requireSetUp(build, 'host');
   if (agent !== 'restart') return;

@@ -1,5 +1,8 @@
 /** Connects to Temporal as the agent will, before any of its credentials is on the disk. */
 import { messageOf } from '../../../core/errors.ts';
+import { environmentPath } from '../../../core/installed-paths.ts';
+import { textAt } from '../../../install/change-files.ts';
+import { revealedVariables } from '../../concealed-files.ts';
 import type { EnrollmentCalls } from '../../enrollment.ts';
 
 const answerMs = 15_000;
@@ -8,7 +11,8 @@ export const probeTemporal: EnrollmentCalls['probeTemporal'] = async ({ variable
   const { connectClient, temporalTarget } =
     await import('../../../worker/temporal/temporal-connection.ts');
   const { requireListening } = await import('../../../worker/temporal/require-listening.ts');
-  const given = Object.entries(variables).map(([name, value]) =>
+  const present = (await textAt(environmentPath)) ?? '';
+  const given = Object.entries(revealedVariables(variables, present)).map(([name, value]) =>
     name.endsWith('_PATH') && value in files
       ? ([name.replace(/PATH$/, 'DATA'), files[value]] as const)
       : ([name, value] as const),

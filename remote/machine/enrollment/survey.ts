@@ -26,6 +26,7 @@ import { readConfiguration } from '../../../schemas/parsing/configuration-file.t
 import { knownReplicas } from '../../../storage/binding/record/named-instances.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
+import { surveyedFiles } from '../../concealed-files.ts';
 import {
   buildOf,
   clustersDirectory,
@@ -53,7 +54,7 @@ export async function survey(): Promise<Survey> {
   const storageHost = await serviceOf('host');
   return {
     hostname: hostname(),
-    files,
+    ...surveyedFiles(files),
     config,
     receipts: await receipts(),
     agent: await serviceOf('agent'),

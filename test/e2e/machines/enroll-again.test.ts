@@ -108,7 +108,7 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
 
   test('uses no credential of the operator, and installs nothing unless all reach Temporal [ENROLL-1] [ENROLL-3]', async () => {
     expect(await shell.refusal(again)).toMatch(
-      /requires a token.*--token-file.*operator = "write"/,
+      /operator = "write".*uploading.*requires a token.*--token-file/,
     );
     expect(await shell.refusal(`${again} --token-file token`)).toMatch(
       /enroll.no-temporal.*admin@consul-3:.*--temporal-env/,
@@ -270,7 +270,9 @@ describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
     );
     await shell.machine.until('temporal operator namespace describe -n default');
     await servers[1].run('systemctl stop nomad');
-    expect(await shell.refusal(again)).toContain('admin@consul-2: nomad.service is not running');
+    expect(await shell.refusal(again)).toMatch(
+      /enroll.incomplete.* change consul-1\. admin@consul-2: nomad.service is not running/,
+    );
     expect(await versions()).toEqual([true, false, false]);
     await servers[1].run('systemctl start nomad');
 

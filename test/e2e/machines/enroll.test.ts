@@ -49,6 +49,7 @@ async function startSite() {
   ]);
   await shell.run(`cp /srv/release/*.gz .
     echo ${vault.token} >vault-token; echo ${consul.token} >consul-token
+    cat .ssh/id_ed25519 >>ca.pem
     export VAULT_TOKEN=the-operators-own VAULT_CACERT=/root/ca.pem`);
   return { vault, consul, shell, servers: network.machines.slice(0, 4) };
 }
@@ -114,6 +115,9 @@ test.skipIf(isMissing)(
     const token = '/etc/quorumshift/clusters/payments/token';
     expect(await first.run(`stat -c '%U %a' ${token}; cat ${token}`)).toBe(
       `vault 600\n${vault.token}`,
+    );
+    expect(await first.run('cat /etc/quorumshift/clusters/payments/ca.pem')).not.toContain(
+      'PRIVATE',
     );
     expect(
       await second.run(
