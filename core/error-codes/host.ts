@@ -26,7 +26,8 @@ export const hostErrors = {
   'promotion.refused': {
     ...refused,
     message: 'Cannot promote the {side} of {replica}: {actual}',
-    remedy: 'Nothing was changed. "quorumshift replica show <replica>" shows its state.',
+    remedy:
+      'Nothing was changed. "quorumshift replica show <replica>" shows its state. If neither side can be repaired or promoted, replace the member through Raft’s membership change.',
   },
   'pair.mirror-failed': {
     ...refused,

@@ -7,7 +7,11 @@ import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord, FormerMirror, MirrorState } from '../../schemas/binding-record.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { requireRecognised } from '../../storage/binding/locations/former-location.ts';
-import { parkFormer, settleFormer } from '../../storage/binding/locations/former-mirror.ts';
+import {
+  keepFormer,
+  parkFormer,
+  settleFormer,
+} from '../../storage/binding/locations/former-mirror.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import type { Instance } from '../../storage/contracts.ts';
 import type { Depth } from '../disk-checks/side-checks.ts';
@@ -62,6 +66,7 @@ export class MirrorRemoval {
       if (parks) return { next: 'keep', why: 'rolled back' };
       return { next: isKept ? 'retire' : 'delete', why: 'finalized' };
     });
+    if (isKept) await keepFormer(store, { by: caller.by, why: 'finalized' });
     if (parks) return parkFormer(store, families, { by: caller.by, lost });
     return settleFormer(store, families, caller.by, false, lost);
   }

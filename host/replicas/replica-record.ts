@@ -13,12 +13,13 @@ import { requireNotNewer } from '../../storage/binding/record/generation-stamp.t
 import { NamedPlaces } from '../../storage/binding/record/named-instances.ts';
 import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
+import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import type { PathLock } from '../../storage/files/file-layer.ts';
 import { lockInstance } from '../../storage/files/instance-lock.ts';
 import { absoluteUris } from '../../storage/uris/absolute-uris.ts';
 import { openNamed, requireOwnName } from '../../storage/uris/open-checked-family.ts';
 import { prepareFences, requireStorage, takeFromProcess } from '../handover/handover.ts';
+import { keepIfInDoubt } from '../mirror/only-copy.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /**
@@ -116,9 +117,14 @@ function requireFree({ replica, migration }: BindingRecord): void {
  * Finishes the cleanup of a detached mirror that a kill interrupted. A failure does not prevent
  * serving. The primary must have been opened before (CUT-11).
  */
-export async function settleLeft(store: RecordStore, options: ServedReplicaOptions): Promise<void> {
-  const { families, by, log } = options;
+export async function settleLeft(
+  store: RecordStore,
+  options: ServedReplicaOptions,
+  primary?: Instance,
+): Promise<void> {
+  const { files, families, by, log } = options;
   try {
+    if (primary) await keepIfInDoubt(store, { files, families, primary, mirror: null }, by);
     await settleFormer(store, families, by);
   } catch (error) {
     const reason = messageOf(error);

@@ -169,7 +169,7 @@ export class ServedReplica {
       first?.epoch.catch(() => {});
       const latencies = new Latencies();
       const serving = await openStore(store, options, { record, latencies, before: null });
-      await settleLeft(store, options);
+      await settleLeft(store, options, serving.engine.primary);
       await late?.end();
       return new ServedReplica({ options: given, store, lock, epoch, latencies, serving, first });
     } catch (error) {

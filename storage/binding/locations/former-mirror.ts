@@ -68,6 +68,21 @@ export async function settleFormer(
   return lies;
 }
 
+/** Cancels a deletion that has not been completed, if there is one. */
+export async function keepFormer(
+  store: RecordStore,
+  { by, why }: { readonly by: string; readonly why: string },
+): Promise<void> {
+  const former = (await store.read())?.former;
+  if (former?.next !== 'delete') return;
+  const next = { ...former, next: former.wasPrimary ? 'retire' : 'keep', why } as const;
+  await replaceFormer(store, {
+    former,
+    next,
+    audit: { event: 'mirror-kept', by, details: { reason: why } },
+  });
+}
+
 /**
  * Puts a previous primary that has to be kept behind fences. The record still names it.
  * @returns the new location of each directory

@@ -164,3 +164,28 @@ test('a primary without a mirror acknowledges nothing once its loss is known, an
   ]);
   expect(await node.source.hasData()).toBe(true);
 });
+
+test('an interrupted deletion keeps the previous primary if a snapshot file has vanished since [CUT-18]', async () => {
+  const node = await afterCutover(['sqlite', 'local']);
+  const obstacle = `${node.source.mount}/n1.quorumshift-retired-g3`;
+  await writeFile(obstacle, '');
+  const finalized = node.operator.ask((admin, n1) => admin.finalize({ ...n1, deletes: true }));
+  await expect(finalized).rejects.toMatchObject({ code: 'fence.unexpected' });
+  await node.restartHost(async () => {
+    await rm(obstacle);
+    await node.target.loseFile('snapshot');
+  });
+  await node.operator.drop();
+  expect(await node.source.hasData()).toBe(true);
+});
+
+test('a detached mirror that cannot be opened is not dropped while the primary lacks a snapshot file [CUT-18]', async () => {
+  const node = await ServedNode.start(['local', 'local']);
+  await node.operator.mirror(node.target.uri);
+  await node.restartHost(async () => {
+    await rm(`${node.target.mount}/n1/log/log_meta`);
+    await node.source.loseFile('snapshot');
+  });
+  await expect(node.operator.drop()).rejects.toMatchObject({ code: 'mirror.only-copy' });
+  expect(await node.target.files()).toContainEqual(expect.stringMatching(/snapshot_\d+\/data$/));
+});
