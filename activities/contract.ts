@@ -24,6 +24,8 @@ import type {
   BindingView,
   ControlRequest,
   DecisionRequest,
+  FinalizeCheckRequest,
+  Marked,
   OwnActivityRequest,
   OwnAnswer,
   PingAnswer,
@@ -53,7 +55,9 @@ export interface HostActivities extends StepActivities {
     request: Addressee & PreflightScope & { readonly input: MigrationInput },
   ): Promise<PreflightAnswer>;
   checkSoak(request: SoakRequest): Promise<SoakAnswer>;
-  own(request: OwnActivityRequest): Promise<OwnAnswer>;
+  /** Fails as `finalize` would. Agents before 0.8.0 do not have it. */
+  checkFinalize(request: FinalizeCheckRequest): Promise<void>;
+  own(request: OwnActivityRequest): Promise<OwnAnswer & Marked>;
   decideRollback(request: DecisionRequest): Promise<StepAnswer>;
   /** Cancels a rollback: the replica stays on the target. */
   decideForward(request: DecisionRequest): Promise<StepAnswer>;

@@ -11,6 +11,8 @@ import type {
   StepAnswer,
   StepRequest,
 } from './contract.ts';
+import { checkFinalize } from './control/check-finalize.ts';
+import { marking, unlessReverted } from './control/last-seen.ts';
 import { setControl } from './control/pause-and-throttle.ts';
 import {
   decideToAccept,
@@ -32,21 +34,28 @@ export function stepActivity(
   context: AgentContext,
   phase: StepPhase,
 ): (request: StepRequest) => Promise<StepAnswer> {
-  return asActivity((request, attempt) => loggedStep(context, { phase, request, attempt }));
+  return asActivity(
+    marking(context, (request, attempt) => loggedStep(context, { phase, request, attempt })),
+  );
 }
 
 /** Takes a replica, and logs it. */
 function ownActivity(context: AgentContext): HostActivities['own'] {
-  return asActivity((request, attempt) =>
-    logged(
-      context.log,
-      { ...request.input, what: 'own', attempt },
-      () => own(context, request),
-      (answer) => {
-        if (answer.kind === 'ended') return { says: `has ended: ${answer.result}` };
-        const { phase, lease } = answer.view;
-        return { says: `taken by its workflow, in phase ${phase ?? ''}`, parts: { phase, lease } };
-      },
+  return asActivity(
+    marking(context, (request, attempt) =>
+      logged(
+        context.log,
+        { ...request.input, what: 'own', attempt },
+        () => own(context, request),
+        (answer) => {
+          if (answer.kind === 'ended') return { says: `has ended: ${answer.result}` };
+          const { phase, lease } = answer.view;
+          return {
+            says: `taken by its workflow, in phase ${phase ?? ''}`,
+            parts: { phase, lease },
+          };
+        },
+      ),
     ),
   );
 }
@@ -56,15 +65,17 @@ function decisionActivity<Request extends DecisionRequest>(
   what: string,
   decide: Decide<Request>,
 ): (request: Request) => Promise<StepAnswer> {
-  return asActivity((request, attempt) =>
-    logged(
-      context.log,
-      { ...request, what, attempt },
-      () => decide(context, request, attempt),
-      () => ({
-        says: `decided by ${request.by}: ${request.reason}`,
-        parts: { by: request.by, reason: request.reason },
-      }),
+  return asActivity(
+    marking(context, (request, attempt) =>
+      logged(
+        context.log,
+        { ...request, what, attempt },
+        () => decide(context, request, attempt),
+        () => ({
+          says: `decided by ${request.by}: ${request.reason}`,
+          parts: { by: request.by, reason: request.reason },
+        }),
+      ),
     ),
   );
 }
@@ -93,13 +104,18 @@ export function createHostActivities(context: AgentContext): HostActivities {
       ),
     ),
     // It runs every few seconds, so only its findings are logged.
-    checkSoak: asActivity((request, attempt) =>
-      logged(
-        context.log,
-        { ...request, what: 'soak', attempt },
-        () => checkSoak(context, request, attempt),
-        ({ failure }) => (failure === null ? null : { says: failure, isWrong: true }),
+    checkSoak: asActivity(
+      marking(context, (request, attempt) =>
+        logged(
+          context.log,
+          { ...request, what: 'soak', attempt },
+          () => checkSoak(context, request, attempt),
+          ({ failure }) => (failure === null ? null : { says: failure, isWrong: true }),
+        ),
       ),
+    ),
+    checkFinalize: asActivity(
+      unlessReverted(context, (request, attempt) => checkFinalize(context, request, attempt)),
     ),
     own: ownActivity(context),
     decideRollback: decisionActivity(context, 'rollback', decideToRollBack),
@@ -123,8 +139,8 @@ export function createControlActivities(context: AgentContext): ControlActivitie
     readProof: asActivity((request) => readProofPart(context, request)),
     listJournal: asActivity((request) => listJournal(context, request)),
     readLatency: asActivity((request) => readLatency(context, request)),
-    readBinding: asActivity((request) => readBinding(context, request)),
-    setControl: asActivity((request) => setControl(context, request)),
+    readBinding: asActivity(unlessReverted(context, (request) => readBinding(context, request))),
+    setControl: asActivity(unlessReverted(context, (request) => setControl(context, request))),
     readMember: asActivity((request) => readMember(context, request)),
     transferLeadership: asActivity((request) => transferLeadership(context, request)),
   };

@@ -6,6 +6,7 @@
  * the thrower must give, checked by the compiler. The registry is pure data, because it is in the
  * workflow bundle.
  */
+import { afterCutoverErrors } from './error-codes/after-cutover.ts';
 import { agentErrors } from './error-codes/agent.ts';
 import { controlPlaneErrors } from './error-codes/control-plane.ts';
 import { hostErrors } from './error-codes/host.ts';
@@ -23,5 +24,6 @@ export const errorRegistry = {
   ...agentErrors,
   ...signingErrors,
   ...migrationErrors,
+  ...afterCutoverErrors,
   ...controlPlaneErrors,
 } as const;

@@ -159,6 +159,8 @@ export interface MachineCalls extends EnrollmentCalls {
   serverOutput(question: OutputQuestion): Promise<string[]>;
   /** Why its member's finalize would be refused now (SITE-7). */
   finalizeObstacles(): Promise<string[]>;
+  /** What would be an obstacle, but was allowed or is only warned of. */
+  finalizeWarnings(): Promise<string[]>;
   /** Removes everything but the records. It is refused while the job has an open migration. */
   uninstall(): Promise<void>;
 }

@@ -342,6 +342,8 @@ export interface OpenContext {
   readonly readsAll?: boolean;
   /** Read-only: nothing is copied, so a file that the program ignores too is no obstacle. */
   readonly skipsStrayFiles?: boolean;
+  /** Read-only: a program may be writing the files, so an unfinished write is not damage. */
+  readonly peeks?: boolean;
   /** What {@link Family.checkAhead} has found; opaque to everyone but the family. */
   readonly checked?: Map<string, unknown>;
 }

@@ -5,7 +5,7 @@
  */
 import { defineQuery, defineSignal } from '@temporalio/workflow';
 
-import type { ProofName } from '../activities/contract.ts';
+import type { Marked, ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
@@ -80,7 +80,7 @@ export interface GroupRoster {
   readonly voters?: number | undefined;
 }
 
-export interface MigrateReplicaRequest extends Signed, WithSiteTerms {
+export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Who has started this run from the machine's record. The input names the first requester. */
@@ -132,6 +132,7 @@ export type MemberOrder = Operation & {
   (
     | { readonly order: 'begin'; readonly notAfterMs?: number }
     | { readonly order: 'pause' | 'complete' }
+    | ({ readonly order: 'allow' } & Allowance)
     | {
         readonly order: 'resume';
         /** A failure from this time on is not retried, because its fleet gives the slot away. */
@@ -243,6 +244,8 @@ export interface ClusterStanding {
   readonly isRollingBack: boolean;
   /** A member soaks, and nobody has asked to finalize it. */
   readonly mayFinalize: boolean;
+  /** When the members last refused to be finalized, unless that is tried again by itself. */
+  readonly refusedMs?: number;
   /** The members that have failed or were rolled back. */
   readonly undecided: readonly Pick<MemberStatus, 'member' | 'migrationId'>[];
   /** Those of them that a resume will try again, as soon as they report their rollback. */
@@ -263,7 +266,7 @@ interface OfCancel {
   readonly cancelledMs?: number;
 }
 
-export interface SentMemberReport extends MemberReport, OfCancel {}
+export interface SentMemberReport extends MemberReport, OfCancel, Marked {}
 
 /** A report from a member's migration. Each report is complete, and the newest counts. */
 export const memberReportSignal = defineSignal<[SentMemberReport]>('memberReport');

@@ -2,7 +2,7 @@
  * Checks, during the soak, whether a migrated replica serves. It is not a step, and changes
  * nothing.
  */
-import { fail, hasCode, messageOf } from '../../core/errors.ts';
+import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
@@ -14,7 +14,7 @@ import {
   type Attempt,
 } from '../agent-context.ts';
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
-import { runHookOf } from '../hooks/hook-step.ts';
+import { probeTarget } from '../hooks/probe-target.ts';
 import { revertedSetting } from '../server/site-steps.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
@@ -36,21 +36,10 @@ export async function checkSoak(
   if (found !== null) {
     return { failure: changedByHand(context, { ...request, found }).message, isRepair: true };
   }
-  const effect = <T>(launch: () => Promise<T>) =>
-    store.locked(({ record }) => {
-      soaking(record, request);
-      return launch();
-    });
-  const probe = { hook: 'probe', side: 'target', phase: 'soak' } as const;
   const setting = await revertedSetting(context, migration, request);
-  try {
-    await runHookOf(context, { ...probe, store, migration, signal, effect });
-    return { failure: await slowness(context, migration), ...(setting && { setting }) };
-  } catch (error) {
-    const failures = ['hook.failed', 'probe.wrong-backend', 'probe.backend-unused'] as const;
-    if (!failures.some((code) => hasCode(error, code))) throw error;
-    return { failure: messageOf(error), ...(setting && { setting }) };
-  }
+  const failure =
+    (await probeTarget(context, migration, signal)) ?? (await slowness(context, migration));
+  return { failure, ...(setting && { setting }) };
 }
 
 /** Null if appends are fast enough, or no limit is set. */

@@ -9,11 +9,17 @@ import type { Signed } from '../../core/signed-orders.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { OperatorRecovery } from '../../storage/binding/migration/operator-recovery.ts';
+import type { JournalMark } from '../../storage/binding/record/journal-mark.ts';
+
+/** A message that names the last step which a workflow has seen (CUT-20). Absent before 0.8.0. */
+export interface Marked {
+  readonly lastSeen?: JournalMark | undefined;
+}
 
 /**
  * Every activity that touches a machine names its agent. A mismatch is refused before any effect.
  */
-export interface Addressee {
+export interface Addressee extends Marked {
   readonly contractVersion: number;
   /** The agent's persisted uuid. */
   readonly agentId: string;
@@ -60,7 +66,7 @@ export interface PreflightAnswer {
   readonly plannedStopSeconds?: number;
 }
 
-export interface OwnActivityRequest extends Signed {
+export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
   readonly agentId: string;
   /** As in {@link Addressee}. */
   readonly computer?: string;
@@ -147,7 +153,13 @@ export interface SoakRequest extends Addressee, WithSiteTerms {
   readonly lease: number;
 }
 
-export interface SoakAnswer {
+export interface FinalizeCheckRequest extends Omit<Addressee, 'agentId'>, WithSiteTerms {
+  /** Null unless the inventory pins it. */
+  readonly agentId: string | null;
+  readonly migrationId: string;
+}
+
+export interface SoakAnswer extends Marked {
   /** Null if the replica serves correctly. */
   readonly failure: string | null;
   /** The failure is that somebody has changed the storage by hand (AVAIL-4). */
@@ -157,7 +169,7 @@ export interface SoakAnswer {
 }
 
 /** A step's result and the record after it. */
-export interface StepAnswer {
+export interface StepAnswer extends Marked {
   readonly result: StepResult;
   readonly view: BindingView;
 }

@@ -26,7 +26,7 @@ import { copy } from '../steps/copy.ts';
 import { digestAgain } from '../steps/digest-again.ts';
 import { discard, thenDeleteTarget } from '../steps/discard.ts';
 import { fence, fenceTarget } from '../steps/fence.ts';
-import { finalize } from '../steps/finalize.ts';
+import { finalize, thenNameSurvivor } from '../steps/finalize.ts';
 import { forwardDigest, forwardRestore } from '../steps/forward-digest-and-restore.ts';
 import { thenDeleteMirror } from '../steps/live/live-removal.ts';
 import {
@@ -94,7 +94,11 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
     unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target'))),
   ),
   'soak-validate': validateInSoak,
-  finalize: byMode({ live: finalizeLive, stopped: finalize, binary: nothingToRetire }),
+  finalize: byMode({
+    live: thenNameSurvivor(finalizeLive),
+    stopped: thenNameSurvivor(finalize),
+    binary: nothingToRetire,
+  }),
   'rollback-stop': unlessRecovering(
     afterLooking(notingDependents(ifStillAbsent(hookStep('stop', 'target')))),
   ),

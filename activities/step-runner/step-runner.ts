@@ -27,8 +27,8 @@ import {
 import { logged } from '../agent-log.ts';
 import type { StepAnswer, StepRequest } from '../contract.ts';
 import { noteAttempt } from '../orphaned-attempts.ts';
-import { requireSettingKept, requireStoppable } from '../server/site-steps.ts';
-import { requireFinalizable } from '../steps/checks/finalize-checks.ts';
+import { requireStoppable } from '../server/site-steps.ts';
+import { judgeFinalize } from '../steps/checks/finalize-checks.ts';
 import { dropOldVaultDb } from '../steps/vault-db.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
@@ -67,11 +67,11 @@ async function attemptStep(agent: AgentContext, call: StepCall): Promise<StepAns
   requireFamilies(agent.families, record);
   const context = contextOf(agent, record?.migration ?? null);
   const standing = record?.migration;
+  let targetDoubt: string | null = null;
   if (standing?.id === request.migrationId && mayBegin(phase, standing.phase)) {
     if (phase === 'stop') await requireStoppable(context, standing, request);
-    if (phase === 'finalize') await requireFinalizable(context, standing);
-    if (phase === 'finalize' && standing.phase !== phase)
-      await requireSettingKept(context, standing, request);
+    if (phase === 'finalize')
+      targetDoubt = await judgeFinalize(context, standing, { ...request, signal: attempt.signal });
   }
   const decision = decisionOf(phase, request);
   const begun = await beginStep(store, {
@@ -84,7 +84,7 @@ async function attemptStep(agent: AgentContext, call: StepCall): Promise<StepAns
   // Under the lock: a late attempt must not replace its successor's note.
   await guard.effect(() => noteAttempt(context.files, store.directory, attempt.taskToken));
   await checkRoots(context, [guard.migration.source.uris, guard.migration.target.uris]);
-  const step = { phase, context, request, store, guard, attempt };
+  const step = { phase, context, request, store, guard, attempt, targetDoubt };
   const ending = await withLocations(step, body).catch(async (error: unknown) => {
     // A late attempt may fail because its successor has moved the directories. The step has not
     // failed.
@@ -102,7 +102,7 @@ async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
   await requireLocations(step);
   const ending = await body(step);
   const isLast = nextPhase(step.guard.migration, ending.outcome) === 'ended';
-  if (isLast) await dropOldVaultDb(step);
+  if (isLast && !step.targetDoubt) await dropOldVaultDb(step);
   if (isLast) await step.guard.effect(() => removeMarkers(inspect(step)));
   return ending;
 }

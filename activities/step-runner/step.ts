@@ -12,6 +12,8 @@ export interface Step {
   readonly store: RecordStore;
   readonly guard: StepGuard;
   readonly attempt: Attempt;
+  /** For `finalize`: what this attempt's check has found wrong with the target (CUT-18). */
+  readonly targetDoubt?: string | null;
 }
 
 /** Does the phase's work through `step.guard`. Its return value ends the step. */

@@ -23,16 +23,15 @@ import {
   resultsOf,
   wasAdmitted,
 } from '../../storage/binding/migration/migration-history.ts';
-import { regression } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
-import { copyOf, expectedOutline, locationDoubt } from './checks/copy-findings.ts';
-import { readOutline } from './checks/read-copy.ts';
+import { locationDoubt } from './checks/copy-findings.ts';
 import { ifSourceIsThere } from './checks/source-checks.ts';
+import { survivorDoubt } from './checks/survivor-check.ts';
 import { namesBeside } from './checks/uncopied-files.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
@@ -60,27 +59,11 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
   };
 }
 
-/** braft takes no lock, so a read may fail only because the node has just renamed a file. */
-const readsOfRunningSource = 3;
-
 /** A node also passes its probe on a source that was emptied, or has lost a file since. */
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
-  let doubt = await runningSourceDoubt(step);
-  for (let reads = 1; doubt !== null && reads < readsOfRunningSource; reads += 1) {
-    doubt = await runningSourceDoubt(step);
-  }
-  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt);
-}
-
-/** Also null if the node has locked the source, because no other process can read it (CUT-12). */
-async function runningSourceDoubt(step: Step): Promise<string | null> {
-  const reading = await readOutline(step.context, copyOf(step.guard.migration, 'source'));
-  if ('damage' in reading) {
-    return reading.isInUse === true ? null : `the source cannot be read: ${reading.damage}`;
-  }
-  const expected = await expectedOutline(inspect(step), 'source');
-  const lost = expected && regression(reading.outline, expected);
-  return lost === null ? null : `the source has gone backwards since it was unfenced: ${lost}`;
+  const { signal } = step.attempt;
+  const doubt = await survivorDoubt(inspect(step), { side: 'source', serves: true, signal });
+  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt.found);
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {

@@ -3,6 +3,8 @@
  * and only the target is valid. Then the source is moved aside, or deleted on request. The fences
  * at its paths stay, so that nothing starts empty there.
  */
+import { hasOverride } from '../../core/migration/overrides.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { movedUris, ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import {
@@ -15,6 +17,7 @@ import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { revertedSetting } from '../server/site-steps.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
@@ -35,7 +38,7 @@ export const finalize: StepBody = async (step) => {
     parkedUris(families, source.uris, tag),
     movedUris(families, source.uris, (path) => retiredName(path, id)),
   ]);
-  const deleteSource = input.policy.deleteSource && kept === null;
+  const deleteSource = input.policy.deleteSource && kept === null && !(await isPartlyRetired(step));
   const retired: string[] = [];
   for (const path of ownPaths(families, source.uris)) {
     const aside = await retire(step, { path, deleteSource });
@@ -45,6 +48,31 @@ export const finalize: StepBody = async (step) => {
   const info = { source: deleteSource ? 'deleted' : retired.join(', ') };
   return discardStaging(step, kept === null ? info : { ...info, reason: kept });
 };
+
+export function thenNameSurvivor(body: StepBody): StepBody {
+  return async (step) => {
+    const setting = await revertedSetting(step.context, step.guard.migration, step.request);
+    const ending = await body(step);
+    const { targetDoubt: doubt = null } = step;
+    const facts: StepFacts['finalize'] =
+      doubt === null
+        ? { survivor: 'good', ...(setting && { warning: setting.measured }) }
+        : {
+            survivor: 'doubtful',
+            warning: `the target is in doubt, so no more of the source was deleted: ${doubt.slice(0, 500)}`,
+          };
+    const allowed = hasOverride(step.request, 'unhealthy-node') && { allowed: 'unhealthy-node' };
+    return { ...ending, info: { ...ending.info, ...facts, ...allowed } };
+  };
+}
+
+/** An earlier attempt has kept a part of the source, so the rest stays with it. */
+async function isPartlyRetired({ context, guard: { migration } }: Step): Promise<boolean> {
+  for (const path of ownPaths(context.families, migration.source.uris)) {
+    if ((await context.files.stat(retiredName(path, migration.id))) !== null) return true;
+  }
+  return false;
+}
 
 function retiredName(path: string, migrationId: string): string {
   return `${path}.quorumshift-retired-${migrationId}`;
@@ -61,13 +89,15 @@ async function retire(
   const aside = deleteSource ? trashName(parked, id) : retiredName(path, id);
   const wasThere = await step.guard.effect(async () => {
     await moveToTrash(files, { parked, trash: aside });
+    // An earlier attempt may have been about to delete it.
+    if (!deleteSource) await moveToTrash(files, { parked: trashName(parked, id), trash: aside });
     const isMoved = (await lookAt(files, aside)).kind === 'directory';
     if (!isMoved) await tellWhere(files, path, { holds: 'nothing', parked });
     else if (deleteSource) await tellWhere(files, path, { holds: 'deleted', parked });
     else await tellWhere(files, path, { holds: 'directory', parked: aside });
     return isMoved || (await readFence(files, path))?.holds === 'deleted';
   });
-  if (!deleteSource) return wasThere ? aside : null;
+  if (!deleteSource) return (await files.stat(aside)) === null ? null : aside;
   const isDeleted = isInPlace(step.guard.migration)
     ? await noteDeletion(step, { path, wasThere })
     : wasThere;
@@ -103,5 +133,6 @@ async function tellWhere(
   now: Pick<Fence, 'holds' | 'parked'>,
 ): Promise<void> {
   const fence = await readFence(files, path);
-  if (fence?.holds === 'directory') await writeFence(files, path, { ...fence, ...now });
+  const isSaved = fence?.holds === 'deleted' && now.holds === 'directory';
+  if (fence?.holds === 'directory' || isSaved) await writeFence(files, path, { ...fence, ...now });
 }

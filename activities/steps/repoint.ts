@@ -39,8 +39,10 @@ export function repoint(to: Side): StepBody {
       (mayRun ? await writtenSince(step, from) : null) ?? (await writtenEarlier(step));
     if (written !== null) return turnBack(step, written);
     if (!mayRun) return ending;
-    const reason = `stopped again, because ${step.guard.migration[from].uris.log} is not fenced`;
-    return { ...ending, info: { ...ending.info, reason } };
+    const { log } = step.guard.migration[from].uris;
+    const reason = `stopped again, because ${log} is not fenced`;
+    const warning = `${log} had lost its fence. If the node has run there, it continues without what it wrote there, so replace the member`;
+    return { ...ending, info: { ...ending.info, reason, warning } };
   };
 }
 

@@ -15,7 +15,7 @@ import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { forOutput } from '../watch/fit-lines.ts';
-import { requireNotRefused } from '../watch/machine-refusal.ts';
+import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
 
@@ -132,13 +132,20 @@ export async function finalize(cluster: string, options: SteerOptions): Promise<
   await steer(finalizeMembers, goals.finalize)(cluster, options);
 }
 
-async function finalizeMembers(client: Clusters, cluster: string): Promise<Accepted> {
+async function finalizeMembers(
+  client: Clusters,
+  cluster: string,
+  { allow }: SteerOptions,
+): Promise<Accepted> {
+  const earlierMs = (await client.status(cluster)).status?.finalizeRefusal?.atMs;
+  if (allow !== undefined) await client.allow(cluster, allow);
   const accepted = await client.finalize(cluster);
   await requireNotRefused(async () => {
-    const { members = [] } = (await client.status(cluster)).status ?? {};
+    const { members = [], finalizeRefusal } = (await client.status(cluster)).status ?? {};
+    const refusal = finalizeRefusal?.atMs === earlierMs ? undefined : finalizeRefusal;
     const isPending = members.some(({ stage }) => stage === 'soaking');
-    return { waits: members.map(({ report }) => report?.waiting), isPending };
-  });
+    return { waits: members.map(({ report }) => report?.waiting), isPending, refusal };
+  }, finalizePatienceMs);
   return accepted;
 }
 

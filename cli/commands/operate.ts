@@ -13,7 +13,7 @@ import { defaultHostSocket, print } from '../text/output.ts';
 import { rollbackText } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, type Goal, type WaitOptions } from '../watch/after-request.ts';
-import { requireNotRefused } from '../watch/machine-refusal.ts';
+import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
 
 interface OperateOptions extends ConnectionOptions, WaitOptions {
   readonly reason?: string;
@@ -56,17 +56,26 @@ function steer(call: Steering) {
 }
 
 /** For a decision, which the machine may refuse. @param isPending until the machine has it */
-function confirmed(call: Steering, isPending: (status: MigrationStatus) => boolean): Steering {
+function confirmed(
+  call: Steering,
+  isPending: (status: MigrationStatus) => boolean,
+  { isFinalize = false } = {},
+): Steering {
   return async (client, replica, options) => {
     const accepted = await call(client, replica, options);
-    await requireNotRefused(async () => {
-      const { status } = await client.status(replica);
-      const isAtWork = status?.waiting === null && status.outcome === null;
-      return {
-        waits: [status?.waiting],
-        isPending: status === null || (isAtWork && isPending(status)),
-      };
-    });
+    await requireNotRefused(
+      async () => {
+        const { status } = await client.status(replica);
+        const isAtWork = status?.waiting === null && status.outcome === null;
+        return {
+          waits: [status?.waiting],
+          isPending: status === null || (isAtWork && isPending(status)),
+          // Whatever has stopped a finalize, it has not happened.
+          refusal: isFinalize && status?.waiting?.kind === 'failed' ? status.waiting : undefined,
+        };
+      },
+      isFinalize ? finalizePatienceMs : undefined,
+    );
     return accepted;
   };
 }
@@ -152,8 +161,11 @@ export async function accept(text: string, loss: Loss, options: OperateOptions):
 
 export async function finalize(text: string, options: OperateOptions): Promise<void> {
   if (options.yes !== true) await confirmName(text);
-  const call: Steering = (client, replica) => client.finalize(replica);
-  await steer(confirmed(call, () => true))(text, options);
+  const call: Steering = async (client, replica, { allow }) => {
+    if (allow !== undefined) await client.allow(replica, allow);
+    return client.finalize(replica);
+  };
+  await steer(confirmed(call, () => true, { isFinalize: true }))(text, options);
   await follow(text, options, goals.finalize);
 }
 

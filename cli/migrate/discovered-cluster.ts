@@ -5,7 +5,7 @@ import { settingText } from '../../activities/server/store-setting.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
 import { assert, fail } from '../../core/errors.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
-import { home, type Discovered, type Secrets } from '../../remote/contract.ts';
+import { home, type Discovered, type Job, type Secrets } from '../../remote/contract.ts';
 import type { Link } from '../../remote/link.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
@@ -158,6 +158,31 @@ export async function discoveredCluster(
       ...rows,
     ]),
   };
+}
+
+/** Gives a machine that was reverted to before the migration its agent's files again. */
+export async function configureAgain(
+  link: Link,
+  { rollout: { cluster, members }, addresses }: Job,
+  { host, secrets, ...options }: Options & { readonly host: string; readonly secrets: Secrets },
+): Promise<void> {
+  await link.call('keepSecrets', secrets);
+  const found = await link.call('discover', questionOf(options, host, addresses[host] ?? ''));
+  const spec = members.find((one) => one.host === host && one.raftId === found.raftId);
+  const server = named(found.cluster.servers).find(({ raftId }) => raftId === spec?.raftId);
+  if (spec === undefined || server === undefined) {
+    const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
+    throw fail('migrate.refused', { machine: link.name, reason });
+  }
+  const to = (spec.target ?? spec.source).log.startsWith('wal:') ? 'wal' : 'boltdb';
+  const setup = setupOf(
+    { server, found },
+    { cluster, agentDir: home, command: [migrateLauncher], to },
+  );
+  await link.call(
+    'configure',
+    setup.machines.flatMap((machine) => machineFiles(setup, machine)),
+  );
 }
 
 function settingNote(program: ProgramName, store: LogStore): string {

@@ -10,7 +10,7 @@ import { identity } from '../connection/identity.ts';
 import { oneLine } from '../text/output.ts';
 import { firstSecrets, renewSecrets } from './credentials.ts';
 import { declaredCluster, type Draft } from './declared-cluster.ts';
-import { discoveredCluster, findServers } from './discovered-cluster.ts';
+import { configureAgain, discoveredCluster, findServers } from './discovered-cluster.ts';
 import {
   destinationsOf,
   firstDestination,
@@ -53,11 +53,12 @@ export async function findJob(
   }
   const first = await machines.openFirst(firstDestination(options));
   if (first.job === null) {
-    requireStart(options);
+    if (!allowsReverted(options)) requireStart(options);
     const chosen = await firstSecrets({ program, secrets, say });
     await first.call('keepSecrets', chosen);
     const servers = await findServers(machines, first, { ...options, program });
-    await commonJob(machines, options);
+    const open = await commonJob(machines, options);
+    if (open !== null) return continued(machines, open, { options, program, secrets, say });
     return discoveredCluster(machines, servers, { ...options, program, secrets: chosen });
   }
   const { job } = first;
@@ -69,13 +70,39 @@ export async function findJob(
   machines.links.set(own?.member ?? '', first);
   await machines.openAll(destinationsOf(options, job.addresses));
   await commonJob(machines, options);
-  if (options.dryRun !== true) await renewSecrets(machines, job, { program, secrets, say });
+  return continued(machines, job, { options, program, secrets, say });
+}
+
+async function continued(
+  machines: Machines,
+  job: Job,
+  { options, ...given }: Parameters<typeof renewSecrets>[2] & { readonly options: MigrateOptions },
+): Promise<Job> {
+  if (options.dryRun === true) return job;
+  await machines.each(async (link, host) => {
+    if (link.job !== null) return;
+    const secrets = await firstSecrets(given);
+    await configureAgain(link, job, { ...options, program: given.program, host, secrets });
+  });
+  await renewSecrets(machines, job, given);
   return job;
+}
+
+/** With `--finalize`, the server's new soak would end at once. */
+function allowsReverted({ allow = [], finalize }: MigrateOptions): boolean {
+  const isAllowed = allow.includes('reverted-machine');
+  if (isAllowed && finalize === true)
+    throw usage(
+      'a reverted machine repeats its soak, so give "--allow reverted-machine" without --finalize',
+    );
+  return isAllowed;
 }
 
 function requireStart({ finalize, rollback, to, compact, program }: MigrateOptions): void {
   if (finalize === true || rollback === true)
-    throw usage('no migration is open, so there is nothing to finalize or roll back');
+    throw usage(
+      'no migration is open, so there is nothing to finalize or roll back; if this machine was reverted to a snapshot, name another server with --ssh',
+    );
   if (program !== undefined && to === undefined && compact !== true)
     throw usage('no migration is open: start one with --to wal, --to boltdb or --compact');
 }
@@ -98,6 +125,7 @@ export function whyNotOwn(
 
 /** The job that all machines have, so that none of them can make one up; null if none has one. */
 async function commonJob(machines: Machines, options: MigrateOptions): Promise<Job | null> {
+  const mayBeReverted = allowsReverted(options);
   const links = [...machines.links.values()];
   const holders = links.filter(({ job }) => job !== null);
   const job = holders[0]?.job ?? null;
@@ -110,6 +138,13 @@ async function commonJob(machines: Machines, options: MigrateOptions): Promise<J
     holders.map((link) => link.call('records', (link.job ?? job).rollout)),
   );
   const open = records.flat().find(({ state }) => state === 'open');
+  const areOwn =
+    holders.every((link) => isDeepStrictEqual(link.job?.rollout, job.rollout)) &&
+    isDeepStrictEqual([...machines.links.keys()].toSorted(), Object.keys(job.addresses).toSorted());
+  if (open !== undefined && areOwn) {
+    if (mayBeReverted) return job;
+    throw fail('migrate.machine-reverted', { machine: other.name });
+  }
   if (open === undefined) for (const link of holders) link.job = null;
   const reason =
     open === undefined

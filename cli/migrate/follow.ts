@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isOverloaded } from '../../client/temporal/overload.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { allowing, type Override } from '../../core/migration/overrides.ts';
 import type { Job } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import type { Servers, ServerWatch } from '../../remote/server-watch.ts';
@@ -33,6 +33,8 @@ export interface Followed {
   readonly display: Display;
   readonly page: string;
   readonly mayAsk: boolean;
+  /** The overrides of this command. `reverted-machine` is removed once it has been sent. */
+  readonly allowed?: Set<Override>;
   readonly signal: AbortSignal;
 }
 
@@ -54,6 +56,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       if (!hasOverrides) await passOverrides(run);
       hasOverrides = true;
       let seen = await look(run);
+      if (await continueReverted(run, seen, wish)) continue;
       if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
       if (nextMove(seen, wish).do === 'finalize')
         seen = { ...seen, blocksFinalize: await blocksFinalize(run) };
@@ -93,6 +96,24 @@ async function passOverrides({ client, job }: Followed): Promise<void> {
   });
 }
 
+/** @returns whether it has sent the override, after which the last look is outdated */
+async function continueReverted(
+  { client, job, allowed }: Followed,
+  { report, standing }: Look,
+  { decision }: Wish,
+): Promise<boolean> {
+  const isAsked = report?.status?.members.some(
+    (one) => one.report?.waiting?.code === 'record.reverted',
+  );
+  // The member would otherwise take steps forward before the rollback reaches it.
+  const isDirected =
+    decision !== 'rollback' || (standing?.isRollingBack === true && standing.waitsFor !== null);
+  if (isAsked !== true || !isDirected || allowed?.has('reverted-machine') !== true) return false;
+  await client.allow(job.rollout.cluster, ['reverted-machine']);
+  allowed.delete('reverted-machine');
+  return true;
+}
+
 async function look({ client, job, watch }: Followed): Promise<Look> {
   const { cluster, rolloutId, policy } = job.rollout;
   const isProbed =
@@ -124,6 +145,8 @@ async function blocksFinalize({ machines, display }: Followed): Promise<boolean>
     link.call('finalizeObstacles').catch((error: unknown) => [messageOf(error)]),
   );
   for (const obstacle of found.flat()) display.say(`cannot finalize: ${obstacle}`);
+  const warnings = await machines.each((link) => link.call('finalizeWarnings').catch(() => []));
+  for (const warning of warnings.flat()) display.say(`warning: ${warning}`);
   return found.flat().length > 0;
 }
 
@@ -132,8 +155,11 @@ function show({ display, job, page }: Followed, seen: Look): void {
   display.show(`${progressTable(progress)}\nweb page ${page}`, progressEvents(progress));
 }
 
-async function request({ client, job, display }: Followed, move: Move): Promise<void> {
+async function request({ client, job, display, allowed }: Followed, move: Move): Promise<void> {
   const { cluster } = job.rollout;
+  const mayFinalize = move.do === 'finalize' || move.do === 'resume';
+  if (mayFinalize && allowed?.has('unhealthy-node'))
+    await client.allow(cluster, ['unhealthy-node']);
   if (move.do === 'start') await client.start(rolloutOfJob(job), { site: allowing(job) });
   else if (move.do === 'finalize') await client.finalize(cluster);
   else if (move.do === 'rollback') {

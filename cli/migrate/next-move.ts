@@ -35,6 +35,8 @@ export interface Wish {
    * attempts that existed then, because a later one that fails is news. Null once it is used up.
    */
   readonly retry: readonly string[] | null;
+  /** It has requested finalize. This is when the refusal before that was made, or 0. */
+  readonly finalizedAfterMs?: number;
 }
 
 export type Question = 'soaked' | 'stuck' | 'step-downs';
@@ -69,8 +71,9 @@ export function nextMove(sight: Sight, wish: Wish): Move {
   const lacksMachine = waitsFor === 'health' && sight.unreachable.length > 0;
   if (standing.isRollingBack && lacksMachine && !isRecovering(sight)) return stuck;
   if (!mayFinalize || (waitsFor !== 'soak' && waitsFor !== 'finalize')) return wait;
+  const isRefused = (standing.refusedMs ?? 0) > (wish.finalizedAfterMs ?? Infinity);
   if (wish.decision === 'finalize')
-    return sight.blocksFinalize === true ? stuck : { do: 'finalize' };
+    return isRefused || sight.blocksFinalize === true ? stuck : { do: 'finalize' };
   const isWell = !records.some(
     ({ member, condition }) =>
       (condition.kind === 'sealed' && !sight.unreachable.includes(member)) ||
@@ -82,8 +85,10 @@ export function nextMove(sight: Sight, wish: Wish): Move {
 /** A retry is for one failure from before it. It lapses when the rollout is past any such. */
 export function wishAfter(move: Move, sight: Sight, wish: Wish): Wish {
   const { retry } = wish;
+  if (move.do === 'finalize')
+    return { ...wish, retry: null, finalizedAfterMs: sight.standing?.refusedMs ?? 0 };
   const isUsed =
-    ['resume', 'rollback', 'finalize'].includes(move.do) ||
+    ['resume', 'rollback'].includes(move.do) ||
     (move.do === 'start' && (sight.run !== null || wish.decision === 'rollback'));
   const isPast = ['soak', 'finalize', 'health'].includes(sight.standing?.waitsFor ?? '');
   const hasNewAttempt = attemptsOf(sight).some((attempt) => retry?.includes(attempt) !== true);

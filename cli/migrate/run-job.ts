@@ -167,8 +167,10 @@ async function carryOut(running: Running, isContinued: boolean): Promise<boolean
     directory: runDirectory(options, job.runId),
   } as const;
   print(options.output, result, () => resultText(result, { ...job, isRollingBack }));
+  const isDown = members.some(({ server }) => server === 'down');
+  const unlessDown = isDown ? exitCodes.needsOperator : exitCodes.ok;
   process.exitCode = {
-    finalized: isRollingBack ? exitCodes.missed : exitCodes.ok,
+    finalized: isRollingBack ? exitCodes.missed : unlessDown,
     soaked: exitCodes.ok,
     'rolled-back': isRollingBack ? exitCodes.ok : exitCodes.rolledBack,
     partly: exitCodes.partly,
@@ -194,7 +196,7 @@ async function followToEnd(
     ...[...machines.links.values()].map((link) => link.stayConnected(job.runId, plane.namespace)),
   ];
   const ending = follow(
-    { ...running, watch, page: plane.page, mayAsk, signal },
+    { ...running, watch, page: plane.page, mayAsk, signal, allowed: new Set(options.allow) },
     { decision, retry: isContinued ? attempts : null },
   );
   try {

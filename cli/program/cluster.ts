@@ -1,6 +1,7 @@
 /** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 import type { Command } from 'commander';
 
+import { overrideNames } from '../../core/migration/overrides.ts';
 import { outputOption, parseListLimit, parseLimit } from '../text/output.ts';
 import { clusterStates } from '../watch/watched-cluster.ts';
 import { onDemand } from './on-demand.ts';
@@ -58,7 +59,7 @@ export function addCommands(program: Command): void {
     run(({ pause }) => pause),
   );
   awaited('resume', 'continue after a pause, or retry what failed')
-    .addOption(allowOption())
+    .addOption(allowOption(overrideNames))
     .action(run(({ resume }) => resume));
   onCluster('approve', 'approve the cutovers').action(run(({ approve }) => approve));
   onCluster('throttle', 'limit the rate of copies and comparisons', '50MiB')
@@ -76,6 +77,7 @@ export function addCommands(program: Command): void {
     .action(run(({ rollback }) => rollback));
   awaited('finalize', 'finalize all soaking members; no rollback is possible afterwards')
     .alias('complete')
+    .addOption(allowOption(['unhealthy-node', 'reverted-setting']))
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));
   onCluster('abandon', 'end the rollout; its members’ migrations continue independently')

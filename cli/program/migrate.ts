@@ -1,6 +1,7 @@
 /** `quorumshift migrate`: migrates one cluster over SSH, or this machine's server. */
 import { Argument, Option, type Command } from 'commander';
 
+import { overrideNames } from '../../core/migration/overrides.ts';
 import { addSiteOptions, ofProgram, repeated } from './site-options.ts';
 import { programNames } from '../../core/raft/programs.ts';
 import { requireLinux } from '../options/require-linux.ts';
@@ -53,7 +54,7 @@ export function addCommands(program: Command): void {
         'dryRun',
       ]),
     )
-    .addOption(allowOption())
+    .addOption(allowOption(overrideNames))
     .option('--take-over', 'continue the migration of an operator who is not connected');
   addSiteOptions(command)
     .addOption(

@@ -4,6 +4,7 @@
 import { Argument, Option, type Command } from 'commander';
 
 import { lossNames } from '../../core/migration/losses.ts';
+import { overrideNames } from '../../core/migration/overrides.ts';
 import {
   outputOption,
   hostSocketOption,
@@ -49,7 +50,7 @@ export function addCommands(program: Command): void {
     run(({ pause }) => pause),
   );
   awaited('resume', 'continue after a pause, or retry a failed step')
-    .addOption(allowOption())
+    .addOption(allowOption(overrideNames))
     .option(
       '--from-record',
       'start a new workflow that continues from the record on this machine; needs Temporal',
@@ -89,6 +90,7 @@ export function addCommands(program: Command): void {
     'keep the target and move the source aside; no rollback is possible afterwards',
   )
     .alias('complete')
+    .addOption(allowOption(['unhealthy-node', 'reverted-setting']))
     .addOption(stateDirOption())
     .option('--yes', 'do not ask for confirmation')
     .action(run(({ finalize }) => finalize));

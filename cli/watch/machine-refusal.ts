@@ -12,7 +12,17 @@ import type { Waiting } from '../../workflows/messages.ts';
 const patienceMs = 8_000;
 const pollMs = 150;
 
-const refusals: readonly ErrorCode[] = ['order.refused', 'rollback.refused', 'site.refused'];
+/** Finalize first runs the probe, which waits for a node that is down. */
+export const finalizePatienceMs = 30_000;
+
+const refusals: readonly ErrorCode[] = [
+  'order.refused',
+  'rollback.refused',
+  'site.refused',
+  'finalize.target-damaged',
+  'finalize.node-unhealthy',
+  'record.reverted',
+];
 
 const isRefusal = (wait: Waiting): boolean => refusals.some((code) => code === codeOfWait(wait));
 
@@ -21,14 +31,19 @@ export interface Seen {
   readonly waits: readonly (Waiting | null | undefined)[];
   /** The decision is still on its way to a machine. */
   readonly isPending: boolean;
+  /** A refusal that the command has recognised itself. */
+  readonly refusal?: Pick<Waiting, 'reason' | 'remedy'> | undefined;
 }
 
 /** @throws `request.refused` */
-export async function requireNotRefused(look: () => Promise<Seen>): Promise<void> {
-  for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await delay(pollMs)) {
+export async function requireNotRefused(
+  look: () => Promise<Seen>,
+  withinMs: number = patienceMs,
+): Promise<void> {
+  for (const endMs = Date.now() + withinMs; Date.now() < endMs; await delay(pollMs)) {
     // The request has been accepted, even if the status cannot be read.
-    const { waits = [], isPending = false } = (await look().catch(() => null)) ?? {};
-    const refusal = waits.find((wait) => wait && isRefusal(wait));
+    const { waits = [], isPending = false, refusal: own } = (await look().catch(() => null)) ?? {};
+    const refusal = own ?? waits.find((wait) => wait && isRefusal(wait));
     if (refusal) throw fail('request.refused', { reason: refusal.reason, remedy: refusal.remedy });
     if (!isPending) return;
   }

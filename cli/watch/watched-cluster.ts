@@ -47,7 +47,10 @@ export function watchedCluster(report: ClusterReportSeen): Watched {
     run,
     outcome,
     // A rollout that rolls its members back automatically is still running.
-    needsOperator: waiting?.kind === 'failed' || waiting?.kind === 'stopped',
+    needsOperator:
+      waiting?.kind === 'failed' ||
+      waiting?.kind === 'stopped' ||
+      (status.finalizeRefusal !== undefined && stage === 'soaking'),
     awaitsComplete: waiting?.kind === 'finalize',
     news,
     hasReached: (state) =>

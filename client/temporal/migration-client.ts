@@ -10,7 +10,7 @@ import {
 } from '@temporalio/client';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 
-import type { ProofName, StepProgress } from '../../activities/contract.ts';
+import type { Marked, ProofName, StepProgress } from '../../activities/contract.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import {
   controlTaskQueue,
@@ -37,6 +37,7 @@ import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { currentProgress } from '../../core/temporal/stalled-progress.ts';
 import { attemptReport } from './attempt-report.ts';
 import { missingAgent } from './connected-machines.ts';
+import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
@@ -96,6 +97,7 @@ export class MigrationClient implements Migrations {
       start: async () => {
         await this.#requireOneAgent('start', input);
         const notifies = await hasStore(this.#client);
+        const seen = await this.#seenByLastRun(workflowId, migrationId);
         const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
         const signed = await this.#calls.signed(async (signer) => ({
           ...(options.isFromRecord !== true && (await signer.migration(digest))),
@@ -110,6 +112,7 @@ export class MigrationClient implements Migrations {
               inputDigest: digest,
               searchAttributes,
               notifies,
+              ...seen,
               ...(options.isFromRecord === true
                 ? { resumedBy: this.#calls.identity }
                 : { site: strictTerms }),
@@ -125,6 +128,12 @@ export class MigrationClient implements Migrations {
       },
     });
     return { replica, migrationId, workflowId, fresh };
+  }
+
+  /** A new run must not hide that the machine has lost what its predecessor saw (CUT-20). */
+  async #seenByLastRun(workflowId: string, migrationId: string): Promise<Marked> {
+    if ((await this.#calls.describe(workflowId))?.memo?.['migrationId'] !== migrationId) return {};
+    return lastSeenBy(this.#client.workflow.getHandle(workflowId));
   }
 
   /**

@@ -43,6 +43,7 @@ export const exitCodes = {
 } as const;
 
 export const refused = { retryable: false, httpStatus: 409, exitCode: exitCodes.refused } as const;
+export const needsOperator = { ...refused, exitCode: exitCodes.needsOperator } as const;
 export const invalid = { retryable: false, httpStatus: 400, exitCode: exitCodes.usage } as const;
 export const corrupt = { retryable: false, httpStatus: 422, exitCode: exitCodes.corrupt } as const;
 export const away = { retryable: true, httpStatus: 503, exitCode: exitCodes.unreachable } as const;

@@ -1,8 +1,13 @@
 /** Errors of migrations and rollouts. */
 import { onMachine } from '../text/advice.ts';
-import { advising, busy, exitCodes, refused, type ErrorDefinition } from './definition.ts';
-
-const needsOperator = { ...refused, exitCode: exitCodes.needsOperator } as const;
+import {
+  advising,
+  busy,
+  exitCodes,
+  needsOperator,
+  refused,
+  type ErrorDefinition,
+} from './definition.ts';
 
 export const migrationErrors = {
   'fence.cannot-look': {

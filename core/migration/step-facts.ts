@@ -69,8 +69,8 @@ interface FactsByPhase {
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving;
-  /** `deleted`, `not found`, or where it is kept. */
-  finalize: { source: string };
+  /** `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. */
+  finalize: { source: string; survivor: 'good' | 'doubtful' };
   /** Null if the target's disk could not be written. */
   'rollback-fence': { parkedUnder: string | null };
   'rollback-look': Search;

@@ -7,15 +7,22 @@ import { agentContext } from '../../worker/agent/configured-agent.ts';
 import { agentConfigFile } from '../contract.ts';
 import { openReplicas, readJob } from './installation.ts';
 
-export async function finalizeObstacles(): Promise<string[]> {
+export function finalizeObstacles(): Promise<string[]> {
+  return revertedSettings({ ok: false });
+}
+
+export function finalizeWarnings(): Promise<string[]> {
+  return revertedSettings({ ok: true });
+}
+
+async function revertedSettings({ ok }: { readonly ok: boolean }): Promise<string[]> {
   const context = await agentContext(await readAgentConfig(agentConfigFile), quiet);
   const terms = (await readJob()) ?? {};
   const obstacles: string[] = [];
   for (const replica of await openReplicas()) {
     const migration = (await recordStore(context, { replica }).read())?.migration;
     const found = migration && (await revertedSetting(context, migration, terms));
-    if (found?.ok === false)
-      obstacles.push(`${replica.member}: ${found.measured} (${found.remedy})`);
+    if (found?.ok === ok) obstacles.push(`${replica.member}: ${found.measured} (${found.remedy})`);
   }
   return obstacles;
 }

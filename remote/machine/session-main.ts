@@ -31,7 +31,7 @@ import {
 } from '../contract.ts';
 import { Peer, silenceMs } from '../peer.ts';
 import { discover } from './discover.ts';
-import { finalizeObstacles } from './finalize-obstacles.ts';
+import { finalizeObstacles, finalizeWarnings } from './finalize-obstacles.ts';
 import { configure, keepJob, readJob, startAgent, uninstall } from './installation.ts';
 import { memberRecords } from './member-records.ts';
 import { noteOutages } from './outages.ts';
@@ -130,6 +130,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   records: inTurn(async (rollout: ClusterRollout) => noteOutages(await memberRecords(rollout))),
   serverOutput,
   finalizeObstacles,
+  finalizeWarnings,
   uninstall: inTurn(async () => {
     if (held.lock === undefined) return;
     await uninstall();

@@ -199,6 +199,10 @@ const clusterStatusSchema = z
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
     effect: effectSchema.exactOptional(),
+    finalizeRefusal: z
+      .object({ reason: z.string(), remedy: z.string(), code: z.string(), atMs: z.number() })
+      .describe('why the last finalize has finalized no member')
+      .exactOptional(),
   })
   .meta({ id: 'ClusterStatus' });
 

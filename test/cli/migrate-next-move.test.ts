@@ -163,6 +163,18 @@ test.for<readonly [string, string, Sight, Wish]>([
   ['a rollback that runs', 'wait', waiting('member', { isRollingBack: true }), rollback],
   ['finalize, with members left', 'wait', waiting('member'), finalize],
   ['finalize in the soak', 'finalize', waiting('soak'), finalize],
+  [
+    'finalize that the members have refused [CUT-19]',
+    'stuck',
+    waiting('finalize', { refusedMs: 9 }),
+    { ...finalize, finalizedAfterMs: 0 },
+  ],
+  [
+    'finalize after an earlier command’s was refused',
+    'finalize',
+    waiting('finalize', { refusedMs: 9 }),
+    finalize,
+  ],
   ['the end of the soak', 'soaked', waiting('finalize'), none],
   ['the same while a server is down', 'wait', { ...waiting('finalize'), ...server('down') }, none],
 ])('%s: %s', ([, expected, sight, wish]) => {

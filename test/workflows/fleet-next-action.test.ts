@@ -175,6 +175,16 @@ const rows: readonly Row[] = [
     null,
   ],
   [
+    'unless its failures have spent the budget [CUT-19]',
+    { finalize: 'per-wave', waves: [{ clusters: 5 }, { clusters: '100%' }] },
+    (one) => {
+      const [, ...failed] = begin(one, 'soaked', 'failed', 'failed', 'failed', 'failed');
+      for (const member of failed) member.counts = true;
+    },
+    waits,
+    'budget',
+  ],
+  [
     'but not before',
     { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
     (one) => begin(one, 'soaked', 'soaking'),

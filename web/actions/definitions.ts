@@ -117,6 +117,12 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       says: 'The replica stays on the new storage, provided that it has lost no data.',
       reason: 'required',
     },
+    'resume --allow reverted-machine': {
+      label: 'Continue on the reverted machine',
+      role: 'approve',
+      says: 'The migration continues from what the machine has now, and repeats its checks and its soak.',
+      loses: 'The writes that the node has acknowledged since the snapshot are missing there.',
+    },
     ...Object.fromEntries(lossNames.map((loss) => [`accept ${loss}`, acceptance(loss)])),
     complete: {
       label: 'Finalize',
@@ -267,14 +273,15 @@ export function actionOf({ kind }: Subject, name: string): Action | undefined {
 /** Path and body of the API's request. */
 export function requestOf({ kind, name }: Subject, action: string, given: Given) {
   const resource = kind === 'replica' ? 'migrations' : `${kind}s`;
-  const [verb, loss] = action.split(' ');
-  const route = action === 'rollback --cancel' ? 'cancel-rollback' : verb;
+  const [verb, loss, override] = action.split(' ');
+  const route = action === 'rollback --cancel' ? 'cancel-rollback' : override ? 'allow' : verb;
   const subject = name.split('/').map(encodeURIComponent).join('/');
   const { reason, rate, part, proof } = given;
   const { asks } = actions[kind][action] ?? {};
   const body = {
     ...(reason !== '' && { reason }),
     ...(verb === 'accept' && { loss }),
+    ...(override && { allow: [override] }),
     ...(asks === 'rate' && { bytesPerSecond: rate }),
     ...(asks === 'part' && { [kind === 'fleet' ? 'cluster' : 'member']: part }),
     ...(asks === 'part-or-all' && { member: part === '' ? null : part }),

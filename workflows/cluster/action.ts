@@ -35,6 +35,8 @@ export interface ClusterActions {
   /** All have soaked, and the policy lets them be finalized. */
   'end-soak': object;
   finalize: object;
+  /** Repeats an automatic finalize that the members have refused. */
+  'finalize-again': { readonly by: string };
   'begin-second-step': object;
 }
 

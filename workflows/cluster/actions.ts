@@ -24,6 +24,7 @@ import {
   startLine,
 } from './audit-lines.ts';
 import { checkMembers, checkNext } from './check-members.ts';
+import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
 import { candidateOf, hasFailedToStart, isGoingBack, isOpen, type Member } from './members.ts';
@@ -193,6 +194,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async begin({ state, log, migrations }, { member: name }) {
     const member = theMember(state, name);
+    delete state.finalizeRefusal;
     if (await log.permits(beginLine(state, member))) await migrations.attach(member);
   },
 
@@ -237,6 +239,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const reason = `${member.spec.member} failed: ${member.reason ?? ''}`;
     const decision = { by: 'quorumshift', reason };
     member.isHandled = true;
+    // The member may begin its soak again.
+    if (state.finalizeRefusal)
+      state.finalizeRefusal = { ...state.finalizeRefusal, repeatsFor: null };
     // Each failure of the same migration gets its own line.
     const key = `${member.report?.waiting?.sinceMs ?? ''}`;
     const text = `${memberText(state, member)}: ${member.reason ?? ''}`;
@@ -260,10 +265,16 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const reason = soaking.map((member) => memberText(state, member)).join(', ');
     if (!(await log.permits(clusterLine(state, { action: 'finalize', reason })))) return;
     const by = rolloutOf(state).requestedBy;
-    for (const member of soaking) member.final ??= { by, sentMs: null };
+    for (const member of soaking) member.final ??= { by, sentMs: null, isAutomatic: true };
+  },
+
+  'finalize-again'({ state }, { by }) {
+    for (const member of membersAt(state, 'soaking'))
+      member.final ??= { by, sentMs: null, isAutomatic: true };
   },
 
   async finalize({ state }) {
+    if (rules.checksBeforeFinalize() && !(await checkBeforeFinalize(state))) return;
     for (const member of membersAt(state, 'soaking')) {
       if (member.final === null) continue;
       const { by } = member.final;

@@ -1,4 +1,5 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
+import type { Marked } from '../../activities/contract.ts';
 import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import { codeOfWait } from '../../core/text/frozen-texts.ts';
@@ -45,7 +46,15 @@ export class Member {
   /** When the failure began that was resumed last. Reports that still name it are outdated. */
   resumedFailureMs?: number;
   /** Who finalizes it, and when that was sent. */
-  final: { readonly by: string; readonly sentMs: number | null } | null = null;
+  final: {
+    readonly by: string;
+    readonly sentMs: number | null;
+    readonly isAutomatic?: true;
+  } | null = null;
+  /** The last step that its migration has reported, for a run that replaces it (CUT-20). */
+  lastSeen?: Marked['lastSeen'];
+  /** Its machine went back in time during this migration. */
+  wasReverted?: boolean;
   /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */
@@ -240,6 +249,8 @@ export function beginAnew(member: Member): void {
   const isNext = migrationId !== null && isSpent(report);
   Object.assign(member, new Member(spec, step), { attempt: attempt + (isNext ? 1 : 0), size });
   member.isOrderedBack = false;
+  member.wasReverted = false;
+  if (isNext) member.lastSeen = undefined;
 }
 
 function failMember(member: Member, reason: string): void {

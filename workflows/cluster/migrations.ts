@@ -84,6 +84,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             roster: rosterOf(state),
             searchAttributes,
             notifies: true,
+            lastSeen: member.lastSeen,
             site: siteTermsOf(state),
             ...signedOf(state),
           },
@@ -125,7 +126,9 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     } else if (paused && (member.stage === 'moving' || isBeginning(member))) {
       sendOrder(state, member, { order: 'pause', by });
     }
-    if (member.final !== null) sendOrder(state, member, { order: 'complete', by: member.final.by });
+    const { final } = member;
+    if (final === null || (final.sentMs === null && rules.checksBeforeFinalize())) return;
+    sendOrder(state, member, { order: 'complete', by: final.by });
   }
 
   protected async send(to: string, order: Order): Promise<void> {

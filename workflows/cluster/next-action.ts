@@ -14,6 +14,7 @@ import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
+import { afterRefusedFinalize } from './finalize-check.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
 import {
   awaitsCutoverDown,
@@ -77,6 +78,7 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
     toStop(state, nowMs) ??
     toMove(state, nowMs) ??
     untilUnsealed(state, nowMs) ??
+    afterRefusedFinalize(state, nowMs) ??
     toSoak(state)
   );
 }
@@ -220,7 +222,11 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
 function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const beginning = state.members.find(isBeginning);
   if (beginning !== undefined) return untilBegun(state, beginning, nowMs);
-  const [moving] = membersAt(state, 'moving');
+  const all = membersAt(state, 'moving');
+  // A member that begins again may meet one in progress, and only one of them has the group's lock.
+  const isContested = all.some(({ wasReverted }) => wasReverted);
+  const moving =
+    all.find(({ report }) => isContested && report?.waiting?.kind !== 'lease') ?? all[0];
   if (moving !== undefined) return toCutOver(state, moving, nowMs);
   if (state.paused) return paused;
   if (membersAt(state, 'pending').length === 0) return null;

@@ -1,7 +1,7 @@
 /** The requests that operators and the rollout's fleet may send to it. */
 import { setHandler } from '@temporalio/workflow';
 
-import { allowing } from '../../core/migration/overrides.ts';
+import { allowing, isStanding } from '../../core/migration/overrides.ts';
 import {
   clusterOrderSignal,
   clusterStatusQuery,
@@ -34,7 +34,7 @@ import {
   type Member,
 } from './members.ts';
 import { noteUnfollowed } from './reports.ts';
-import { receiveCancel, receiveReport } from './results.ts';
+import { receiveCancel, receiveMark, receiveReport } from './results.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
@@ -104,7 +104,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   allow: {
-    apply: (state, { allow }) => {
+    apply: (state, { allow, by }) => {
+      const once = allow.filter((name) => !isStanding(name));
+      if (once.includes('unhealthy-node')) state.mayBeUnhealthy = true;
+      if (once.length > 0 && rules.checksBeforeFinalize()) {
+        const isAsking = ({ stage, final, wasReverted }: Member) =>
+          stage === 'failed' || final !== null || wasReverted === true;
+        sendToAll(state, isAsking, { order: 'allow', by, allow: once });
+      }
       state.site = allowing(state, allow);
     },
   },
@@ -184,7 +191,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 
 export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(memberReportSignal, ({ cancelledMs, ...report }) => {
+  setHandler(memberReportSignal, ({ cancelledMs, lastSeen, ...report }) => {
     // No member is known before the pinned configuration is read. Each is asked for a report later.
     if (state.rollout === null) return;
     chooseReportRules(state);
@@ -192,6 +199,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       receiveCancel(state, report, cancelledMs);
     // An older run may have treated such a member as continuing, and keeps to that.
     receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
+    receiveMark(state, report, { lastSeen });
   });
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
     state.fleet.coordinator = coordinator;

@@ -1,4 +1,5 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
+import type { Marked } from '../../activities/contract.ts';
 import type { MemberReport } from '../messages.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
@@ -72,6 +73,16 @@ export function receiveCancel(
   member.cancelledMs = cancelledMs;
   const goesOn = !report.rollingBack && report.outcome === null;
   if (goesOn && member.isOrderedBack === true) stopRollback(state, member);
+}
+
+/** Runs after the report itself. */
+export function receiveMark(state: ClusterState, report: MemberReport, { lastSeen }: Marked): void {
+  const member = memberNamed(state, report.member);
+  if (member?.migrationId !== report.migrationId || member.report?.seq !== report.seq) return;
+  member.lastSeen = lastSeen;
+  // A finalize that was decided before must not cut its new soak short.
+  if (report.waiting?.code === 'record.reverted')
+    Object.assign(member, { wasReverted: true, final: null });
 }
 
 function notePhase(state: ClusterState, member: Member, report: MemberReport): void {

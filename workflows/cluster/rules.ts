@@ -69,6 +69,7 @@ export const rules = {
   endsFailureAtRollback: (): boolean => patched('rollback-ends-failure'),
   retriesOnlyInSlot: (): boolean => patched('retry-needs-slot'),
   keepsShowingHold: (): boolean => patched('hold-stays-shown'),
+  checksBeforeFinalize: (): boolean => patched('finalize-checks-all'),
   keepsFailedPreflight: (): boolean => patched('failed-preflight-is-kept'),
 };
 

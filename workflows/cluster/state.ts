@@ -11,6 +11,7 @@ import type {
   Allowance,
   ClusterOrder,
   ClusterStage,
+  ClusterStatus,
   Decision,
   MemberOrder,
   MigrateClusterRequest,
@@ -131,6 +132,9 @@ export class ClusterState extends ReplayedRules {
   rollsBackAll?: boolean;
   /** The pause count when it was requested, if the members had not been found by then. */
   rollbackPauses?: number;
+  /** `unhealthy-node` was allowed for the next finalize. */
+  mayBeUnhealthy?: boolean;
+  finalizeRefusal?: FinalizeRefusal;
   abandon: Decision | null = null;
   /** The members that replace the present ones before the next action. */
   amendment?: readonly RolloutMember[];
@@ -161,6 +165,14 @@ export class ClusterState extends ReplayedRules {
     this.fleet = { coordinator, asked: 0, reports: nowMs };
     if (rollout.kind === 'given') takeRollout(this, rollout.input);
   }
+}
+
+/** Why the members were not finalized (finalize-check.ts). */
+interface FinalizeRefusal extends NonNullable<ClusterStatus['finalizeRefusal']> {
+  /** The first of these refusals in a row. */
+  readonly sinceMs: number;
+  /** In whose name it is tried again; null for an operator's own request. */
+  readonly repeatsFor: string | null;
 }
 
 export interface LastCheck extends GroupHealth {
@@ -321,6 +333,7 @@ export function rollBack(
   pauses: number = state.pauses,
 ): void {
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
+  delete state.finalizeRefusal;
   if (name === null) state.rollsBackAll = true;
   // Applied to the members once it is known how an earlier run has left them.
   if (name === null && state.found !== 'yes') {

@@ -21,7 +21,17 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     actions: actionsOf(state),
     outcome,
     ...clusterEffect(state),
+    ...refusalOf(state),
   };
+}
+
+function refusalOf({
+  finalizeRefusal,
+  isOver,
+}: ClusterState): Pick<ClusterStatus, 'finalizeRefusal'> {
+  if (finalizeRefusal === undefined || isOver) return {};
+  const { reason, remedy, code, atMs } = finalizeRefusal;
+  return { finalizeRefusal: { reason, remedy, code, atMs } };
 }
 
 /** @param isIdle the workflow's loop waits, and its orders have arrived */
@@ -31,6 +41,7 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
     waitsFor: kind === 'failed' && holdsLeader(state) ? 'step-downs' : kind,
     isRollingBack: state.rollsBackAll === true,
     mayFinalize: membersAt(state, 'soaking').some(({ final }) => final === null),
+    ...(state.finalizeRefusal?.repeatsFor === null && { refusedMs: state.finalizeRefusal.atMs }),
     undecided: membersAt(state, 'failed', 'rolled-back').map(({ spec, migrationId }) => ({
       member: spec.member,
       migrationId,

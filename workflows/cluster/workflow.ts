@@ -125,6 +125,15 @@ function notifyAbout(state: ClusterState): () => boolean {
     const down = state.members.filter(isDown).map(({ spec }) => spec.member);
     const waiting =
       state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
+    // Its fleet does not notify of this either. An automatic finalize may pass at its next try.
+    if (state.finalizeRefusal && waiting?.code === state.finalizeRefusal.code) {
+      return {
+        key: 'unfinalized',
+        kind: 'failed',
+        text: `${waiting.reason} (${waiting.remedy})`,
+        afterMs: 60_000,
+      };
+    }
     if (fleet.coordinator !== null && fleet.isUnfollowed !== true) {
       const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
       return isOwn ? waitEvent(waiting) : null;

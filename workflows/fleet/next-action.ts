@@ -177,6 +177,8 @@ function toRollBack(state: FleetState): FleetAction | null {
 /** Where the policy says so, a wave is finalized once all of it has soaked. */
 function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
+  // The failures may be of the target, and then the clusters that have soaked need their sources.
+  if (hasSpentBudget(state) && rules.holdsWaveOverBudget(state)) return null;
   const number = waveNumber(state);
   // After the deadline a wave consists of the clusters that have begun.
   const isCutShort =

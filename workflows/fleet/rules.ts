@@ -9,6 +9,7 @@ export class ReplayedRules {
   hasOldRules = false;
   hasSecondRules = false;
   overlooksLostClusters = false;
+  finalizesOverBudget = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -26,6 +27,7 @@ export const rules = {
   failsAbandonedRollback: third,
 
   adoptsLostClusters: (state: ReplayedRules): boolean => !state.overlooksLostClusters,
+  holdsWaveOverBudget: (state: ReplayedRules): boolean => !state.finalizesOverBudget,
 
   handsReportsOver: (): boolean => patched('reports-handed-over'),
   keepsShownWave: (): boolean => patched('wave-is-kept'),
@@ -44,6 +46,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('fleet-rules-2');
   chooseReportRules(state);
   state.overlooksLostClusters = !patched('lost-clusters-are-adopted');
+  state.finalizesOverBudget = !patched('spent-budget-holds-wave');
 }
 
 /** The same for the rules that apply to a cluster's report. */

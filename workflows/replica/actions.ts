@@ -2,7 +2,7 @@
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
-import { allowing, hasOverride } from '../../core/migration/overrides.ts';
+import { allowing, allowingOnce, hasOverride } from '../../core/migration/overrides.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -24,9 +24,16 @@ import {
   problemOf,
   takeView,
 } from './results.ts';
+import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
 import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
-import { isSoaking, phaseOf, requestedDirection, type ReplicaState } from './state.ts';
+import {
+  isNodeExcused,
+  isSoaking,
+  phaseOf,
+  requestedDirection,
+  type ReplicaState,
+} from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 import { hasJustEnded, noteBeginning, noteEnd } from './timeline.ts';
 
@@ -49,7 +56,7 @@ export async function attempt(
   action: Exclude<ReplicaAction, { readonly do: 'end' }>,
 ): Promise<unknown> {
   const { state } = run;
-  const { resumes, machine } = state;
+  const { resumes, machine, view } = state;
   try {
     await carryOut(actions, run, action);
     if (!('waiting' in action)) machine.away = null;
@@ -57,6 +64,7 @@ export async function attempt(
     const failure = failureOf(error);
     if (failure.kind === 'cancelled' || afterSilence(state, failure, Date.now())) return null;
     if (failure.kind === 'other-computer') afterOtherComputer(state);
+    else if (isOfReversion(state, failure)) afterReversion(state, failure);
     else if (failure.kind === 'serves-again') delete state.node.verdict;
     else if (failure.kind === 'superseded') {
       // The record decides who owns the replica: it is read again.
@@ -64,15 +72,20 @@ export async function attempt(
       if (machine.ownership === 'owned') machine.ownership = 'contested';
     } else if (machine.ownership !== 'owned') return error;
     else {
-      await readAgain(run);
+      await readAgain(run, view);
       const isResumed = state.resumes !== resumes;
       const known = { isResumed, isComparison: isComparison(state, action), nowMs: Date.now() };
+      if (!isResumed) delete state.soak.mayBeUnhealthy;
       if (!isRefusedOrder(error)) afterFailure(state, failure, known);
       else if (!isResumed) dropRequest(state, action, failure);
     }
   }
   if (state.problem !== null && isTurning(state, action)) state.problem = null;
   return null;
+}
+
+function isOfReversion({ reversion }: ReplicaState, { code }: Failure): boolean {
+  return reversion !== undefined || (code === 'record.reverted' && rules.waitsIfReverted());
 }
 
 /** The phase alone does not tell, because the record stays in that of a cancelled comparison. */
@@ -132,6 +145,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.agentId ??= agentId;
     if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));
+    if (isOlder(state, found) && rules.waitsIfReverted()) afterOlderRecord(state);
+    if (isReverted(state)) showFound(state, found);
     machine.found = found;
     if (found?.migrationId === input.migrationId) machine.mode = found.mode ?? 'stopped';
   },
@@ -155,7 +170,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   'read-node': (run) => readNode(run),
 
   async 'find-adoption'({ state, calls }) {
-    const found = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
+    const found = await calls.ask.readBinding(addresseeOf(state)).catch((error: unknown) => {
+      if (isOfReversion(state, failureOf(error))) throw error;
+      return null;
+    });
     state.recordReadMs = Date.now();
     if (found?.lastEnded !== state.input.migrationId) return;
     Object.assign(state.machine, { found, ownership: 'contested' });
@@ -183,6 +201,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       // A repeated request under this name gets the same response from the machine.
       claim: `${workflowInfo().runId}/${run.claims}`,
       expectedLease: machine.found?.lease ?? 0,
+      ...(state.reversion
+        ? { site: allowingOnce({}, 'reverted-machine', true) }
+        : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...signedOf(state),
     });
@@ -223,7 +244,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
-      ...(['stop', 'probe', 'finalize'].includes(phase) && { site: allowing(state) }),
+      ...(['stop', 'probe'].includes(phase) && { site: allowing(state) }),
+      ...(phase === 'finalize' && {
+        site: allowingOnce(state, 'unhealthy-node', isNodeExcused(state)),
+      }),
       ...absent,
       ...(state.resumedIn === phase &&
         phases[phase].node === 'started' &&
@@ -259,7 +283,11 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = allowing(state);
-      const { failure, isRepair, setting } = await calls.probe.checkSoak({ ...request, site });
+      const { failure, isRepair, setting, lastSeen } = await calls.probe.checkSoak({
+        ...request,
+        site,
+      });
+      state.lastSeen ??= lastSeen;
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;
       if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
@@ -270,6 +298,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         soak.probedMs = probedMs;
         throw error;
       }
+      if (isOfReversion(state, failureOf(error))) throw error;
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
@@ -294,8 +323,14 @@ function decidedBy(
 }
 
 /** After a failure, the current record decides what may be done. */
-async function readAgain({ state, calls }: ReplicaRun): Promise<void> {
+async function readAgain(
+  { state, calls }: ReplicaRun,
+  before: ReplicaState['view'],
+): Promise<void> {
   const view = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
+  // A refused finalize has not begun, so a rollback must be offered. Otherwise the machine refuses it.
+  if (view === null && before?.phase !== state.view?.phase && rules.offersRollbackUnread())
+    state.view = before;
   const isSame = view?.lease === state.view?.lease;
   if (view?.migrationId === state.input.migrationId && isSame) takeView(state, view, Date.now());
 }

@@ -17,7 +17,8 @@ const longestAgainMs = 5 * 60_000;
 export function keepControlled(state: ReplicaState): void {
   keepSent({
     // Each owner sends it again, because the machine may hold the request of an earlier migration.
-    value: () => (state.view === null ? null : `${state.view.lease}/${state.controlVersion}`),
+    value: () =>
+      state.view === null || state.reversion ? null : `${state.view.lease}/${state.controlVersion}`,
     send: () => send(state),
   });
 }
@@ -30,6 +31,7 @@ async function send(state: ReplicaState): Promise<void> {
     try {
       await agentCalls(host).steer.setControl({
         ...addresseeOf(state),
+        lastSeen: state.lastSeen,
         order,
         paused,
         bytesPerSecond,

@@ -25,10 +25,12 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { whileReverted } from './reversion.ts';
 import { rules } from './rules.ts';
 import {
   isApproved,
   isAtRisk,
+  isNodeExcused,
   isSoaking,
   modeOf,
   phaseOf,
@@ -50,6 +52,8 @@ const preflightMs = 60_000;
 
 export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.outcome !== null) return { do: 'end', outcome: state.outcome };
+  const reverted = whileReverted(state);
+  if (reverted !== null) return reverted;
   const { view, machine, problem } = state;
   const hasEnded = view !== null && positionOf(view).phase === 'ended';
   if (state.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
@@ -240,7 +244,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const reason = 'the workflow was cancelled after the cutover: nothing was undone';
     return waitFor({ kind: 'cancelled', reason, remedy: 'finalize or roll back' });
   }
-  const finalize = untilUnsealed(state, nowMs) ?? { do: 'step', phase: 'finalize' };
+  const sealed = isNodeExcused(state) ? null : untilUnsealed(state, nowMs);
+  const finalize = sealed ?? { do: 'step', phase: 'finalize' };
   if (state.complete !== null) return finalize;
   if (nowMs >= sealCheckMs(state)) return { do: 'read-node' };
   const startedMs = soak.startedMs ?? nowMs;

@@ -71,6 +71,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,
+    lastSeen: state.lastSeen,
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };

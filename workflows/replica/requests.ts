@@ -27,6 +27,7 @@ import {
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import type { MigrationLog } from './audit-lines.ts';
+import { continueReverted, isReverted } from './reversion.ts';
 import { rules } from './rules.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
@@ -87,7 +88,9 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
   },
   allow: {
-    apply: (state, { allow }) => {
+    apply: (state, { allow, by }) => {
+      if (allow.includes('reverted-machine')) continueReverted(state, by);
+      if (allow.includes('unhealthy-node') && isSoaking(state)) state.soak.mayBeUnhealthy = true;
       state.site = allowing(state, allow);
     },
   },
@@ -117,7 +120,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       const isOpen = state.stage === 'running' && state.rollback === null && canRollBack(state);
       const required = 'it must have started, and be neither finalized nor already rolling back';
       const isRefused = state.problem !== null && isRollbackHeld(state);
-      require(state, isOpen || isRefused, 'roll back', required);
+      require(state, isOpen || isRefused || isReverted(state), 'roll back', required);
     },
     apply: (state, given) => {
       state.rollback = decisionOf(given);
@@ -152,7 +155,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
   },
   complete: {
-    check: (state) => require(state, isSoaking(state), 'finalize', 'it must be soaking'),
+    check: (state) =>
+      require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking'),
     apply: (state, { by }) => {
       if (isRollbackHeld(state) && rules.withdrawsRollback(state)) state.rollback = null;
       state.complete = { by, reason: '' };
@@ -231,11 +235,13 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     const checkedUntilMs = given !== undefined && rules.expiresPermission() ? given : never;
     if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
+  else if (order.order === 'allow') replicaRequests.allow.apply(state, order);
   else if (order.order === 'abandon') replicaRequests.abandon.apply(state, order);
   else if (order.order === 'rollback') {
     const isOutdated = (order.cancelledMs ?? never) < (state.rollout.cancelledMs ?? 0);
     const isPossible = !isOutdated && (isOpen || canRollBack(state));
-    if (isPossible && state.rollback === null) replicaRequests.rollback.apply(state, order);
+    if ((isPossible && state.rollback === null) || isReverted(state))
+      replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
     // Only an operator's own request takes the place of a rollback.
     const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);

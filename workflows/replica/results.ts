@@ -1,5 +1,10 @@
 /** Applies a machine's responses to a migration's state. Pure. */
-import type { BindingView, RequestedControl, StepAnswer } from '../../activities/contract.ts';
+import type {
+  BindingView,
+  Marked,
+  RequestedControl,
+  StepAnswer,
+} from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaText } from '../../core/ids.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
@@ -62,17 +67,24 @@ export function takeView(state: ReplicaState, view: BindingView, nowMs: number):
 /** This migration owns the replica. What an earlier run requested of the machine still holds. */
 export function afterOwn(
   state: ReplicaState,
-  { view, control }: { readonly view: BindingView; readonly control: RequestedControl | null },
+  {
+    view,
+    control,
+    lastSeen,
+  }: Marked & { readonly view: BindingView; readonly control: RequestedControl | null },
   nowMs: number,
 ): void {
   const { machine, isRequested } = state;
   const isFirst = state.view === null;
+  const wasReverted = state.reversion !== undefined;
   machine.ownership = 'owned';
   delete machine.found;
+  delete state.reversion;
+  state.lastSeen = lastSeen;
   state.stage = 'running';
   takeView(state, view, nowMs);
   // It was requested before it was known whether the replica soaks.
-  if (isFirst && !isSoaking(state)) state.complete = null;
+  if (isFirst && (!isSoaking(state) || wasReverted)) state.complete = null;
   if (control === null) return;
   if (!isRequested.pause) state.paused = control.paused;
   if (!isRequested.limit) state.bytesPerSecond = control.bytesPerSecond;
@@ -88,7 +100,12 @@ export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   state.reason = 'an operator adopted the storage on its machine; the journal says who and why';
 }
 
-export function afterStep(state: ReplicaState, { result, view }: StepAnswer, nowMs: number): void {
+export function afterStep(
+  state: ReplicaState,
+  { result, view, lastSeen }: StepAnswer,
+  nowMs: number,
+): void {
+  state.lastSeen = lastSeen ?? state.lastSeen;
   noteEnd(state, { phase: result.did, outcome: result.outcome }, nowMs);
   takeView(state, view, nowMs);
   state.results = [...state.results, result].slice(-shownResults);
@@ -211,6 +228,7 @@ export function afterFailure(
     state.approval = null;
   } else if (isComparison) afterComparison(state, reason, nowMs);
   else if (isResumed) return;
+  else if (isFailedProbe(state, failure)) afterProbe(state, reason);
   else if (!turnToRestart(state, failure)) {
     const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));
     const isYielding = failure.forbidsStart && isUnrecorded && rules.yieldsToRepair(state);
@@ -229,6 +247,11 @@ export function afterFailure(
     };
     state.choices = choices;
   }
+}
+
+/** The policy's finalize has found the node unhealthy, so the soak continues with its probes. */
+function isFailedProbe({ complete }: ReplicaState, { code }: Failure): boolean {
+  return code === 'finalize.node-unhealthy' && complete === null && rules.soaksOnIfUnhealthy();
 }
 
 /**

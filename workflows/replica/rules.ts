@@ -31,6 +31,9 @@ export const rules = {
   listsPause: (): boolean => patched('pause-is-listed'),
   reportsSetting: (): boolean => patched('reverted-setting'),
   waitsAfterComparison: (): boolean => patched('refusal-after-comparison'),
+  waitsIfReverted: (): boolean => patched('reverted-machine'),
+  soaksOnIfUnhealthy: (): boolean => patched('unhealthy-finalize'),
+  offersRollbackUnread: (): boolean => patched('unread-finalize'),
   keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
 };
 

@@ -3,7 +3,7 @@
  * so that a run that continues as new can hand over all of it. The class only provides initial
  * values.
  */
-import type { BindingView, Finding, ProofName } from '../../activities/contract.ts';
+import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
 import {
@@ -55,6 +55,10 @@ export class ReplicaState extends ReplayedRules {
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
   view: BindingView | null = null;
+  /** The journal line of the last step that it saw. Agents before 0.8.0 name none. */
+  lastSeen?: Marked['lastSeen'];
+  /** The machine has lost that step, and has not been taken again since (reversion.ts). */
+  reversion?: Reversion;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
   /** See timeline.ts. Absent before the first step, and in state from earlier releases. */
@@ -125,6 +129,7 @@ export class ReplicaState extends ReplayedRules {
     this.searchAttributes = request.searchAttributes ?? [];
     this.machine.agentId = input.agentId;
     this.bytesPerSecond = input.policy.bytesPerSecond;
+    this.lastSeen = request.lastSeen;
     this.rollback = rollback;
     if (request.roster !== undefined) this.node.roster = request.roster;
     if (request.notifies === true) this.notified = {};
@@ -184,6 +189,16 @@ export interface NodeState {
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
 
+interface Reversion {
+  readonly reason: string;
+  /** Why the last attempt to continue has failed. */
+  readonly obstacle: string | null;
+  /** The rollback that had been decided before. */
+  readonly rollback: Decision | null;
+  /** An operator has chosen to continue. */
+  readonly isAllowed: boolean;
+}
+
 export interface Acceptance extends Decision {
   readonly loss: Loss;
 }
@@ -207,6 +222,8 @@ export class SoakState {
   problem: string | null = null;
   /** The last probe found the setting of the store reverted, which fails no probe (SITE-7). */
   setting?: Finding | undefined;
+  /** `unhealthy-node` was allowed, and no finalize has been refused since. */
+  mayBeUnhealthy?: boolean;
 }
 
 /** Locks of Raft groups: one voter of a group is at risk at a time. */
@@ -331,4 +348,9 @@ export function isApproved(state: ReplicaState, nowMs: number): boolean {
   const { approval } = state;
   if (approval === null || !isPresentProof(state, approval)) return false;
   return nowMs < Math.min(approval.untilMs, approval.checkedUntilMs ?? never);
+}
+
+/** The override is for an operator's finalize, and never for that of a policy (OPS-10). */
+export function isNodeExcused({ soak, complete }: ReplicaState): boolean {
+  return soak.mayBeUnhealthy === true && complete !== null;
 }

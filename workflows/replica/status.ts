@@ -1,9 +1,11 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
 import type { Finding } from '../../activities/contract.ts';
-import { commonFactsOf } from '../../core/migration/step-facts.ts';
+import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
+import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { effectOf } from './effect.ts';
+import { isReverted } from './reversion.ts';
 import {
   canGoForward,
   canRollBack,
@@ -50,12 +52,19 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
 /** What the steps and the soak have found at the site since the preflight. */
 function laterWarnings(state: ReplicaState): Finding[] {
   const ofSteps = state.results.flatMap((result) => {
-    const { warning: measured } = commonFactsOf(result);
+    const measured = warningOf(result);
     const advice = { limit: 'no warning', remedy: 'check that on the machine' };
     return measured === undefined ? [] : { check: result.did, ok: true, measured, ...advice };
   });
   const { setting } = state.soak;
   return setting && isSoaking(state) ? [...ofSteps, { ...setting, ok: true }] : ofSteps;
+}
+
+export function warningOf(result: StepResult): string | undefined {
+  const { source, survivor } = factsOf(result, 'finalize') ?? {};
+  return source !== undefined && survivor === undefined
+    ? 'its agent is of an earlier release, and finalized without checking the target and its node'
+    : commonFactsOf(result).warning;
 }
 
 /** A decision that the workflow has accepted and the machine's record may not show yet. */
@@ -67,6 +76,7 @@ function requestedOf(state: ReplicaState): 'rollback' | 'finalize' | null {
 function actionsOf(state: ReplicaState): string[] {
   const { stage, waiting, paused, view, rollout } = state;
   if (stage === 'ended') return [];
+  if (isReverted(state)) return ['resume --allow reverted-machine', 'abandon'];
   const isOperators = rollout.coordinator === null || rollout.isGone;
   const asks = waiting?.kind === 'approval' && isOperators;
   // Without a proof it asks whether it may be stopped.

@@ -3,10 +3,11 @@ import type { Addressee, StepRequest } from '../../activities/contract.ts';
 import { contractVersion, inPlaceContractVersion } from '../../core/ids.ts';
 import { never, type ReplicaState } from './state.ts';
 
-export function addresseeOf({ machine, input }: ReplicaState): Addressee {
+export function addresseeOf({ machine, input, lastSeen, reversion }: ReplicaState): Addressee {
   const { agentId, computer } = machine;
   const on = computer !== undefined && { computer };
-  return { contractVersion, agentId: agentId ?? '', ...on, replica: input.replica };
+  const seen = reversion === undefined && lastSeen && { lastSeen };
+  return { contractVersion, agentId: agentId ?? '', ...on, ...seen, replica: input.replica };
 }
 
 /** Each request is a step of its own. */

@@ -5,7 +5,7 @@
  */
 import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
 
-import { commonFactsOf } from '../../core/migration/step-facts.ts';
+import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
 import { waitingSince } from '../shared/actions.ts';
@@ -22,8 +22,10 @@ import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
+import { endReverted } from './reversion.ts';
 import { chooseRules, rules } from './rules.ts';
 import { phaseOf, ReplicaState, rollbackReasonOf } from './state.ts';
+import { warningOf } from './status.ts';
 
 export async function migrateReplica(
   request: MigrateReplicaRequest | { readonly state: ReplicaState },
@@ -68,6 +70,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
     auditOutcome();
   }
 
+  endReverted(state);
   state.hasFailed = refusal !== null;
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
@@ -120,11 +123,13 @@ function listedState({ waiting, paused, stage }: ReplicaState): string {
   return paused && stage === 'running' && rules.listsPause() ? 'waiting-paused' : stage;
 }
 
-/** Why it ended as it did: a request, or where the instances differed. */
+/** Why it ended as it did: a warning of finalize, a request, or where the instances differed. */
 function reasonOf(state: ReplicaState): string | null {
   const { abandon, results } = state;
   const difference = results.findLast(({ outcome }) => outcome === 'different');
+  const finalized = results.findLast((result) => factsOf(result, 'finalize') !== null);
   return (
+    (finalized && warningOf(finalized)) ??
     abandon?.reason ??
     rollbackReasonOf(state) ??
     (difference && commonFactsOf(difference).reason) ??

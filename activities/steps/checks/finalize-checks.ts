@@ -1,15 +1,19 @@
 /**
- * The preconditions of finalize (CUT-11, CUT-13). They are checked before the record says
- * `finalize`, while a rollback is still possible, and again by each later attempt.
+ * The preconditions of finalize (CUT-13, CUT-18). They refuse before the record says `finalize`,
+ * while a rollback is still possible. In a later attempt they can only keep the source.
  */
-import { fail } from '../../../core/errors.ts';
-import { replicaText } from '../../../core/ids.ts';
+import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
+import { contractVersion, replicaText } from '../../../core/ids.ts';
+import { hasOverride, type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted } from '../../../storage/binding/migration/migration-history.ts';
 import type { AgentContext } from '../../agent-context.ts';
+import { probeTarget } from '../../hooks/probe-target.ts';
+import { readMember } from '../../members/read-member.ts';
+import { requireSettingKept } from '../../server/site-steps.ts';
 import { requireLocation, requireOrAsk } from '../../step-runner/step-locations.ts';
 import {
   bothStates,
@@ -21,8 +25,91 @@ import {
 } from './copy-findings.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import { adoptionOffer, changedByHand, signOfRepair } from './repair-checks.ts';
+import { survivorDoubt } from './survivor-check.ts';
+import { requireCurrentVaultDb, requireReadableVaultDb } from './vault-db-checks.ts';
+
+export interface FinalizeQuestion extends WithSiteTerms {
+  readonly signal: AbortSignal;
+}
+
+/** In characters. A failure has at most 4 KiB, and holds this text three times. */
+const longestFinding = 500;
 
 /**
+ * Makes every check of finalize, and changes nothing.
+ * @returns why the source must be kept, whatever the policy says; null if the target is good
+ * @throws as {@link requireFinalizable}; `finalize.target-damaged`, `finalize.node-unhealthy`,
+ *   `site.refused`, `vault-db.misplaced`
+ */
+export async function judgeFinalize(
+  context: AgentContext,
+  migration: MigrationState,
+  question: FinalizeQuestion,
+): Promise<string | null> {
+  if (migration.mode === 'binary') return null;
+  const inspection = inspectionOf(context, migration);
+  await requireFinalizable(context, migration);
+  if (migration.phase !== 'finalize') {
+    await requireSettingKept(context, migration, question);
+    return requireGoodTarget(inspection, question);
+  }
+  if (!migration.input.policy.deleteSource) return null;
+  try {
+    await requireTarget(inspection);
+    return await requireGoodTarget(inspection, question);
+  } catch (error) {
+    if (!(error instanceof QuorumshiftError) || error.code === 'record.superseded') throw error;
+    return error.details['found'] ?? error.message;
+  }
+}
+
+/** @returns the doubt that an operator has accepted; null if there is none */
+async function requireGoodTarget(
+  inspection: Inspection,
+  question: FinalizeQuestion,
+): Promise<string | null> {
+  const { context, migration } = inspection;
+  const { signal } = question;
+  const isExcused = hasOverride(question, 'unhealthy-node');
+  const failure = isExcused ? null : await whyNotServing(inspection, signal);
+  const serves = !isExcused && failure === null;
+  // The storage host reads the primary of a live replica itself.
+  const doubt =
+    migration.mode === 'live'
+      ? null
+      : await survivorDoubt(inspection, { side: 'target', serves, signal });
+  const { replica } = migration.input;
+  const details = (found: string) => ({
+    replica: replicaText(replica),
+    found: found.slice(0, longestFinding),
+  });
+  if (doubt !== null && doubt.kind !== 'behind')
+    throw fail('finalize.target-damaged', details(doubt.found));
+  if (doubt !== null && !hasAccepted(migration, 'target-behind'))
+    throw needsChoice({ replica, found: [doubt.found], choices: ['target-behind'] });
+  await requireCurrentVaultDb(context, migration);
+  if (!serves) await requireReadableVaultDb(context, migration);
+  if (failure !== null) throw fail('finalize.node-unhealthy', details(failure));
+  return doubt?.found ?? stampDoubt(inspection, 'target');
+}
+
+/** The adapter answers first, because a probe may wait minutes for a node that is down. */
+async function whyNotServing(
+  { context, migration }: Inspection,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const { replica } = migration.input;
+  const { absence } = await readMember(context, { contractVersion, agentId: null, replica });
+  if (absence !== undefined) return absence === 'sealed' ? 'it is sealed' : 'it is down';
+  return probeTarget(context, migration, signal).catch((error: unknown) => {
+    // A probe of the soak has begun at the same moment.
+    if (hasCode(error, 'hook.still-running')) return probeTarget(context, migration, signal);
+    throw error;
+  });
+}
+
+/**
+ * Checks the locations and the stamp.
  * @throws `location.missing`, `fence.unexpected`, `instance.missing`, `migration.needs-choice`,
  *   `replica.changed-by-hand`, `replica.storage-lost`
  */
@@ -33,8 +120,10 @@ export async function requireFinalizable(
   // In that mode the source is the target. A storage host may hold it, or have moved it since.
   if (migration.mode === 'binary') return;
   const inspection = inspectionOf(context, migration);
-  // Moving the source aside destroys nothing, so a finalize that has begun may complete.
-  const needsTarget = migration.phase !== 'finalize' || migration.input.policy.deleteSource;
+  // Moving the source aside destroys nothing, so a finalize that has begun may complete. The
+  // source of a live replica may still be promoted instead.
+  const { phase, mode, input } = migration;
+  const needsTarget = phase !== 'finalize' || (mode === 'live' && input.policy.deleteSource);
   if (needsTarget) await requireTarget(inspection);
   await requireOrAsk(inspection, 'source');
   if (migration.phase === 'finalize' || hasAccepted(migration, 'target-behind')) return;

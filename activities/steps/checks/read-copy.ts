@@ -4,9 +4,10 @@ import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { movedUris, ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
 import { outlineOf, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
-import type { Instance, InstanceUris } from '../../../storage/contracts.ts';
+import type { Instance, InstanceUris, OpenContext } from '../../../storage/contracts.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { systemFailure } from '../../../storage/files/system-errors.ts';
+import { withoutLocks } from '../../../storage/files/without-locks.ts';
 import type { StateDigest } from '../../../storage/image/state-section.ts';
 import { StateJudge } from '../../../storage/state-judge.ts';
 import type { AgentContext } from '../../agent-context.ts';
@@ -76,6 +77,28 @@ export async function readAll(
   }
 }
 
+/**
+ * Reads a copy on which a node may be running or starting, and takes no lock.
+ * @throws the signal's reason
+ */
+export async function readUnlocked(
+  context: AgentContext,
+  copy: TaggedCopy,
+  how: { readonly isWhole: boolean; readonly peeks: boolean; readonly signal: AbortSignal },
+): Promise<Reading<Outlined>> {
+  const { isWhole, peeks, signal } = how;
+  const unlocked = { ...context, files: withoutLocks(context.files) };
+  return withCopy(unlocked, { ...copy, skipsStrayFiles: true, peeks }, async (instance) => {
+    const judge = StateJudge.of(instance);
+    if (isWhole) await digestInstance(instance, { signal, judge });
+    if (judge.problems.length > 0) return { damage: judge.problems.join('; ') };
+    return { outline: await outlineOf(instance) };
+  }).catch((error: unknown) => {
+    signal.throwIfAborted();
+    return asDamage(error);
+  });
+}
+
 export function asDamage(thrown: unknown): Damaged {
   const error = systemFailure(thrown) ?? thrown;
   if (error instanceof InvariantError || hasCode(error, 'io.too-many-open-files')) throw thrown;
@@ -87,12 +110,7 @@ export function asDamage(thrown: unknown): Damaged {
 /** A step that was interrupted may have left some directories parked, and others at their paths. */
 async function withCopy<T>(
   { files, families }: AgentContext,
-  {
-    uris,
-    tag,
-    migration,
-    skipsStrayFiles = false,
-  }: TaggedCopy & { readonly skipsStrayFiles?: boolean },
+  { uris, tag, migration, ...how }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks'>,
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
   const found = new Map<string, string>();
@@ -106,7 +124,7 @@ async function withCopy<T>(
   const instance = await families.open(now, 'read-only', {
     files,
     readsAll: true,
-    skipsStrayFiles,
+    ...how,
   });
   try {
     return await use(instance);

@@ -17,10 +17,11 @@ import { generationStampName } from '../../../storage/binding/record/generation-
  * @param locations where the source may be now; an interrupted attempt may have moved it
  */
 export async function whySourceIsKept(
-  { context, guard: { migration } }: Step,
+  { context, guard: { migration }, targetDoubt }: Step,
   locations: readonly InstanceUris[],
 ): Promise<string | null> {
   if (!migration.input.policy.deleteSource) return null;
+  if (targetDoubt) return 'the source was kept, because the target is in doubt';
   for (const uris of locations) {
     const others = isInPlace(migration) ? await namesBeside(context, uris) : [];
     if (others.length > 0) {

@@ -2,6 +2,7 @@
 import { assert, fail, hasCode, messageOf } from '../../../core/errors.ts';
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
+import { lockingProcess } from '../../../storage/binding/fences/program-lock.ts';
 import { requireVaultDb } from '../../../storage/binding/fences/vault-db-fence.ts';
 import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
 import type { ExternalDatabase } from '../../../storage/external-database.ts';
@@ -43,6 +44,22 @@ export async function requireCurrentVaultDb(
   await requireVaultDb(context.files, path);
   const found = await vaultDbDoubt(context, migration);
   if (found !== null) throw fail('vault-db.misplaced', { path, found });
+}
+
+/** Reads the whole file, unless the server has it. @throws `vault-db.misplaced` */
+export async function requireReadableVaultDb(
+  context: AgentContext,
+  migration: MigrationState,
+): Promise<void> {
+  const { files } = context;
+  const path = migration.vaultDb;
+  if (path === undefined || (await lockingProcess(files, path)) !== null) return;
+  try {
+    await databaseOf(context, migration).digest({ files, path }, async () => {});
+  } catch (cause) {
+    if (!hasCode(cause, 'data.corrupt')) throw cause;
+    throw fail('vault-db.misplaced', { path, found: cause.message }, { cause });
+  }
 }
 
 /** Null unless the new file has taken the path, and is no longer there as a readable one. */

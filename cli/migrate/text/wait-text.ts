@@ -58,7 +58,7 @@ function healthText(refusals: readonly Refusal[]): string {
 
 export function failureLines({ status, failure, migrations }: ClusterReportSeen): string[] {
   if (status === null || failure !== null) return failure === null ? [] : [`failed: ${failure}`];
-  const { members, waiting } = status;
+  const { members, waiting, finalizeRefusal: refusal } = status;
   const failed = members.filter(({ stage }) => stage === 'failed');
   const ofMembers = failed.flatMap(({ member, reason, report }) => [
     `${member} failed: ${isEarlier(report?.waiting) ? reworded(reason ?? '') : (reason ?? '')}`,
@@ -79,6 +79,9 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
     ...ofSite,
     ...ofSoak,
     ...ofMembers,
+    ...(refusal
+      ? [refusal.reason, ...adviceLines({ ...refusal, kind: 'failed', sinceMs: null })]
+      : []),
     ...(isOwn ? [`stopped: ${waiting.reason}`, ...adviceLines(waiting)] : []),
   ];
 }

@@ -6,6 +6,7 @@
  */
 import { assert, fail, type QuorumshiftError } from '../../../core/errors.ts';
 import { contractVersion, inPlaceContractVersion, replicaText } from '../../../core/ids.ts';
+import { hasOverride, type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import { firstPhase, type MigrationMode } from '../../../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
@@ -17,7 +18,7 @@ import type { RecordStore } from '../record/record-store.ts';
 import { recoveredBy } from './operator-recovery.ts';
 import { sharedPaths } from '../fences/in-place.ts';
 
-export interface OwnRequest {
+export interface OwnRequest extends WithSiteTerms {
   readonly families: FamilyRegistry;
   readonly input: MigrationInput;
   readonly inputDigest: string;
@@ -87,7 +88,12 @@ export async function ownReplica(store: RecordStore, request: OwnRequest): Promi
     const audit = {
       event,
       by: recoveredBy(request.claim) ?? request.input.requestedBy,
-      details: { input: request.input, inputDigest: request.inputDigest, agent: request.agentId },
+      details: {
+        input: request.input,
+        inputDigest: request.inputDigest,
+        agent: request.agentId,
+        ...(hasOverride(request, 'reverted-machine') && { allowed: 'reverted-machine' }),
+      },
     };
     const take = () => write({ next, audit });
     return { kind: 'owned', record: await (migration === null ? request.naming(take) : take()) };

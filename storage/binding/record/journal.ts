@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
 
-import { assert, fail, type QuorumshiftError } from '../../../core/errors.ts';
+import { assert, fail, hasCode, type QuorumshiftError } from '../../../core/errors.ts';
 import { readWhole } from '../../files/durable-files.ts';
 import type { FileHandle, FileLayer } from '../../files/file-layer.ts';
 
@@ -91,6 +91,25 @@ export async function verifyJournal(
     head = sha256(bytes);
   }
   return { lines: lines.length, head: lines.length === 0 ? null : head, tornBytes };
+}
+
+/**
+ * The newest line that fits, with its hash. It skips damaged lines, and parses none that is older.
+ */
+export async function findLastLine(
+  files: FileLayer,
+  path: string,
+  fits: (line: JournalLine, hash: string) => boolean,
+): Promise<{ readonly line: JournalLine; readonly hash: string } | null> {
+  for (const { bytes, offset } of (await readLines(files, path)).lines.toReversed()) {
+    try {
+      const [line, hash] = [parseLine(bytes, { path, offset }), sha256(bytes)];
+      if (fits(line, hash)) return { line, hash };
+    } catch (error) {
+      if (!hasCode(error, 'data.corrupt')) throw error;
+    }
+  }
+  return null;
 }
 
 interface Place {

@@ -64,7 +64,8 @@ export function raftFamily(format: StoreFormat): Family {
       const uri = `${name}://${move(directory)}${query}`;
       return { ...uris, log: uri, meta: uri, snapshot: uri };
     },
-    open: async (uris, mode, context) => new RaftOpening(placeOf(uris, context), uris).open(mode),
+    open: async (uris, mode, context) =>
+      new RaftOpening(placeOf(uris, context), uris).open(mode, context.peeks),
     stage: async (uris, context) => new RaftOpening(placeOf(uris, context), uris).stage(),
     occupied: async (uris, { files }) => occupiedDirectory(files, parseRaftUri(uris).directory),
     programLock: lockedFile,

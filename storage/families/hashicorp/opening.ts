@@ -30,12 +30,12 @@ export class RaftOpening {
     this.#held = new InstanceDirectory({ files, path, instance, family: format.name });
   }
 
-  open(mode: OpenMode): Promise<Instance> {
+  open(mode: OpenMode, peeks = false): Promise<Instance> {
     return this.#held.lettingGoOnFailure(async () => {
       if (mode === 'create') await this.#create();
       else await this.#held.holdPresent(mode);
       const readOnly = mode === 'read-only';
-      const directory = await this.#openDirectory(readOnly ? 'read' : 'write');
+      const directory = await this.#openDirectory(readOnly ? (peeks ? 'peek' : 'read') : 'write');
       const { state, warnings, hazards, externalIndex } = directory;
       if (!readOnly) await directory.adopt({ first: state.firstIndex, last: state.lastIndex });
       if (mode === 'create') await this.#held.publish();
@@ -102,7 +102,12 @@ export class RaftOpening {
   async #openDirectory(mode: StoreMode): Promise<RaftDirectory> {
     await requireStore(this.#place);
     const path = join(this.#place.uri.directory, this.#place.format.lockedFile);
-    await this.#held.lock({ kind: mode === 'read' ? 'shared' : 'exclusive', action: 'open', path });
+    if (mode !== 'peek')
+      await this.#held.lock({
+        kind: mode === 'read' ? 'shared' : 'exclusive',
+        action: 'open',
+        path,
+      });
     const directory = await RaftDirectory.open(this.#place, mode);
     this.#held.add(() => directory.store.close());
     return directory;

@@ -82,6 +82,20 @@ export class Machine extends Computer {
     execFileSync('find', [cgroup, '-depth', '-type', 'd', '-delete']);
   }
 
+  /** Reboots, and copies its disks meanwhile. @returns a function that reverts to that copy */
+  async snapshot(): Promise<() => Promise<void>> {
+    const { directory } = this.#spec;
+    await this.powerOff();
+    execFileSync('cp', ['-a', directory, `${directory}-snapshot`]);
+    await this.boot();
+    return async () => {
+      await this.powerOff();
+      execFileSync('mv', [directory, `${directory}-discarded`]);
+      execFileSync('mv', [`${directory}-snapshot`, directory]);
+      await this.boot();
+    };
+  }
+
   async reboot(): Promise<void> {
     await this.powerOff();
     await this.boot();

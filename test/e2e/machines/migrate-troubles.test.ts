@@ -1,5 +1,5 @@
 /** One migration of Vault that meets one trouble after another, and says what happens. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -84,5 +84,45 @@ describe.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       await expectUninstalled(cluster);
       await expect.poll(() => cluster.lostKeys()).toEqual([]);
     });
+  },
+);
+
+test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
+  'migrate asks about a reverted machine, and finalizes no server while one is down or damaged [CUT-19] [CUT-20]',
+  { timeout: 1_500_000 },
+  async () => {
+    const cluster = await InstalledCluster.start('consul');
+    onTestFinished(() => cluster.network.close());
+    const [, second, third] = cluster.servers as [Machine, Machine, Machine];
+    const migrate = (more = '') =>
+      startMigrate(cluster, `consul --compact --ssh admin@consul-1 --soak 1 --yes ${more}`.trim());
+    const expectStopped = async (more: string, text: RegExp) =>
+      expect(await migrate(more).ended).toMatchObject({
+        code: 8,
+        text: expect.stringMatching(text),
+      });
+    const revert = await second.snapshot();
+    await cluster.untilHealthy();
+    expect((await migrate().result()).outcome).toBe('soaked');
+    await cluster.write();
+    await revert();
+    await cluster.untilHealthy();
+    await expectStopped('--finalize', /has lost its part.*--allow reverted-machine/s);
+    expect((await migrate('--allow reverted-machine').result()).outcome).toBe('soaked');
+
+    const log = (await third.run('find /opt/consul -path "*/raft/raft.db"')).trim();
+    await second.run('systemctl stop consul');
+    await third.run(`systemctl stop consul; cp ${log} whole; truncate -s 16K ${log}`);
+    await expectStopped('--finalize', /no member was finalized.*it is down.*last good copy/s);
+    for (const server of cluster.servers)
+      await server.run('find /opt/consul -name "*-source" | grep .');
+    await third.run(`cp whole ${log}`);
+    expect(await migrate('--finalize --allow unhealthy-node').ended).toMatchObject({
+      code: 8,
+      out: expect.stringContaining('"outcome":"finalized"'),
+    });
+    for (const server of [second, third]) await server.run('systemctl start --no-block consul');
+    await cluster.untilHealthy();
+    await expect.poll(() => cluster.lostKeys()).toEqual([]);
   },
 );

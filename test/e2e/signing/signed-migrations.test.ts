@@ -1,5 +1,6 @@
 /** Each kind of single migration, on a machine that enforces signed orders. */
-import { mkdir, rename } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { cp, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -93,6 +94,80 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     await signing.accept(replica, loss);
     expect(await outcomeOf(replica)).toBe('rolled-back');
     expect(await machine.digest(source)).toMatchObject({ root });
+  });
+
+  test('a reverted machine waits, also after a recovery and for a new workflow, and continues only with a key [CUT-20] [OPS-10]', async () => {
+    const replica = { cluster: 'vm', member: 'n1' };
+    const source = await machine.unpack('node-killed', 'vm/a');
+    const { root } = await machine.digest(source);
+    const target = machine.uri('local', 'vm/b');
+    const store = machine.storeOf(replica);
+    const snapshot = async (name: string) => {
+      const paths = [join(machine.data, 'vm'), store.directory.root];
+      await mkdir(store.directory.root, { recursive: true });
+      for (const [i, path] of paths.entries())
+        await cp(path, machine.path(`${name}-${i}`), { recursive: true });
+      return async () => {
+        for (const [i, path] of paths.entries()) {
+          await rm(path, { recursive: true });
+          await rename(machine.path(`${name}-${i}`), path);
+        }
+      };
+    };
+    const approve = async () => {
+      const { view } = await until(replica, 'needs approval');
+      const revert = await snapshot(randomUUID());
+      await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+      await until(replica, 'the soak has ended');
+      return revert;
+    };
+    const withKey = { QUORUMSHIFT_KEY_DIR: machine.path('keys') };
+
+    const toBefore = await snapshot('before');
+    const policy = {
+      approval: 'manual',
+      finalize: 'manual',
+      deleteSource: true,
+      probeEverySeconds: null,
+    } as const;
+    await signing.start(machine.input({ replica, source, target, policy }));
+    await approve();
+    await toBefore();
+    const refused = await runCli(machine, ['finalize', 'vm/n1', '--yes'], withKey);
+    expect(refused.stderr).toMatch(/went back in time.*are missing.*quorumshift abandon vm\/n1/s);
+    await signing.resume(replica);
+    await machine.client.allow(replica, ['reverted-machine']);
+    await until(replica, 'refuses to allow reverted-machine');
+    expect(await store.read()).toBeNull();
+    await runCli(machine, ['resume', 'vm/n1', '--allow', 'reverted-machine'], withKey);
+    const toStopped = await approve();
+
+    await signing.abandon(replica, 'the workflow is to be replaced');
+    await outcomeOf(replica);
+    await toStopped();
+    const recover = [
+      'recover',
+      'vm/n1',
+      '--config',
+      machine.configFile,
+      '--approve',
+      root,
+      '--yes',
+    ];
+    expect(await runCli(machine, recover)).toMatchObject({ code: 0 });
+    const recovered = await store.read();
+    await runCli(machine, ['resume', 'vm/n1', '--from-record']);
+    await until(replica, 'went back in time');
+    expect(await store.read()).toEqual(recovered);
+    await signing.allow(replica, ['reverted-machine']);
+    await until(replica, 'the soak has ended');
+
+    await machine.client.allow(replica, ['unhealthy-node']);
+    await signing.finalize(replica);
+    await until(replica, 'refuses to allow unhealthy-node');
+    await runCli(machine, ['finalize', 'vm/n1', '--yes', '--allow', 'unhealthy-node'], withKey);
+    expect(await outcomeOf(replica)).toBe('finalized');
+    expect(await machine.digest(target)).toMatchObject({ root });
   });
 
   test('a replica is migrated in place, and compacted by a workflow that starts from its record', async () => {

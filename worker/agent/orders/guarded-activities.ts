@@ -121,11 +121,15 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
       async (request: OwnActivityRequest) => {
         // The digest is of the input as it was sent, without the defaults of this release.
         const allowed = { ...parsed(ownSchema, request), input: request.input };
+        const { replica, migrationId } = request.input;
+        await signedTerms(context, { ...allowed, replica, migrationId });
         await allowOwn(context, allowed);
         return allowed;
       },
       (request) => plain.own(request),
     ),
+    // It changes nothing, and `finalize` checks the order of an override.
+    checkFinalize: (request) => plain.checkFinalize(request),
     checkSoak: asActivity(async (request: SoakRequest) => {
       const answer = await plain.checkSoak(parsed(stepSchema, request));
       const hasFailedProbe = answer.failure !== null;

@@ -1,0 +1,32 @@
+/** Why a migration that has cut over, or whose machine went back in time, waits for a person. */
+import { advising, needsOperator, type ErrorDefinition } from './definition.ts';
+
+export const afterCutoverErrors = {
+  'finalize.target-damaged': {
+    ...needsOperator,
+    message: 'Cannot finalize {replica}, because its source may be the last good copy. {found}',
+    remedy: 'Nothing was deleted. Restore the target’s files, then finalize again.',
+  },
+  'finalize.node-unhealthy': {
+    ...needsOperator,
+    message: 'Cannot finalize {replica}, because its node does not serve: {found}',
+    remedy:
+      'Nothing was deleted, and the target shows no damage. Repair the node and finalize again, or finalize with "--allow unhealthy-node".',
+  },
+  'record.reverted': {
+    ...needsOperator,
+    message:
+      'The machine of {replica} went back in time, as after reverting a VM snapshot: it has no record of {step}. If its data went back too, the writes and votes that the node has acknowledged since the snapshot are missing there',
+    ...advising(
+      'Nothing was changed. Make sure that the other members have those writes. To continue, resume with "--allow reverted-machine", which repeats the checks and the whole soak.',
+      { migrate: ' To end the migration instead, add "--rollback" as well.' },
+    ),
+  },
+  'migrate.machine-reverted': {
+    ...needsOperator,
+    message:
+      '{machine} has lost its part in the open migration, as after reverting a VM snapshot. The writes and votes that its server has acknowledged since the snapshot are missing there',
+    remedy:
+      'No server was changed. Make sure that all servers are healthy. To migrate this one again, with its checks and a new soak, add "--allow reverted-machine". To roll the others back instead, add "--rollback" as well.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;

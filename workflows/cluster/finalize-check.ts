@@ -1,0 +1,121 @@
+/**
+ * A rollout asks every member's agent before it finalizes the first member (CUT-19). If one would
+ * refuse, the decision is withdrawn, so that the whole cluster can still roll back.
+ */
+import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
+
+import { contractVersion } from '../../core/ids.ts';
+import { allowingOnce } from '../../core/migration/overrides.ts';
+import { waitFor } from '../shared/actions.ts';
+import { agentCalls } from '../shared/agent-calls.ts';
+import { failureOf, type Failure } from '../shared/failures.ts';
+import type { ClusterAction } from './action.ts';
+import { isOpen, isSoaking, type Member } from './members.ts';
+import { membersAt, rolloutOf, sendOrder, siteTermsOf, type ClusterState } from './state.ts';
+
+/** A decision that nobody is there to repeat is tried again, at growing intervals. */
+const firstAgainMs = 15_000;
+const longestAgainMs = 30 * 60_000;
+
+interface Obstacle extends Failure {
+  readonly member: Member;
+}
+
+/** @returns whether the members may be finalized now */
+export async function checkBeforeFinalize(state: ClusterState): Promise<boolean> {
+  const due = dueMembers(state);
+  const [by] = due.map(({ final }) => final?.by);
+  if (by === undefined) return true;
+  const { mayBeUnhealthy = false, finalizeRefusal: before, rollback } = state;
+  delete state.mayBeUnhealthy;
+  const failed = membersAt(state, 'failed').filter(
+    (one) =>
+      isOpen(one) && (one.wasReverted === true || (one.report !== null && isSoaking(one.report))),
+  );
+  const isExcused = mayBeUnhealthy && !due.some(({ final }) => final?.isAutomatic);
+  const asked = [...due, ...failed].map((one) => obstacleOf(state, one, isExcused));
+  const obstacles = (await Promise.all(asked)).flat();
+  const [first] = obstacles;
+  const isAutomatic = due.some(({ final }) => final?.isAutomatic) || by === state.fleet.coordinator;
+  // A member has failed, or an operator has decided otherwise, while the agents were asked.
+  const isOutdated =
+    state.rollback !== rollback ||
+    state.abandon !== null ||
+    due.some(({ stage }) => stage === 'failed');
+  delete state.finalizeRefusal;
+  if (first === undefined && !isOutdated) {
+    for (const member of isExcused ? due : [])
+      sendOrder(state, member, { order: 'allow', by, allow: ['unhealthy-node'] });
+    return dueMembers(state).every((one) => due.includes(one));
+  }
+  for (const member of state.members) if (member.final?.sentMs === null) member.final = null;
+  if (first === undefined) return false;
+  // Such a member may have no probes by which to find that out itself. Its machine refuses this.
+  for (const { member, code } of obstacles)
+    if (code === 'record.reverted') sendOrder(state, member, { order: 'complete', by });
+  const reasons = obstacles.map(({ member, kind, reason }) =>
+    kind === 'agent-away' ? `the agent of ${member.spec.member} does not answer` : reason,
+  );
+  const { cluster } = rolloutOf(state);
+  const repair =
+    first.kind === 'agent-away' ? 'Start that agent, and finalize again.' : first.remedy;
+  state.finalizeRefusal = {
+    reason: `no member was finalized: ${reasons.join('; ')}`,
+    remedy: `${repair} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
+    code: first.code ?? 'unexpected',
+    sinceMs: before?.sinceMs ?? Date.now(),
+    atMs: Date.now(),
+    repeatsFor: isAutomatic ? by : null,
+  };
+  return false;
+}
+
+function dueMembers(state: ClusterState): Member[] {
+  return membersAt(state, 'soaking').filter(({ final }) => final?.sentMs === null);
+}
+
+async function obstacleOf(
+  state: ClusterState,
+  member: Member,
+  isExcused: boolean,
+): Promise<Obstacle[]> {
+  const { spec, migrationId, lastSeen, step } = member;
+  // A program upgrade gives no copy up.
+  if (migrationId === null || step === 'binary') return [];
+  try {
+    await agentCalls(spec.host).probe.checkFinalize({
+      contractVersion,
+      agentId: spec.agentId,
+      replica: { cluster: rolloutOf(state).cluster, member: spec.member },
+      migrationId,
+      lastSeen,
+      site: allowingOnce({ site: siteTermsOf(state) }, 'unhealthy-node', isExcused),
+    });
+    return [];
+  } catch (error) {
+    return isOfEarlierAgent(error) ? [] : [{ ...failureOf(error), member }];
+  }
+}
+
+/** Temporal's worker answers so for an activity that it does not have. */
+function isOfEarlierAgent(error: unknown): boolean {
+  const cause = error instanceof ActivityFailure ? error.cause : null;
+  return cause instanceof ApplicationFailure && cause.type === 'NotFoundError';
+}
+
+/** For a rollout whose members all soak. Pure. */
+export function afterRefusedFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
+  if (state.finalizeRefusal === undefined) return null;
+  const { reason, remedy, code, sinceMs, atMs, repeatsFor } = state.finalizeRefusal;
+  const hasSoaked = membersAt(state, 'soaking').every(
+    ({ report }) => report?.waiting?.kind === 'finalize',
+  );
+  const waiting = { kind: hasSoaked ? 'finalize' : 'soak', reason, remedy, code } as const;
+  const { finalize } = rolloutOf(state).policy;
+  const isOwn =
+    finalize !== 'manual' && (finalize !== 'per-wave' || state.fleet.coordinator === null);
+  if (repeatsFor === null && !(hasSoaked && isOwn)) return waitFor(waiting);
+  const againMs = atMs + Math.min(longestAgainMs, Math.max(firstAgainMs, atMs - sinceMs));
+  if (nowMs < againMs) return waitFor(waiting, againMs);
+  return repeatsFor === null ? null : { do: 'finalize-again', by: repeatsFor };
+}

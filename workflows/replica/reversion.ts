@@ -1,0 +1,126 @@
+/**
+ * A migration whose machine went back in time changes nothing until an operator has ended or
+ * continued it (CUT-20). One that continues forgets every check, permission and probe. Pure.
+ */
+import type { BindingView } from '../../activities/contract.ts';
+import { errorRegistry } from '../../core/error-registry.ts';
+import { fail } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import { isNodeDown } from '../../core/phases.ts';
+import { waitFor } from '../shared/actions.ts';
+import type { Failure } from '../shared/failures.ts';
+import type { ReplicaAction } from './action.ts';
+import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
+
+const code = 'record.reverted';
+
+/** Whether it waits for that decision. */
+export function isReverted({ reversion }: ReplicaState): boolean {
+  return reversion?.isAllowed === false;
+}
+
+/** Also for a failure while it continues, which must not end its run. */
+export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'reason'>): void {
+  const { reversion, view, machine, recordedReason = '' } = state;
+  const recorded =
+    view?.rollingBack === true ? { by: 'quorumshift', reason: recordedReason } : null;
+  state.reversion = {
+    reason: reversion?.reason ?? reason,
+    obstacle: reversion === undefined ? null : reason,
+    rollback: state.rollback ?? reversion?.rollback ?? recorded,
+    isAllowed: false,
+  };
+  Object.assign(state, { rollback: null, forward: null, complete: null, problem: null });
+  machine.ownership = 'none';
+  if (reversion?.isAllowed !== false) delete machine.found;
+  // It cannot be read, so it is not read again before the decision.
+  else machine.found ??= view;
+}
+
+/** Without a journal line to ask for, as with an earlier agent, only the counters can tell. */
+export function isOlder(
+  { view, machine, input, lastSeen }: ReplicaState,
+  found: BindingView | null,
+): boolean {
+  if (view === null || lastSeen !== undefined || machine.ownership !== 'contested') return false;
+  if (found === null || found.lease < view.lease) return true;
+  const isKnown = [found.migrationId, found.lastEnded].includes(input.migrationId);
+  return found.lease === view.lease && (!isKnown || found.step < view.step);
+}
+
+export function afterOlderRecord(state: ReplicaState): void {
+  const details = { replica: replicaText(state.input.replica), step: 'its last step' };
+  afterReversion(state, { reason: fail(code, details).message });
+}
+
+/** The status shows where the machine is now. */
+export function showFound(state: ReplicaState, found: BindingView | null): void {
+  const { view, input } = state;
+  const none = { migrationId: null, phase: null, proof: null, rollingBack: false };
+  const before = found ?? view;
+  state.view = found?.migrationId === input.migrationId ? found : before && { ...before, ...none };
+}
+
+export function whileReverted(state: ReplicaState): ReplicaAction | null {
+  const { reversion, machine, input, abandon, rollback, locks } = state;
+  if (reversion?.isAllowed !== false) return null;
+  if (abandon !== null) return { do: 'end', outcome: 'abandoned' };
+  if (machine.found === undefined) return null;
+  const phase = phaseOf(state);
+  if (phase === null && rollback !== null && rollback.by !== 'quorumshift') {
+    const reason =
+      'its machine went back to before the migration, so nothing was left to roll back';
+    return { do: 'end', outcome: 'abandoned', reason };
+  }
+  if (phase === null && locks.held.length > 0) return { do: 'release-locks' };
+  const name = replicaText(input.replica);
+  const now =
+    phase === null ? 'Its record has no such migration open' : `Its record is at "${phase}"`;
+  const but = reversion.obstacle === null ? '' : `. It could not continue: ${reversion.obstacle}`;
+  const start = isNodeDown(modeOf(state), phase)
+    ? ` The node then stays down until you run "quorumshift recover ${name}" on its machine.`
+    : '';
+  return waitFor({
+    kind: 'failed',
+    code,
+    reason: `${reversion.reason}. ${now}${but}`,
+    remedy: `${errorRegistry[code].remedy} To end the migration and leave the machine as it is, run "quorumshift abandon ${name}".${start}`,
+  });
+}
+
+/** A rollback continues as a rollback, if the machine still has something to roll back. */
+export function continueReverted(state: ReplicaState, by: string): void {
+  const { reversion, machine } = state;
+  if (reversion?.isAllowed !== false || machine.found === undefined) return;
+  // A rollout's failure policy may have answered the wait itself.
+  const requested = state.rollback?.by === 'quorumshift' ? null : state.rollback;
+  const rollback = requested ?? reversion.rollback;
+  state.rollback = rollback;
+  if (rollback !== null && phaseOf(state) === null) {
+    state.rollback = { ...rollback, by };
+    return;
+  }
+  state.reversion = { ...reversion, isAllowed: true };
+  Object.assign(state, {
+    view: null,
+    stage: 'preflight',
+    results: [],
+    timeline: [],
+    waiting: null,
+  });
+  Object.assign(state, { approval: null, complete: null, soak: new SoakState() });
+  for (const name of ['acceptance', 'choices', 'suspended', 'hasTurned'] as const)
+    delete state[name];
+  delete state.node.verdict;
+  delete state.node.seal;
+  delete machine.found;
+  machine.isChecked = false;
+  state.rollout.mayStopUntilMs = 0;
+  state.controlVersion += 1;
+}
+
+/** Its rollout may then skip the member, or migrate it anew, as after an adoption. */
+export function endReverted(state: ReplicaState): void {
+  const { view } = state;
+  if (isReverted(state) && view?.phase === null) state.view = { ...view, phase: 'ended' };
+}
