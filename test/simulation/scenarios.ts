@@ -28,6 +28,7 @@ export const scenarios: Readonly<Record<string, AnyScenario>> = {
       ...stoppedPhases.map((phase) => `phase ${phase}`),
       ...faultKinds.map((kind) => `fault ${kind}`),
       ...['source', 'target'].map((side) => `in memory: ${side}`),
+      'a machine goes back in time',
     ],
   },
   cluster: {

@@ -12,7 +12,7 @@ test('one seed gives one trace, and another seed another', async () => {
   expect(other?.output).not.toEqual(first?.output);
 });
 
-test('stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14]', async () => {
+test('stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14] [CUT-18] [CUT-20]', async () => {
   expect(await search('stopped', { first: seed, count: 120 })).toMatchObject({
     code: 0,
     failures: '',

@@ -40,6 +40,29 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
       model.kill(member);
     }
   },
+  'log is damaged': async (strike) => {
+    const { server, model, choice } = strike;
+    const member = soakingServer(strike);
+    if (member === null) return;
+    model.kill(member);
+    member.isDamaged = member.crashesOnTarget = true;
+    await member.directory.damage(member.backend, choice);
+    server.world.reached.add('a log is damaged');
+  },
+  'machine is reverted': async (strike) => {
+    const { server, model, plan } = strike;
+    const member = soakingServer(strike);
+    // With both workflows gone, nothing remembers the machine's last step (CUT-20).
+    const lost = new Set(
+      plan.faults.map(({ kind }) => kind).filter((kind) => kind.endsWith('is terminated')),
+    );
+    if (member === null || lost.size === 2) return;
+    model.kill(member);
+    member.agent.kill();
+    Object.assign(model.of(member), { isReverted: true, backupSinceMs: Infinity });
+    await member.revertMachine();
+    server.world.reached.add('a machine goes back in time');
+  },
   'probe fails': ({ server, member, forMs }) =>
     (member.probeFailsUntilMs = server.world.nowMs + forMs),
   'member votes but does not answer': ({ server, member, forMs }) =>
@@ -71,6 +94,7 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'operator cancels a rollback': ({ operator, member }) =>
     operator.request(member.workflowId, 'rollback --cancel'),
   'operator finalizes': ({ operator }) => operator.requestOfAll('complete'),
+  'operator finalizes unhealthy nodes': ({ operator }) => operator.finalizeUnhealthy(),
   'operator pauses': ({ operator, members, model }) => {
     for (const member of members) model.of(member).isPaused = true;
     return operator.requestOfAll('pause');
@@ -82,13 +106,20 @@ function crash({ server, member, model, forMs }: Strike): void {
   model.kill(member);
 }
 
+function soakingServer({ member, model, operator, plan }: Strike): ServerMember | null {
+  if (!(member instanceof ServerMember) || plan.change === 'upgrade') return null;
+  const isUndisturbed =
+    member.hasProcess && !model.of(member).isAltered && operator.isAtRest(member);
+  return member.isOnTarget && isUndisturbed ? member : null;
+}
+
 /** An operator leaves a server alone whose migration is taking steps. */
 async function repair(
   { server, member, model, operator }: Strike,
   work: (member: ServerMember) => Promise<void>,
 ) {
   if (!(member instanceof ServerMember) || !member.hasProcess || !operator.isAtRest(member)) return;
-  if (model.of(member).isAltered) return;
+  if (model.of(member).isAltered || model.of(member).isReverted) return;
   server.world.note('operator', `stops ${member.member} to repair it`);
   server.world.reached.add('a repair by hand');
   model.kill(member);

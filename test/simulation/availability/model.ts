@@ -44,6 +44,10 @@ class Seen {
   /** Its storage is not what the product left, and no operator has had that adopted. */
   isAltered = false;
   isPaused = false;
+  /** Its machine went back in time, and no operator has chosen to continue. */
+  isReverted = false;
+  /** An operator has allowed it to be finalized although it does not serve. */
+  isExcused = false;
 }
 
 export class Model {
@@ -116,6 +120,11 @@ export class Model {
 
   /** Makes a change of the agent. Rule 4. */
   async around(member: Member, { call, path }: Change, make: () => Promise<void>): Promise<void> {
+    if (this.of(member).isReverted)
+      this.#world.violate(
+        'a reverted machine is changed unasked',
+        `${member.member}: ${call} ${path}`,
+      );
     if (!this.of(member).isAltered || !(member instanceof ServerMember) || call === 'sync')
       return make();
     const before = await member.directory.identity();
@@ -131,11 +140,21 @@ export class Model {
     if (
       step === 'finalize' &&
       member.isSealed &&
+      !seen.isExcused &&
       seen.isAtRisk &&
       this.#plan.change !== 'upgrade'
     ) {
       this.#world.violate('the source of a sealed server is given up', member.member);
     }
+  }
+
+  /** A source may go only if the target was good, and its server ran, a moment ago. */
+  afterFinalize(member: ServerMember): void {
+    const [world, seen] = [this.#world, this.of(member)];
+    if (member.isDamaged) world.violate('the last good copy is given up', member.member);
+    const wasDown = !member.hasProcess && world.nowMs > seen.changedMs + ownNewsMs;
+    if (wasDown && !seen.isExcused && this.#plan.change !== 'upgrade')
+      world.violate('a server that is down is finalized', member.member);
   }
 
   /** Rule 4: a migration that has yielded tells somebody, itself or through its rollout. */
@@ -165,6 +184,8 @@ export class Model {
     if (!member.isStopped || seen.isAltered || world.nowMs < seen.progressMs + idleMs) return;
     const shows = (kind: string) => waits.some((wait) => wait?.kind === kind);
     const isAsked =
+      // Only a person may give up the writes that a damaged log has lost (CUT-12).
+      (shows('failed') && member instanceof ServerMember && member.isDamaged) ||
       (shows('paused') && seen.isPaused) ||
       (shows('approval') && by === 'single migrations' && policy.approval === 'per-cluster') ||
       (shows('window') && policy.atWindowEnd === 'hold');

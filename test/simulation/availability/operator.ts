@@ -3,6 +3,7 @@
  * printed remedies, each after the plan's reaction time. A server that the product has stopped is
  * left to the product.
  */
+import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import { replicaView, type ReplicaReport } from '../../../core/view/replica-view.ts';
@@ -101,6 +102,13 @@ export class ClusterOperator extends Operator {
     for (const { workflowId } of this.#open) await this.request(workflowId, action);
   }
 
+  async finalizeUnhealthy(): Promise<void> {
+    for (const member of this.#parts.members) this.#parts.model.of(member).isExcused = true;
+    for (const { workflowId } of this.#open)
+      await this.#update(workflowId, 'allow', { allow: ['unhealthy-node'] });
+    await this.requestOfAll('complete');
+  }
+
   async work(): Promise<void> {
     this.look();
     for (const member of this.#parts.members) {
@@ -131,6 +139,8 @@ export class ClusterOperator extends Operator {
   async #follow(workflowId: string, { waiting, actions }: RunView): Promise<void> {
     if (!this.#isDue(workflowId, waiting?.kind ?? null) || waiting === null) return;
     await this.#repairAsPrinted(workflowId, `${waiting.reason} ${waiting.remedy}`);
+    const own = this.#parts.members.find((one) => one.workflowId === workflowId);
+    if (own instanceof ServerMember) await this.#choose(own, actions);
     const answer = answerTo(waiting, actions);
     // The members of a rollout are steered through it, unless it refers to their own status.
     const [rollout] = workflowId === rolloutWorkflowId ? [] : this.#rolloutView();
@@ -160,13 +170,31 @@ export class ClusterOperator extends Operator {
   async #allowDependents(workflowId: string): Promise<void> {
     for (const one of this.#parts.members)
       if (one instanceof ServerMember) one.site.isDependentAllowed = true;
-    const given = {
-      by: 'operator',
-      operationId: `allow-${this.#world.nowMs}`,
-      allow: ['dependent-units'],
-    };
+    await this.#update(workflowId, 'allow', { allow: ['dependent-units'] });
+  }
+
+  async #update(workflowId: string, name: string, more: object): Promise<void> {
+    const given = { by: 'operator', operationId: `${name}-${this.#world.nowMs}`, ...more };
     if (this.#server.isRunning(workflowId))
-      await this.#server.update(workflowId, { name: 'allow', given }).catch(() => {});
+      await this.#server.update(workflowId, { name, given }).catch(() => {});
+  }
+
+  /** Makes the choices that only the member's own status offers. */
+  async #choose(member: ServerMember, actions: readonly string[]): Promise<void> {
+    const { workflowId } = member;
+    if (actions.includes('accept target-lost') && member.isDamaged) {
+      this.#world.note('operator', `gives up the target of ${member.member}`);
+      member.mayBeBehind = true;
+      await this.#update(workflowId, 'accept', { loss: 'target-lost', reason: 'damaged' });
+    }
+    if (!actions.includes('resume --allow reverted-machine')) return;
+    this.#world.note('operator', `continues on ${member.member}`);
+    for (const one of this.#parts.members) {
+      const isAsking = this.status(one.workflowId)?.waiting?.code === 'record.reverted';
+      if (isAsking) this.#parts.model.of(one).isReverted = false;
+    }
+    const steered = this.#server.isRunning(rolloutWorkflowId) ? rolloutWorkflowId : workflowId;
+    await this.#update(steered, 'allow', { allow: ['reverted-machine'] });
   }
 
   /** After a recovery by peers.json, a resume would do too. */
@@ -195,7 +223,9 @@ export class ClusterOperator extends Operator {
       this.#open.delete(start);
     } else {
       await this.#repairAsPrinted(workflowId, ending);
-      void this.#server.start(start);
+      const last = workflowId === rolloutWorkflowId ? undefined : this.#server.runOf(workflowId);
+      const args = [Object.assign({}, start.args[0], lastSeenIn(last?.received ?? []))];
+      void this.#server.start({ ...start, args });
     }
   }
 

@@ -9,6 +9,8 @@ const weights = {
   'members die together': 3,
   'members die on their targets': 4,
   'probe fails': 5,
+  'log is damaged': 4,
+  'machine is reverted': 4,
   'member votes but does not answer': 2,
   'target cannot be configured': 3,
   'agent is down': 3,
@@ -22,6 +24,7 @@ const weights = {
   'operator rolls back everything': 3,
   'operator cancels a rollback': 1,
   'operator finalizes': 2,
+  'operator finalizes unhealthy nodes': 2,
   'operator pauses': 2,
 } as const;
 
@@ -66,6 +69,8 @@ const anyMoment: readonly Fault['at'][] = ['soak', 'soak', 'soak', 'stop', 'step
 /** The faults that would have no effect at most moments. */
 const momentsOf: Partial<Record<FaultKind, readonly Fault['at'][]>> = {
   'target cannot be configured': ['stop'],
+  'log is damaged': ['soak'],
+  'machine is reverted': ['soak'],
   'operator cancels a rollback': ['rollback step'],
   'operator reverts by hand': ['soak', 'soak', 'finalize'],
 };
@@ -79,6 +84,8 @@ export const reachable = [
   'a server is unsealed',
   'a server stays down on request',
   'storage is adopted',
+  'a log is damaged',
+  'a machine goes back in time',
   'the quorum is lost',
 ];
 
@@ -100,6 +107,12 @@ export function planOf(seed: number): Plan {
   for (let left = world.between(1, 6); left > 0; left -= 1) {
     const fault = faultOf(world, voters, faults.at(-1));
     faults.push(fault);
+    if (fault.kind === 'log is damaged' && world.oneIn(2))
+      faults.push({
+        ...fault,
+        kind: 'operator finalizes unhealthy nodes',
+        delayMs: fault.delayMs + 10_000,
+      });
     // A file does no harm until something reads its directory.
     if (fault.kind !== 'backup file is left' || fault.at !== 'soak') continue;
     const kind = world.pick(['operator rolls back the member', 'probe fails'] as const);

@@ -101,6 +101,23 @@ export class RaftDirectory {
     return (await this.#files.stat(path).catch(() => null)) !== null;
   }
 
+  /** Empties the files that hold the entries, cuts them after their headers, or zeroes the rest. */
+  async damage(backend: Backend, choice: number): Promise<void> {
+    const segments = backend === 'wal' ? await this.#files.list(`${raftPath}/wal`) : [];
+    const names =
+      backend === 'wal'
+        ? segments.filter((name) => name.endsWith('.wal')).map((name) => `wal/${name}`)
+        : ['raft.db'];
+    const keptBytes = backend === 'wal' ? 32 : 8192;
+    for (const name of names) {
+      const file = await this.#files.open(`${raftPath}/${name}`, 'read-write');
+      const bytes = await file.size();
+      await file.truncate(choice % 3 === 0 ? 0 : keptBytes);
+      if (choice % 3 === 1) await file.write(Buffer.alloc(bytes - keptBytes), keptBytes);
+      await file.close();
+    }
+  }
+
   put(name: string, bytes: number): Promise<void> {
     return writeDurably(this.#files, `${raftPath}/${name}`, Buffer.alloc(bytes));
   }

@@ -36,6 +36,11 @@ export class ServerMember extends Member {
   refusesTargetUntilMs = 0;
   /** An operator has stopped it, and works on its files. */
   isInRepair = false;
+  /** Its target has lost its entries, and it has not run since. */
+  isDamaged = false;
+  /** An operator has given up its newest writes, so the leader sends them again. */
+  mayBeBehind = false;
+  #revertDisks: () => Promise<void> = async () => {};
   readonly #disks: Disks;
   #process: ProcessFiles | null = null;
   #acknowledged = 3n;
@@ -82,10 +87,24 @@ export class ServerMember extends Member {
   async install(): Promise<void> {
     await this.#disks.format();
     await this.refill();
+    this.#revertDisks = await this.#disks.snapshot();
     await this.start();
     this.isSealed = false;
     this.downUntilMs = 0;
     this.agent.start();
+  }
+
+  /** Reverts its machine to a snapshot from before any migration. Its processes have ended. */
+  async revertMachine(): Promise<void> {
+    await this.#revertDisks();
+    Object.assign(this, {
+      backend: 'boltdb',
+      isOnTarget: false,
+      crashesOnTarget: false,
+      mayBeBehind: true,
+    });
+    if (this.#hasVaultDb) await this.directory.apply(this.#acknowledged);
+    await this.start();
   }
 
   /** What the leader sends to a server that has nothing. */
@@ -106,6 +125,8 @@ export class ServerMember extends Member {
     this.isSealed = this.surroundings.plan.program === 'vault';
     this.#rejoin();
     await this.directory.remove(`${raftPath}/peers.json`);
+    if (this.mayBeBehind) await this.directory.appendUpTo(this.backend, this.#acknowledged);
+    this.mayBeBehind = this.isDamaged = false;
     const found = await this.directory.appendUpTo(this.backend, 0n);
     if (found >= this.#acknowledged && (applied ?? 0n) >= this.#acknowledged) return;
     this.world.violate(

@@ -113,7 +113,8 @@ class ClusterSimulation implements Surroundings {
     if (name === 'probe' && (answer as StepAnswer).view.phase === 'soak')
       this.#faults.reach('soak', member);
     if (name !== 'finalize') return;
-    // Nothing can be rolled back any more, so the vendor has to fix the crash.
+    if (member instanceof ServerMember) this.#model.afterFinalize(member);
+    // The operator has accepted a crash that the model lets pass, and has the vendor fix it.
     if (member instanceof ServerMember) member.isOnTarget = member.crashesOnTarget = false;
     this.#faults.reach('finalize', member);
   }

@@ -106,7 +106,14 @@ export function proxyActivities(options: ActivityOptions): object {
   const call = (name: string, request: unknown) => {
     const run = WorkflowRun.active;
     const { signal } = CancellationScope;
-    return run.awaitServer(run.server.activities.execute({ name, request, options, signal, run }));
+    const result = run.awaitServer(
+      run.server.activities.execute({ name, request, options, signal, run }),
+    );
+    result.then(
+      (value) => run.received.push(value),
+      () => {},
+    );
+    return result;
   };
   return new Proxy({}, { get: (_, name: string) => (request: unknown) => call(name, request) });
 }

@@ -17,6 +17,8 @@ export type DataDisk = 'old' | 'new';
 const noticedAfterMs = 2_000;
 
 export class LiveModel {
+  /** A disk has lost something after another fault of its own, which may cost the member. */
+  hasDoubleFault = false;
   readonly #world: World;
   readonly #disks: Disks;
   /** Acknowledged, and not replaced by Raft since. */
@@ -76,6 +78,7 @@ export class LiveModel {
   }
 
   damaged(disk: DataDisk): void {
+    this.hasDoubleFault ||= this.#troubled.has(disk);
     this.troubled(disk);
     this.#damaged.add(disk);
   }

@@ -37,6 +37,7 @@ export class LiveOperator extends Operator {
   #triesAgain = false;
   /** Likewise, until the operator has resumed the migration to find out. */
   #mayHavePromoted = false;
+  #isToldToReplace = false;
 
   constructor(server: Server, { input, machine, model }: Parts) {
     super(server, { input, model });
@@ -71,6 +72,9 @@ export class LiveOperator extends Operator {
     if (!isTroubled) return false;
     // An impatient operator does not wait for a disk to come back.
     if (!isCalm && this.#world.oneIn(6)) await this.#promote(advice);
+    // The disk has refused a write of the restarted host, between two looks.
+    if (this.#troubledLooks > looksFirst && /^(ENOSPC|EROFS)/.test(shown.refusal))
+      this.#troubledLooks = looksFirst;
     if (this.#troubledLooks === looksFirst) this.#restartHost();
     if (this.#troubledLooks <= looksFirst + 1) return shown.refusal !== '';
     if (await this.#promote(advice)) this.#troubledLooks = 0;
@@ -97,6 +101,9 @@ export class LiveOperator extends Operator {
       } catch (error) {
         this.#world.note('operator', `cannot promote the ${side}: ${messageOf(error)}`);
         this.#hasTried = true;
+        this.#isToldToReplace =
+          hasCode(error, 'promotion.refused') &&
+          error.definition.remedy.includes('replace the member');
         this.#triesAgain =
           hasCode(error, 'host.unreachable') || /ENOSPC|EROFS/.test(messageOf(error));
         this.#mayHavePromoted ||= !hasCode(error, 'promotion.refused');
@@ -111,7 +118,9 @@ export class LiveOperator extends Operator {
   }
 
   async #giveUp(reason: string): Promise<void> {
-    if (await this.#model.hasSoundCopy()) this.#world.violate('the remedy does not help', reason);
+    const isRight = this.#isToldToReplace && this.#model.hasDoubleFault;
+    if (!isRight && (await this.#model.hasSoundCopy()))
+      this.#world.violate('the remedy does not help', reason);
     this.#world.note('operator', 'replaces the member');
     this.#world.reached.add('outcome member replaced');
     this.hasGivenUp = true;

@@ -96,6 +96,16 @@ export class Disks {
     return this.inMemory === null ? files : [...files, ...(await this.memoryAt('/'))];
   }
 
+  /** @returns a function that puts every disk back as it is now */
+  async snapshot(): Promise<() => Promise<void>> {
+    const trees = await Promise.all(
+      diskNames.map(async (name) => [name, await this.content(name)] as const),
+    );
+    return async () => {
+      for (const [name, tree] of trees) await this.replace(name, tree);
+    };
+  }
+
   /** A new disk with this content, durably. */
   async replace(name: DiskName, tree: Tree): Promise<void> {
     const files = new CrashFileLayer();

@@ -138,6 +138,18 @@ export class Machine {
     if (isStarted) this.#world.after(this.#world.between(1_000, 20_000), () => this.supervise());
   }
 
+  /** A snapshot of the virtual machine. @returns a function that reverts to it, and boots */
+  async snapshot(): Promise<() => Promise<void>> {
+    const [{ directory }, isWanted] = [this.node, this.#isWanted];
+    const revertDisks = await this.disks.snapshot();
+    return async () => {
+      this.node.directory = directory;
+      this.#isWanted = isWanted;
+      this.losePower();
+      await revertDisks();
+    };
+  }
+
   /** The supervisor starts the node, which may be against the stop hook's wish. */
   async supervise(): Promise<void> {
     // No fence would keep it from an instance in memory.

@@ -39,6 +39,9 @@ export class Faults {
   /** Strike when so many more changes have been made. */
   #armed: { changes: number; readonly strike: () => unknown }[] = [];
   readonly #hookFaults: FaultKind[] = [];
+  /** Of the whole machine, each with the highest step that had been requested by then. */
+  #snapshots: { readonly step: number; readonly reverts: readonly (() => unknown)[] }[] = [];
+  #step = 0;
   /** Faults that will end by themselves. */
   #passing = 0;
 
@@ -54,6 +57,7 @@ export class Faults {
 
   async beforeTask(task: ActivityTask): Promise<void> {
     const phase = task.name === 'checkSoak' ? 'soak' : task.name;
+    this.#step = Math.max(this.#step, (task.request as { step?: number } | undefined)?.step ?? 0);
     await this.#backUp();
     for (const planned of this.#waiting.filter(({ fault }) => fault.at === phase)) {
       planned.skip -= 1;
@@ -109,6 +113,7 @@ export class Faults {
     },
     'disk is restored': (fault) => this.#restore(fault),
     'state directory is restored': (fault) => this.#restore(fault),
+    'machine is reverted': (fault) => this.#revert(fault),
     'machine is cloned': (fault) => this.#clone(fault),
     'disk loses a file': (fault) => this.#loseFile(fault),
     'disk is full for a while': (fault) => this.#refuse(fault, 'ENOSPC'),
@@ -161,6 +166,15 @@ export class Faults {
 
   async #backUp(): Promise<void> {
     const { machine, model } = this.#parts;
+    if (
+      !model.isReverted &&
+      this.#waiting.some(({ fault }) => fault.kind === 'machine is reverted')
+    ) {
+      this.#snapshots.push({
+        step: this.#step,
+        reverts: [await machine.snapshot(), model.snapshot()],
+      });
+    }
     for (const { fault } of this.#waiting) {
       if (!fault.kind.endsWith('is restored')) continue;
       const tree = await machine.disks.content(restoredDisk(fault));
@@ -172,6 +186,14 @@ export class Faults {
       const isOfOpenCopy = isKnown && hasLog && (await model.isOpen(side));
       this.#backups.set(fault, [...(this.#backups.get(fault) ?? []), { tree, isOfOpenCopy }]);
     }
+  }
+
+  /** Only to before a step that the operator was shown, because no other can be noticed (CUT-20). */
+  async #revert({ choice }: Fault): Promise<void> {
+    const shown = this.#parts.operator.status()?.results.at(-1)?.step ?? 0;
+    const older = this.#snapshots.filter(({ step }) => step < shown);
+    this.#snapshots = [];
+    for (const revert of older[choice % older.length]?.reverts ?? []) await revert();
   }
 
   async #restore(fault: Fault): Promise<void> {

@@ -27,6 +27,8 @@ export function directoriesOf(inPlace?: InPlace): Readonly<Record<Side, string>>
 
 /** In place, everything is on the source's disk and counts as the source. */
 export class Model {
+  /** The machine went back in time, and no operator has chosen to continue. */
+  isReverted = false;
   readonly #world: World;
   readonly #disks: Disks;
   /** Acknowledged, and not replaced by Raft since. */
@@ -35,10 +37,14 @@ export class Model {
   #proven: ReadonlySet<string> | null = null;
   /** Needed, but lost in a way that CUT-12 says a migration cannot see. */
   readonly #unseen = new Set<string>();
-  /** Lost before the first copy, or from one that a node may run on: the product cannot tell. */
+  /** Lost before the product had read them, so that it cannot tell. */
   readonly #lostUnread = new Set<string>();
   /** Written to the source after it was copied. */
   readonly #onlyOnSource = new Set<string>();
+  /** Written by a node that had been started on an older state. */
+  readonly #onOlderState = new Set<string>();
+  #isOnOlderState = false;
+  #isToldToReplace = false;
   #runsOn: Side = 'source';
   readonly #struck = new Set<string>();
   #isPublished = false;
@@ -62,6 +68,7 @@ export class Model {
     }
     for (const token of dropped) this.#needed.delete(token);
     for (const token of added) this.#needed.add(token);
+    if (this.#isOnOlderState) for (const token of added) this.#onOlderState.add(token);
     if (this.#proven === null || this.#runsOn === 'target') return;
     for (const token of added) this.#onlyOnSource.add(token);
   }
@@ -69,6 +76,28 @@ export class Model {
   /** The product has read the whole source for the first time. */
   copied(): void {
     this.#proven ??= new Set(this.#needed);
+  }
+
+  warned(warning: string): void {
+    this.#isToldToReplace ||= warning.includes('replace the member');
+  }
+
+  /** @returns a function for the revert, by which an operator discards everything since now */
+  snapshot(): () => void {
+    const [needed, proven, isPublished] = [[...this.#needed], this.#proven, this.#isPublished];
+    return () => {
+      this.#needed.clear();
+      for (const token of needed) this.#needed.add(token);
+      this.#proven = proven;
+      this.#isPublished = isPublished;
+      this.isReverted = true;
+      this.#world.reached.add('a machine goes back in time');
+    };
+  }
+
+  /** The product has changed something on the machine. */
+  touched(what: string): void {
+    if (this.isReverted) this.#world.violate('a reverted machine is changed unasked', what);
   }
 
   published(): void {
@@ -107,7 +136,8 @@ export class Model {
     for (const token of tokensIn(before.values())) {
       if (left.has(token)) continue;
       if (this.#proven?.has(token) !== true) this.#unseen.add(token);
-      if (isOpen || this.#proven === null) this.#lostUnread.add(token);
+      if (this.#proven === null || (isOpen && !this.#proven.has(token)))
+        this.#lostUnread.add(token);
     }
   }
 
@@ -128,6 +158,8 @@ export class Model {
     const hasNothing = missing.length > 0 && ![...this.#needed].some((token) => found.has(token));
     this.#isAstray = hasNothing && !(await this.#hasOtherFiles(directory));
     this.#forgotten = missing;
+    this.#isOnOlderState =
+      by === 'supervisor' && [...this.#needed].some((token) => !found.has(token));
     this.#writesToNothing = false;
     if (!this.#isAstray || by === 'supervisor' || this.#mayLose(side)) return;
     this.#world.violate('a node is started empty', `on ${directory}`);
@@ -135,6 +167,7 @@ export class Model {
 
   /** Makes a change of the agent, and checks what it has done. */
   async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
+    this.touched(`${call} ${path}`);
     if (path.startsWith('/state') || (call !== 'remove' && call !== 'exchange')) return make();
     if (path.startsWith('memory://')) return this.#aroundWithdrawal(path, make);
     const side = sideOf(path);
@@ -158,6 +191,8 @@ export class Model {
   async #aroundWithdrawal(uri: string, make: () => Promise<void>): Promise<void> {
     const removed = Buffer.concat(await this.#disks.memoryAt('/'));
     await make();
+    // It has no path to be moved aside to, and the operator has chosen the target in its place.
+    if (uri.includes(directories.source) && this.#accepted.has('target-behind')) return;
     await this.#checkRemoval(sideOf(uri.replace('memory://', '')), uri, removed);
   }
 
@@ -166,8 +201,7 @@ export class Model {
     if (held.length === 0) return;
     const elsewhere = tokensIn(await this.#disks.dataFiles());
     const last = held.filter((token) => !elsewhere.has(token) && !this.#lostUnread.has(token));
-    const isChosen = side === 'source' && this.#accepted.has('target-behind');
-    if (last.length === 0 || isChosen) return;
+    if (last.length === 0) return;
     this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
   }
 
@@ -177,6 +211,8 @@ export class Model {
     );
     const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])));
     if (missing.length === 0) return;
+    // No copy has both histories. They stay needed, so neither may be deleted.
+    if (this.#isToldToReplace && missing.every((token) => this.#onOlderState.has(token))) return;
     // With the source, the operator gives up what the node wrote there after the copy.
     const isGivenUp =
       this.#accepted.has('source-lost') && missing.every((token) => this.#onlyOnSource.has(token));

@@ -4,6 +4,7 @@
  */
 import { ApplicationFailure } from '@temporalio/common';
 
+import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { replicaWorkflowId } from '../../../core/ids.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
@@ -16,10 +17,13 @@ import type { Model } from './model.ts';
 
 type Judge = Pick<Model, 'accept' | 'hasSoundCopy'>;
 
+const continuing = 'resume --allow reverted-machine';
+
 /** The update behind each action of a status, where its name differs. */
 const updates: Readonly<Record<string, string>> = {
   approve: 'approveCutover',
   'rollback --cancel': 'cancelRollback',
+  [continuing]: 'allow',
 };
 
 /** Before a remedy that gives something up, the same wait is resumed so often. */
@@ -33,6 +37,7 @@ export class Operator {
   stopNode: () => void = () => {};
   /** Undoes {@link stopNode}, and does nothing to a node that something else has stopped. */
   restartNode: () => Promise<void> = async () => {};
+  onContinue: () => unknown = () => {};
   readonly #server: Server;
   readonly #world: World;
   readonly #input: MigrationInput;
@@ -52,7 +57,8 @@ export class Operator {
   /** Also `resume --from-record`. */
   start(): void {
     const input = this.#input;
-    const args = [{ input, inputDigest: inputDigest(input) }];
+    const seen = lastSeenIn(this.#server.runOf(this.workflowId)?.received ?? []);
+    const args = [{ input, inputDigest: inputDigest(input), ...seen }];
     void this.#server.start({ type: 'migrateReplica', workflowId: this.workflowId, args });
   }
 
@@ -70,11 +76,12 @@ export class Operator {
   async request(action: string): Promise<void> {
     const status = this.status();
     if (status?.actions.includes(action) !== true) return;
-    const [verb = '', loss] = action.split(' ');
+    const [verb = '', loss, ...allow] = action.split(' ');
     const by = { operationId: this.#server.newId(), by: 'operator', reason: 'simulated' };
-    const given = { ...by, ...status.view?.proof, loss, bytesPerSecond: null };
+    const given = { ...by, ...status.view?.proof, loss, allow, bytesPerSecond: null };
     this.#world.note('operator', action);
     this.#world.reached.add(`request ${action}`);
+    if (action === continuing) this.onContinue();
     if (verb === 'accept') this.#model.accept(loss as Loss);
     try {
       await this.#server.update(this.workflowId, { name: updates[action] ?? verb, given });
@@ -105,8 +112,9 @@ export class Operator {
     const resumes = this.#resumes.get(reason) ?? 0;
     this.#resumes.set(reason, resumes + 1);
     if (remedy.startsWith('Stop that process')) this.stopNode();
-    if (reason.startsWith('The probe hook')) await this.restartNode();
-    if (resumes < resumesFirst) return this.request('resume');
+    if (reason.includes('The probe hook')) await this.restartNode();
+    if (resumes < resumesFirst)
+      return this.request(actions.includes(continuing) ? continuing : 'resume');
     const losses = actions.filter((action) => action.startsWith('accept'));
     if (losses.length > 0) return this.request(this.#world.pick(losses));
     if (/"quorumshift rollback|^roll back/.test(remedy)) return this.request('rollback');

@@ -23,6 +23,7 @@ const weights = {
   'disk is full for a while': 2,
   'disk is read-only for a while': 2,
   'state directory is restored': 3,
+  'machine is reverted': 6,
   'machine is cloned': 1,
   'operator does something': 4,
   'operator rolls back': 2,
@@ -60,6 +61,11 @@ export interface Plan {
   readonly inPlace?: InPlace;
 }
 
+const kindsOfOlderRecord: readonly FaultKind[] = [
+  'state directory is restored',
+  'machine is reverted',
+];
+
 const forward = [...stepsFrom('stop', 'stopped'), 'soak', 'soak'] as const;
 const copyBack = stepsFrom('copy', 'stopped').slice(0, -2);
 const cancelled = ['forward-digest', 'forward-restore'] as const;
@@ -80,6 +86,8 @@ export function planOf(seed: number): Plan {
     const kind = world.pick(kinds);
     // Until the first step has marked the disks, nothing identifies them (CUT-13).
     const early = kind.startsWith('disk') ? forward.slice(1) : forward;
+    if (kind === 'disk loses a file' && !rollsBack && world.oneIn(2))
+      return fault(kind, ['soak', 'finalize']);
     if (!rollsBack || world.oneIn(3)) return fault(kind, early);
     return world.oneIn(3) ? fault(kind, copyBack, 1) : fault(kind, back);
   });
@@ -103,7 +111,7 @@ export function planOf(seed: number): Plan {
   const inMemory = world.pick(['source', 'target'] as const);
   const disk = inMemory === 'source' ? 'new' : 'old';
   // An instance in memory has no stamp by which an older record is noticed.
-  const possible = plan.faults.filter(({ kind }) => kind !== 'state directory is restored');
+  const possible = plan.faults.filter(({ kind }) => !kindsOfOlderRecord.includes(kind));
   return { ...plan, inMemory, faults: possible.map((one) => ({ ...one, disk })) };
 }
 
@@ -112,7 +120,10 @@ function withinLimits(faults: readonly Fault[]): readonly Fault[] {
   const losesDisk = faults.some(({ kind }) =>
     /^disk (is unm|is wiped|is restored|loses)/.test(kind),
   );
-  return faults.filter(({ kind }) => !losesDisk || kind !== 'state directory is restored');
+  const older = losesDisk
+    ? undefined
+    : faults.find(({ kind }) => kindsOfOlderRecord.includes(kind));
+  return faults.filter(({ kind }) => !kindsOfOlderRecord.includes(kind) || kind === older?.kind);
 }
 
 /** The plans that have one fault less. */

@@ -80,6 +80,7 @@ class ReplicaSimulation implements MachineObserver {
       if (isStoppedByHand) await machine.supervise();
       isStoppedByHand = false;
     };
+    operator.onContinue = () => (model.isReverted = false);
     operator.stopNode = () => {
       isStoppedByHand ||= machine.node.runsOn !== null;
       world.note('operator', 'stops the node');
@@ -128,6 +129,7 @@ class ReplicaSimulation implements MachineObserver {
       const { result } = ending.result as StepAnswer;
       world.reached.add(`phase ${name}`);
       this.#noteOnce(result.outcome === 'done' ? name : `${name}: ${result.outcome}`);
+      this.#model.warned(String(result.info['warning']));
       if (name === 'copy') this.#model.copied();
       if (name === 'publish') this.#model.published();
       void checkResult(world, this.#machine, result);

@@ -46,6 +46,7 @@ export class Agents {
   readonly #world: World;
   readonly #groups: ReadonlyMap<string, RaftGroup>;
   readonly #observer: AgentObserver;
+  readonly #lastHooks = new Map<string, Promise<unknown>>();
 
   constructor(server: Server, groups: ReadonlyMap<string, RaftGroup>, observer: AgentObserver) {
     this.#server = server;
@@ -77,7 +78,7 @@ export class Agents {
       memberAdapter: (name) => this.#groups.get(name.cluster)?.adapter(this.nodeOf(name)) ?? null,
       log: quiet,
     };
-    shells.set(context.files, (run) => this.#runHook(run));
+    shells.set(context.files, (run) => this.#queueHook(run));
     const steps: Activities = { ...allowingMemory(createHostActivities(context)) };
     const controls: Activities = { ...createControlActivities(context) };
     const { pollers } = this.#server.activities;
@@ -100,6 +101,13 @@ export class Agents {
     } finally {
       this.#observer.afterTask(node, task, answer);
     }
+  }
+
+  /** A replica's hook waits for the one before it (OPS-7). */
+  #queueHook(run: HookRun): Promise<string | null> {
+    const ended = Promise.resolve(this.#lastHooks.get(run.replica)).then(() => this.#runHook(run));
+    this.#lastHooks.set(run.replica, ended);
+    return ended;
   }
 
   async #runHook({ hook: name, replica }: HookRun): Promise<string | null> {

@@ -200,7 +200,9 @@ export class Model {
     if (view !== undefined) seen.isOpen = view.migrationId !== null && view.phase !== 'ended';
     if (name === 'finalize' && answer !== null) this.#finalized.add(node);
     // An order that is still on its way counts as a later request.
-    if (name === 'decideForward') seen.isKept = answer !== null && this.#server.inFlight === 0;
+    // A rollback that has failed returns to the target too, but nobody has cancelled it.
+    const isCancel = answer !== null && (task.request as { by?: string }).by !== 'quorumshift';
+    if (name === 'decideForward') seen.isKept = isCancel && this.#server.inFlight === 0;
     if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;
     // A run that follows a terminated one has failed before its first step.
     if (name === 'own' && answer === null) seen.moves = null;

@@ -153,6 +153,7 @@ export class Server implements ServerOfRun {
     this.#runs.set(workflowId, run);
     const workflow = (workflows as Record<string, unknown>)[type] as Workflow;
     const sent = overTheWire(args);
+    run.received.push(...overTheWire(args));
     run.start(() => workflow(...sent));
   }
 }

@@ -59,6 +59,8 @@ export function overTheWire<Value>(value: Value): Value {
 }
 
 export class WorkflowRun {
+  /** As in its history: its argument, and the results of its activities. */
+  readonly received: unknown[] = [];
   static #active: WorkflowRun | null = null;
 
   readonly server: ServerOfRun;
