@@ -7,7 +7,7 @@
 import { readdirSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 
 import type { Client } from '@temporalio/client';
@@ -25,6 +25,7 @@ import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
 import { installRuntime } from '../../worker/temporal/temporal-runtime.ts';
 import * as workflows from '../../workflows/index.ts';
 import type { ClusterStatus } from '../../workflows/messages.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { holdPhase } from '../soak/hold-phase.ts';
@@ -33,6 +34,12 @@ import { ClusterEnvironment } from './cluster/cluster-environment.ts';
 import { FleetEnvironment } from './fleet/fleet-environment.ts';
 import { enforceSigning, recordSigned, signedRuns } from './signing/signing-fleet.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
+import {
+  patchIdsIn,
+  patchIdsOfToday,
+  releasedIds,
+  releasedWithoutHistory,
+} from './support/patch-ids.ts';
 import {
   othersByType,
   recordedFleets,
@@ -199,10 +206,8 @@ describe('the workflow of today', () => {
     }
   });
 
-  const present = historiesIn(histories);
-
-  // The first history that is kept makes all others needed.
-  test.runIf(present.length > 0)('replays its histories', async () => {
+  test('replays its histories', async () => {
+    const present = historiesIn(histories);
     expect(present.map((file) => basename(file, '.json')).toSorted()).toEqual(
       [
         ...Object.keys(runs),
@@ -221,6 +226,31 @@ describe('the workflow of today', () => {
   test('replays the histories that 0.5.0 wrote', async () => {
     const types = await replay(historiesIn(join(histories, 'c969efc')), await workflowBundle());
     expect(types.size).toBe(14);
+  });
+
+  test('replays the histories that 0764423 wrote', async () => {
+    const types = await replay(historiesIn(join(histories, '0764423')), await workflowBundle());
+    expect(types.size).toBe(14);
+  });
+
+  test('replays a choice of rollback with all its reasons and remedies reworded', async () => {
+    const { code } = await workflowBundle();
+    const reworded = code.replaceAll(/\b(?:reason|remedy)(?::| =) ['`](?=[\w$])/g, '$&Well, ');
+    expect(reworded).toContain('Well, Find the cause');
+    const file = join(histories, '0764423', 'cluster-dependent-down.json.gz');
+    await replay(isExhaustive ? historiesIn(dirname(file)) : [file], { code: reworded });
+  });
+
+  test('has a history for each released patch id, but for the named ones', async () => {
+    const files = [histories, join(histories, 'c969efc'), join(histories, '0764423')].flatMap(
+      historiesIn,
+    );
+    const recorded = new Set((await Promise.all(files.map(textOf))).flatMap(patchIdsIn));
+    const ids = patchIdsOfToday();
+    const unrecorded = ids.filter((id) => !recorded.has(id));
+    console.log(`No history has these patch ids: ${unrecorded.join(', ')}`);
+    expect(ids).toEqual(expect.arrayContaining([...recorded, ...releasedWithoutHistory]));
+    expect(unrecorded.filter((id) => releasedIds.includes(id))).toEqual(releasedWithoutHistory);
   });
 });
 
@@ -257,7 +287,7 @@ async function replay(
   installRuntime(quiet);
   const replayed: string[] = [];
   for await (const result of Worker.runReplayHistories({ workflowBundle: bundle }, stored)) {
-    expect(result.error).toBeUndefined();
+    expect(result.error, result.workflowId).toBeUndefined();
     replayed.push(result.workflowId);
   }
   expect(replayed).toHaveLength(stored.length);
@@ -305,7 +335,7 @@ async function writeHistory(
 ): Promise<void> {
   const handle = temporal.workflow.getHandle(workflowId);
   const text = JSON.stringify(plain(await handle.fetchHistory()), null, 1);
-  const anonymous = text.replaceAll(hostname(), 'machine');
+  const anonymous = text.replaceAll(`@${hostname()}`, '@machine');
   await writeFile(join(histories, `${name}.json`), `${anonymous}\n`);
 }
 
