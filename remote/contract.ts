@@ -1,6 +1,7 @@
 /** What `migrate` keeps on a machine, and the calls between the two. */
 import { z } from 'zod';
 
+import type { UnsealKeys } from '../activities/members/adapters/vault-seal.ts';
 import { migrateHome } from '../core/migrate-launcher.ts';
 import type { NewFile } from '../install/wanted-files.ts';
 import type { EnrollmentCalls } from './enrollment.ts';
@@ -95,6 +96,8 @@ export interface Condition {
   readonly hasLeader: boolean;
   /** 0 if it has never told. */
   readonly voters: number;
+  /** While it waits to be unsealed by hand. */
+  readonly keys?: UnsealKeys;
   readonly problem: string | null;
 }
 

@@ -4,6 +4,7 @@ import { hasNoProcess } from '../../activities/members/absence.ts';
 import { refusalOf, StatusError } from '../../activities/members/adapters/http-call.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
 import { serverAccessOf } from '../../activities/members/adapters/registry.ts';
+import { unsealKeys } from '../../activities/members/adapters/vault-seal.ts';
 import { messageOf } from '../../core/errors.ts';
 import { parseReplica, type ReplicaName } from '../../core/ids.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -28,7 +29,10 @@ export async function conditionOf(context: ReadingContext, server: Server): Prom
     const voters = members.filter(({ voter }) => voter).length;
     return { ...unanswered, kind: 'up', role, hasLeader: leader !== null, voters };
   } catch (error) {
-    return { ...unanswered, kind: await kindOf(context, server, error), problem: messageOf(error) };
+    const kind = await kindOf(context, server, error);
+    const keys =
+      kind === 'sealed' && (await unsealKeys(serverAccessOf(context.config, server.replica)));
+    return { ...unanswered, kind, problem: messageOf(error), ...(keys && { keys }) };
   }
 }
 

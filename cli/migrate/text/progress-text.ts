@@ -9,7 +9,7 @@ import { textTable } from '../../text/text-table.ts';
 import { progressNews } from '../../watch/watched.ts';
 import { isDenied } from '../next-move.ts';
 import type { ProgressEvent } from './display.ts';
-import { failureLines, waitLines } from './wait-text.ts';
+import { failureLines, soakEvents, waitLines } from './wait-text.ts';
 
 export interface Progress extends Servers {
   readonly job: Pick<Job, 'rollout' | 'addresses'>;
@@ -98,6 +98,7 @@ export function progressEvents(progress: Progress): ProgressEvent[] {
   return [
     ...ordinary.map((text) => ({ text, isInTable: true })),
     ...troubles.map((text) => ({ text })),
+    ...(progress.report === null ? [] : soakEvents(progress.report)),
   ];
 }
 
@@ -115,8 +116,8 @@ function waitsOf(progress: Progress): string[] {
   const sealed = reachedOf(progress)
     .filter(({ condition }) => condition.kind === 'sealed' && condition.forMs >= passingMs.sealed)
     .map(
-      ({ member }) =>
-        `${member} is sealed: run "vault operator unseal" on ${machineOf(progress.job, member)}`,
+      ({ member, condition: { keys } }) =>
+        `${member} is sealed: run "vault operator unseal" on ${machineOf(progress.job, member)}${keys ? ` (${keys.entered} of ${keys.needed} keys entered)` : ''}`,
     );
   return [...sealed, ...(progress.report === null ? [] : waitLines(progress.report))];
 }

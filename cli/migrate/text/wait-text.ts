@@ -9,6 +9,7 @@ import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 import { adviceFor } from './advice.ts';
+import type { ProgressEvent } from './display.ts';
 
 export function waitLines(report: ClusterReportSeen): string[] {
   const { members, soakEndsMs } = clusterView(report);
@@ -56,6 +57,15 @@ function healthText(refusals: readonly Refusal[]): string {
   return [...new Set(ofMembers.length > 0 ? ofMembers : texts)].join('; ');
 }
 
+export function soakEvents({ status }: ClusterReportSeen): ProgressEvent[] {
+  return (status?.members ?? []).flatMap(({ member, stage, report }): ProgressEvent[] => {
+    if (stage !== 'soaking' || report === null) return [];
+    const topic = `soak ${member}`;
+    if (report.soakProblem) return [{ text: `${member}: warning: ${report.soakProblem}`, topic }];
+    return [{ text: `${member}: the warning of its soak no longer applies`, clears: topic }];
+  });
+}
+
 export function failureLines({ status, failure, migrations }: ClusterReportSeen): string[] {
   if (status === null || failure !== null) return failure === null ? [] : [`failed: ${failure}`];
   const { members, waiting, finalizeRefusal: refusal } = status;
@@ -66,9 +76,6 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
       ? adviceLines(report.waiting)
       : []),
   ]);
-  const ofSoak = members.flatMap(({ member, stage, report }) =>
-    stage === 'soaking' && report?.soakProblem ? `${member}: warning: ${report.soakProblem}` : [],
-  );
   const ofSite = migrations.flatMap(({ replica, status: own }) =>
     (own?.findings ?? [])
       .filter((one) => one.override !== undefined && isWarning(one))
@@ -77,7 +84,6 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   const isOwn = waiting?.kind === 'failed' && failed.length === 0;
   return [
     ...ofSite,
-    ...ofSoak,
     ...ofMembers,
     ...(refusal
       ? [refusal.reason, ...adviceLines({ ...refusal, kind: 'failed', sinceMs: null })]
