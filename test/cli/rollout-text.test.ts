@@ -74,7 +74,7 @@ function fleet(waiting: RolloutWaiting | null): FleetStatus {
     startedMs: 0,
     paused: false,
     bytesPerSecond: null,
-    actions: [],
+    actions: ['resume', 'rollback'],
     outcome: null,
   };
 }

@@ -1,4 +1,4 @@
-/** The ids that workflows give to `patched`. Only a history that has one keeps its call in place. */
+/** The ids given to `patched`. Only a history that has one keeps its call in place. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** Those of the latest release. */
