@@ -12,8 +12,17 @@ const load = createRequire(import.meta.url);
 
 const blake = load('@napi-rs/blake-hash') as typeof blakeHash;
 
-export const { Blake3Hasher } = blake;
-export type Blake3Hasher = blakeHash.Blake3Hasher;
+/** The package declares Buffers, but Node-API takes any Uint8Array for one. */
+export interface Blake3Hasher extends blakeHash.Blake3Hasher {
+  update(input: string | Uint8Array | number): this;
+}
+
+export const Blake3Hasher: {
+  new (): Blake3Hasher;
+  newKeyed(key: Buffer): Blake3Hasher;
+  newDeriveKey(context: string): Blake3Hasher;
+  deriveKey(context: string, bytes: Uint8Array): Buffer;
+} = blake.Blake3Hasher;
 export const { crc32, crc32c } = load('@node-rs/crc32') as typeof checksums;
 
 /** Loaded on first use, because the native addon does most of its work. */
