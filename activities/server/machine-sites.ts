@@ -1,5 +1,7 @@
 /** The sites of this machine, from systemd, /proc and the servers' files. */
 import type { AgentContext } from '../agent-context.ts';
+import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
+import { ServerApi } from '../members/adapters/server-api.ts';
 import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
 import { findServer, type Server } from './find-server.ts';
 import { requireKeyPairs } from './key-pairs.ts';
@@ -34,12 +36,17 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
   const outputFile = serverOutputFile(context.config.stateDir, node.replica);
   const seen = { ...server, config, executable, outputFile };
   const store = context.families.familyOf(node.uris).name === 'wal' ? 'wal' : 'boltdb';
+  const access = serverAccessOf(context.config, node.replica) ?? undefined;
+  const askVersion =
+    access &&
+    (async () => (await serverPrograms[access.kind].cluster(new ServerApi(access))).version);
   return {
     isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
     stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
     dependents: () => dependentsOf(server),
     checks: (change) => [...unitChecks(seen, change), ...configChecks(seen, change)],
-    settingProblem: async () => program && settingProblem({ ...server, program }, store),
+    settingProblem: async () =>
+      program && settingProblem({ ...server, program }, store, askVersion),
     editedStore: async () => {
       if (program === null || edited === null) return null;
       if ((await passes(edited.path)) === false) return 'no file';

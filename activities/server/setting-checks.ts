@@ -2,7 +2,13 @@
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-import { programs, type LogStore, type ProgramName } from '../../core/raft/programs.ts';
+import {
+  isAtLeast,
+  programs,
+  type LogStore,
+  type ProgramName,
+  type Version,
+} from '../../core/raft/programs.ts';
 import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
 import { commandsText, statOf, type Server } from './find-server.ts';
 import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
@@ -22,7 +28,11 @@ const wrapperMs = 10_000;
 const real = (path: string) => realpath(path).catch(() => path);
 
 /** Null if the configuration on disk selects `store`, or cannot be read. */
-export async function settingProblem(server: KnownServer, store: LogStore): Promise<string | null> {
+export async function settingProblem(
+  server: KnownServer,
+  store: LogStore,
+  askVersion?: () => Promise<Version>,
+): Promise<string | null> {
   const { program, running, edited } = server;
   let config = running && (await configOf(program, running));
   if (edited !== null && (config === null || (await isTemplate(server, config)))) {
@@ -42,6 +52,11 @@ export async function settingProblem(server: KnownServer, store: LogStore): Prom
   const inline = flagsOf(running?.argv ?? []).filter(([name]) => name === '-hcl');
   const files = [...config.files, ...inline.map(([path, text]) => ({ path, text }))];
   if (selectedStore(program, files) === store) return null;
+  const { walDefaultSince } = programs[program];
+  if (walDefaultSince !== undefined && selectedStore(program, files, 'wal') === store) {
+    const version = await askVersion?.().catch(() => null);
+    if (version && isAtLeast(version, walDefaultSince)) return null;
+  }
   const where = filesWith(program, files).at(-1)?.path ?? config.paths.join(', ');
   return `${where} no longer selects ${store}, so the server may fail at its next start: it needs ${settingText(program, store)}`;
 }

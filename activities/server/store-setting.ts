@@ -25,7 +25,12 @@ export function filesWith(
   return files.filter(({ text }) => blockPathsOf(text ?? '').some((path) => wanted.includes(path)));
 }
 
-export function selectedStore(program: ProgramName, files: readonly ConfigFile[]): LogStore {
+/** @param usual the store of a server that lacks the setting */
+export function selectedStore(
+  program: ProgramName,
+  files: readonly ConfigFile[],
+  usual: LogStore = 'boltdb',
+): LogStore {
   const { block, key, isMerged } = programs[program].setting;
   const names = spellings(program, [...block, key]);
   const [, value = ''] =
@@ -33,7 +38,7 @@ export function selectedStore(program: ProgramName, files: readonly ConfigFile[]
       .slice(isMerged ? 0 : -1)
       .flatMap(({ text }) => blocksOf(text ?? '').flat())
       .findLast(([name]) => names.includes(name)) ?? [];
-  return storeOf(value);
+  return value === '' ? usual : storeOf(value);
 }
 
 export function storeOf(value: string): LogStore {

@@ -61,6 +61,8 @@ export interface Program {
   readonly walSince: Version;
   /** The vendor calls WAL experimental in earlier versions. Null if it does so in all. */
   readonly walStableSince: Version | null;
+  /** From this version, a server without the setting and without a `raft.db` uses WAL. */
+  readonly walDefaultSince?: Version;
   readonly transferSince: Version;
 }
 
@@ -86,6 +88,8 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     // On the WAL of 1.15.0 and 1.15.1, a follower that was disconnected may never catch up.
     walSince: [1, 15, 2],
     walStableSince: [1, 21],
+    // https://github.com/hashicorp/consul/issues/21992
+    walDefaultSince: [1, 20, 1],
     transferSince: [1, 15],
   },
   nomad: {

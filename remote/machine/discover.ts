@@ -63,7 +63,8 @@ export async function discover(
   const server = { program, unit: null, running: await runningProcess(pid), edited: null };
   const setting = {
     configFlags: { paths, format },
-    settingProblem: from === 'wal' ? await settingProblem(server, from) : null,
+    settingProblem:
+      from === 'wal' ? await settingProblem(server, from, async () => cluster.version) : null,
   };
   return { raftId: raftId ?? '', unit, serverConfig, raftDir, from, access, cluster, ...setting };
 }

@@ -112,6 +112,15 @@ test.for([
 });
 
 test.for([
+  [[1, 21], 'server = true', true],
+  [[1, 19], 'server = true', false],
+  [[1, 21], 'raft_logstore { backend = "boltdb" }', false],
+] as const)('Consul %j with %j stays on WAL: %s [SITE-7]', async ([version, text, stays]) => {
+  const server = await serverWith('consul', '-config-dir=d', { 'd/a.hcl': text });
+  expect((await settingProblem(server, 'wal', async () => version)) === null).toBe(stays);
+});
+
+test.for([
   ['vault', 'backend "raft" {}', '-config=a -config=d', 'a'],
   ['nomad', 'server {}', '-config=d -config=a', 'd'],
   ['nomad', 'server {}', '-config=a -config=b', 'a'],
