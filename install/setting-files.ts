@@ -1,7 +1,7 @@
 /** Finds the file that selects a server's log store, and changes it for the `repoint` hook. */
 import { constants, existsSync, lstatSync, statSync } from 'node:fs';
 import { access, realpath } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 
 import { configAt, type ConfigFile } from '../activities/server/server-config.ts';
 import { filesWith, settingText, storeOf } from '../activities/server/store-setting.ts';
@@ -92,10 +92,10 @@ async function ownValue(
   store: LogStore,
 ): Promise<string | undefined> {
   if (value && storeOf(value) === store) return value;
-  if (memory === null) return undefined;
-  if (!isRollback && value && (await isWritable(dirname(memory.path))))
-    await write(memory.path, `${memory.migration} ${value}\n`);
-  const [by, kept] = (await read(memory.path).catch(() => null))?.trim().split(' ') ?? [];
+  if (memory === null || !(await isWritable(dirname(memory.path)))) return undefined;
+  const path = join(await realpath(dirname(memory.path)), basename(memory.path));
+  if (!isRollback && value) await write(path, `${memory.migration} ${value}\n`);
+  const [by, kept] = (await read(path).catch(() => null))?.trim().split(' ') ?? [];
   return isRollback && by === memory.migration && kept && storeOf(kept) === store
     ? kept
     : undefined;

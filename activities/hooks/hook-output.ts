@@ -5,7 +5,8 @@
  * goes to the new end. Only the output between reading the tail and truncating is lost.
  */
 import { constants, fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
-import { rename, type FileHandle } from 'node:fs/promises';
+import { realpath, rename, type FileHandle } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { openGuarded } from '../../storage/os/guarded-path.ts';
@@ -30,11 +31,13 @@ const lookMs = 20;
 const tailBytes = 4096;
 
 export async function openOutput(ledgerPath: string): Promise<HookOutput> {
+  // A link on the way to the state directory must not keep a stopped node from starting.
+  const path = join(await realpath(dirname(ledgerPath)), basename(ledgerPath));
   // Append, because a leftover process and the next command may share the file.
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
-  const stdout = await openGuarded(`${ledgerPath}.stdout`, flags);
+  const stdout = await openGuarded(`${path}.stdout`, flags);
   try {
-    return { stdout, stderr: await openGuarded(`${ledgerPath}.stderr`, flags) };
+    return { stdout, stderr: await openGuarded(`${path}.stderr`, flags) };
   } catch (error) {
     await stdout.close();
     throw error;

@@ -78,13 +78,18 @@ export function installationOf(
 /** @public The wanted files in the form of earlier releases. */
 export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
   const { init } = options;
-  return wantedFiles(installationOf(role, options, {})).map(({ kind, path, mode, text }) => ({
-    path,
-    mode,
-    content: () => text,
-    ...(kind === 'script' && { update: () => text }),
-    ...(kind === 'config' && init && { update: (present: string) => mergedConfig(present, init) }),
-  }));
+  const files = (present = {}) => wantedFiles(installationOf(role, options, present), present);
+  // Only a new configuration needs all of its options.
+  return files({ [configPath(role)]: JSON.stringify(init?.config ?? {}) }).map(
+    ({ kind, path, mode, text }, i) => ({
+      path,
+      mode,
+      content: () => (kind === 'config' ? (files()[i]?.text ?? text) : text),
+      ...(kind === 'script' && { update: () => text }),
+      ...(kind === 'config' &&
+        init && { update: (present: string) => mergedConfig(present, init) }),
+    }),
+  );
 }
 
 /** @public */

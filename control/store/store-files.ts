@@ -19,6 +19,7 @@ import {
 import { dirname, join } from 'node:path';
 
 import { inheritedAccess } from '../../storage/files/node-file-access.ts';
+import { refuseForeignLink } from '../../storage/os/guarded-path.ts';
 
 const ownerOnlyDirectory = 0o700;
 const ownerOnlyFile = 0o600;
@@ -29,6 +30,7 @@ const fileNames = ['control.db', 'control.db-wal', 'control.db-shm', 'audit.head
 export function prepareStoreFiles(file: string): void {
   const directory = dirname(file);
   makeDirectory(directory);
+  for (const name of fileNames) refuseForeignLink(join(directory, name));
   makeFile(file);
   chmodSync(file, ownerOnlyFile);
   // Earlier releases left these files owned by root.

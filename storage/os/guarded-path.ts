@@ -5,7 +5,15 @@
  * own the directory in which the path ends, so that they could have made the change themselves.
  * Each directory is held open, so a link that appears after the check has no effect.
  */
-import { constants, existsSync, lstatSync, readlinkSync, type Stats } from 'node:fs';
+import {
+  constants,
+  existsSync,
+  lstatSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+  type Stats,
+} from 'node:fs';
 import { mkdir, open, realpath, type FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 
@@ -94,9 +102,26 @@ export function openGuarded(path: string, flags: number, mode?: number): Promise
   );
 }
 
+/**
+ * For a file that a library opens by its name, so a link that is made afterwards is not noticed.
+ * @throws `path.foreign-link`
+ */
+export function refuseForeignLink(link: string): void {
+  const found = lstatSync(link, { throwIfNoEntry: false });
+  if (process.geteuid?.() !== 0 || !found?.isSymbolicLink()) return;
+  const directory = existsSync(link) ? dirname(realpathSync.native(link)) : null;
+  const owner = directory === null ? 0 : statSync(directory).uid;
+  if (makersOf(found, statSync(dirname(link))).some((uid) => uid !== owner))
+    throw fail('path.foreign-link', { link, directory: directory ?? 'its missing target' });
+}
+
 export async function syncParent(path: string): Promise<void> {
   const directory = await open(dirname(path), 'r');
-  await directory.sync().finally(() => directory.close());
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
 }
 
 /** Those besides root who could have put the link there. */

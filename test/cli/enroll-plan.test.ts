@@ -12,143 +12,29 @@ import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
 import { failureAfter } from '../../cli/enroll/carry-out.ts';
 import { whyAhead } from '../../cli/enroll/control-side.ts';
 import { withNames } from '../../cli/enroll/machine-names.ts';
-import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
-import { removalOf } from '../../cli/enroll/plan-removal.ts';
-import {
-  changesMachine,
-  refused,
-  type MachinePlan,
-  type WantedMachine,
-} from '../../cli/enroll/plan.ts';
+import { changesMachine, refused } from '../../cli/enroll/plan.ts';
 import { packageVersion } from '../../cli/package-version.ts';
 import { variablesIn, withVariables } from '../../install/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
-import { newSigningKey, type TrustedKey } from '../../control/signing/key-directory.ts';
+import { newSigningKey } from '../../control/signing/key-directory.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { controlPoller } from '../../core/ids.ts';
 import { configPath, environmentPath, unitPath } from '../../core/installed-paths.ts';
-import { revealed, surveyedFiles } from '../../remote/concealed-files.ts';
-import { launcher, receiptPath, receiptSchema, type Survey } from '../../remote/enrollment.ts';
-import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { launcher, receiptPath, type Survey } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import {
+  config,
+  entryOf,
+  hooks,
+  memberOf,
+  noClusters,
+  orders,
+  PaperMachine,
+  running,
+  token,
+} from './paper-machine.ts';
 import { runCli } from './run-cli.ts';
-
-const orders: TrustedKey = { role: 'orders', name: 'api', key: 'a'.repeat(64), isRevoked: false };
-const noClusters = { version: 1, clusters: [] } as const;
-const running = { isActive: true, isEnabled: true, isOurs: true };
-const config = configPath('agent');
-const hooks = '/etc/quorumshift/clusters/consul/hooks';
-const token = '/etc/quorumshift/clusters/consul/token';
-
-const memberOf = (cluster: string, host = 'm1') => ({
-  member: 'n1',
-  host,
-  agentId: null,
-  raftId: 'n1',
-  source: families.expand(`boltdb:///opt/${cluster}/raft`),
-  process: null,
-});
-
-const entryOf = (cluster: string, url: string, schemes = ['boltdb']) => ({
-  replicas: {
-    [`${cluster}/n1`]: {
-      schemes,
-      adapter: { kind: cluster, url, tokenFile: token.replace('consul', cluster) },
-    },
-  },
-});
-
-class PaperMachine {
-  readonly files: Record<string, string> = {};
-  keys = [orders];
-  /** What its files do not tell. */
-  facts: Partial<Survey> = {};
-
-  get survey(): Survey {
-    const { files } = this;
-    const user = /^User=(.*)/m.exec(files[unitPath('agent')] ?? '')?.[1];
-    const lines = (files['/etc/quorumshift/keys/trusted-keys'] ?? '').matchAll(
-      /^(orders|machine) (\S+) (\S+)/gm,
-    );
-    const trusted = [...lines].map(
-      ([, role, name, key]) => ({ role, name, key, isRevoked: false }) as TrustedKey,
-    );
-    return {
-      hostname: 'm1',
-      ...surveyedFiles(files),
-      config: config in files ? agentConfigSchema.parse(parse(files[config] ?? '')) : null,
-      receipts: ['consul', 'nomad']
-        .filter((cluster) => receiptPath(cluster) in files)
-        .map((cluster) => ({
-          ...receiptSchema.parse(parse(files[receiptPath(cluster)] ?? '')),
-          cluster,
-        })),
-      agent: user === undefined ? null : { ...running, user },
-      agentId: null,
-      storageHost: null,
-      version: launcher in files ? '1.9.0' : null,
-      key: trusted.findLast(({ role }) => role === 'machine')?.key ?? null,
-      trusted,
-      records: [],
-      busy: null,
-      hasPolkit: true,
-      ...this.facts,
-    };
-  }
-
-  plan(
-    wanted: Partial<WantedMachine> = {},
-    { cluster = 'consul', ...terms }: Partial<Terms> = {},
-  ): MachinePlan {
-    const usual: WantedMachine = {
-      survey: this.survey,
-      name: 'n1',
-      host: 'm1',
-      members: [memberOf(cluster)],
-      isDiscovered: true,
-      owner: { user: cluster, whyRoot: null, mayConfigure: true },
-      roots: [`/opt/${cluster}`],
-      settings: entryOf(cluster, 'http://m1:1'),
-      scripts: { [hooks.replace('consul', cluster)]: 'first' },
-      secrets: { tokenFile: 'secret' },
-      units: [cluster],
-      overrides: {},
-      storageHost: null,
-    };
-    const temporal = { variables: { TEMPORAL_ADDRESS: 'control:7233' }, files: {} };
-    return planMachine(
-      { ...usual, ...wanted },
-      {
-        cluster,
-        options: {},
-        addresses: { n1: 'm1' },
-        temporal,
-        keys: this.keys,
-        digest: '1'.repeat(64),
-        version: '1.9.0',
-        ...terms,
-      },
-    );
-  }
-
-  removal(cluster = 'consul'): MachinePlan {
-    return removalOf(this.survey, cluster, { inventory: noClusters, keys: this.keys });
-  }
-
-  /** @param count of the files that are written before an interruption */
-  apply({ renewed, change, keys } = this.plan(), count?: number): this {
-    for (const { path, text } of [...renewed, ...change.files].slice(0, count))
-      if (text === null) delete this.files[path];
-      else this.files[path] = revealed(path, text, this.files[path] ?? '');
-    if (count === undefined) this.keys.push(...keys);
-    return this;
-  }
-
-  edit(path: string, from: string | RegExp, to: string): void {
-    this.files[path] = this.files[path]?.replace(from, to) ?? '';
-  }
-}
 
 const enrolled = () => new PaperMachine().apply();
 

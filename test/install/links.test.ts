@@ -18,6 +18,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { openOutput } from '../../activities/hooks/hook-output.ts';
 import { keepOutput } from '../../activities/server/server-output.ts';
 import { appendKeys } from '../../control/signing/key-directory.ts';
+import { prepareStoreFiles } from '../../control/store/store-files.ts';
 import { changeFiles } from '../../install/change-files.ts';
 import { writeDurably } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
@@ -49,6 +50,7 @@ describe.runIf(process.geteuid?.() === 0)('root [SITE-9]', () => {
     ['a validator’s output', 'kv', '', (at) => keepOutput(`${at}/kv/file`, 'new')],
     ['a hook’s output', 'hooks.stdout', 'file', (at) => openOutput(`${at}/hooks`)],
     ['trusted keys', 'trusted-keys', 'absent', (at) => appendKeys(at, [])],
+    ['the audit log', 'audit.head', 'file', async (at) => prepareStoreFiles(`${at}/control.db`)],
     ['a record', 'a.tmp', 'file', (at) => writeDurably(nodeFileLayer, `${at}/a`, Buffer.of(1))],
   ])('refuses the link for %s', async ([, name, target, write]) => {
     const { service, texts } = linked(name, target);
