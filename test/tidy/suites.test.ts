@@ -60,5 +60,5 @@ test('every file belongs to a part, and the workflow runs every part', () => {
   const names = Object.keys(parts());
   expect(new Set(filesOf('all').map(partOf))).toEqual(new Set(names));
   const { jobs } = parse(readFileSync('.github/workflows/ci.yml', 'utf8'));
-  expect(jobs.part.strategy.matrix.part).toEqual(['checks', ...names]);
+  expect(jobs).toHaveProperty('part.strategy.matrix.part', ['checks', ...names]);
 });

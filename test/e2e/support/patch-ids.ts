@@ -43,5 +43,6 @@ export function patchIdsIn(history: string): string[] {
   const { events }: { events: StoredEvent[] } = JSON.parse(history);
   return events
     .flatMap((event) => event.markerRecordedEventAttributes?.details['patch-data']?.payloads ?? [])
-    .map(({ data }): string => JSON.parse(Buffer.from(data, 'base64').toString()).id);
+    .map(({ data }): { id: string } => JSON.parse(Buffer.from(data, 'base64').toString()))
+    .map(({ id }) => id);
 }
