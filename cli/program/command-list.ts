@@ -80,6 +80,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['copy', 'copy an instance to any family, and compare both', transfers],
       ['export', 'write an instance to an image file', transfers],
       ['import', 'create an instance from an image file', transfers],
+      ['trim', 'free the unused pages of BoltDB files on a full disk', () => import('./trim.ts')],
       ['family', 'list backend families, and test one on a disk', () => import('./family.ts')],
       ['discard', 'remove fences that are no longer needed', () => import('./discard.ts')],
     ],

@@ -326,6 +326,12 @@ export const storageErrors = {
     remedy:
       'Nothing is damaged. Write anything to the cluster while this node runs, and try again. If a migration has stopped the node, roll it back first.',
   },
+  'trim.failed': {
+    ...refused,
+    message: 'Cannot trim {path}: {reason}',
+    remedy:
+      'The database has the same contents as before. Correct that and try again, or free space in another way.',
+  },
   'disk.full': {
     retryable: false,
     httpStatus: 503,

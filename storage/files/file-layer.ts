@@ -38,6 +38,19 @@ export interface OpenHow {
   readonly isPrivate?: boolean;
 }
 
+/** `[start, end)` */
+export interface ByteRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface DiskSpace {
+  /** What an unprivileged process can still write. */
+  readonly freeBytes: number;
+  /** The same with the blocks that are reserved for root. */
+  readonly unusedBytes: number;
+}
+
 export interface FileHandle {
   /** The operating system's descriptor, for the native addon; absent if there is none. */
   readonly descriptor?: number;
@@ -49,6 +62,8 @@ export interface FileHandle {
   /** Writes all of `bytes` at `position`. Not durable before {@link sync}, or as `synced` says. */
   write(bytes: Uint8Array, position: number): Promise<void>;
   truncate(bytes: number): Promise<void>;
+  /** Frees the whole blocks in the range, which then read as zeros. Absent if there is no disk. */
+  punchHole?(range: ByteRange): Promise<void>;
   /** Makes bytes and size durable. After a rejection the file's state is unknown (LOG-8). */
   sync(): Promise<void>;
   size(): Promise<number>;
@@ -115,6 +130,8 @@ export interface FileLayer {
   readonly makeLink?: (path: string, target: string) => Promise<void>;
   /** Makes a file that takes this much space, and has no meaning. Absent if there is no disk. */
   readonly allocate?: (path: string, bytes: number) => Promise<void>;
+  /** Of the file system that holds the path. Absent if there is no disk. */
+  readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   removeFile(path: string): Promise<void>;
   /** Must be empty. */
   removeDirectory(path: string): Promise<void>;

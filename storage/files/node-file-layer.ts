@@ -8,10 +8,10 @@ import {
   closeSync,
   constants,
   fchown,
+  fstat,
   fstatSync,
   fsync,
   ftruncate,
-  fstat,
   lchown,
   lstat,
   mkdir,
@@ -23,6 +23,7 @@ import {
   realpath,
   rename,
   rmdir,
+  statfs,
   symlink,
   unlink,
   write,
@@ -34,9 +35,12 @@ import koffi from 'koffi';
 import { fail } from '../../core/errors.ts';
 import { atGuardedPath } from '../os/guarded-path.ts';
 import { programOf } from '../os/process-info.ts';
+import { punchHole } from '../os/punch-hole.ts';
 import { writerOf } from '../os/writing-process.ts';
 import { isErrno, writeSynced } from './durable-files.ts';
 import type {
+  ByteRange,
+  DiskSpace,
   FileHandle,
   FileLayer,
   FileOpenMode,
@@ -146,6 +150,10 @@ class NodeFileHandle implements FileHandle {
 
   truncate(bytes: number): Promise<void> {
     return ftruncateAsync(this.#fd, bytes).catch(this.#named);
+  }
+
+  punchHole(range: ByteRange): Promise<void> {
+    return punchHole(this.#fd, range).catch(this.#named);
   }
 
   sync(): Promise<void> {
@@ -321,6 +329,11 @@ function describeProcess(pid: number): string {
   return pid === process.pid ? `this process (pid ${pid})` : `pid ${pid} (${programOf(pid)})`;
 }
 
+export async function diskSpace(path: string): Promise<DiskSpace> {
+  const { bavail, bfree, bsize } = await promisify(statfs)(path);
+  return { freeBytes: bavail * bsize, unusedBytes: bfree * bsize };
+}
+
 export const nodeFileLayer: FileLayer = {
   open: openFile,
   list: promisify(readdir) as (path: string) => Promise<string[]>,
@@ -329,6 +342,7 @@ export const nodeFileLayer: FileLayer = {
   makeLink,
   // A file system that compresses would store zeros in no space.
   allocate: (path, bytes) => writeSynced(nodeFileLayer, path, randomBytes(bytes)),
+  diskSpace,
   removeFile: promisify(unlink),
   removeDirectory: promisify(rmdir) as (path: string) => Promise<void>,
   rename: promisify(rename),

@@ -254,3 +254,11 @@ export class BatchBuilder {
     return this.#bytes;
   }
 }
+
+const logConfiguration = 5;
+
+/** The Data of an entry that holds a configuration; null for any other. */
+export function configurationIn(payload: Buffer): Buffer | null {
+  if (payload[1] !== logConfiguration) return null;
+  return payload.subarray(payloadHeaderBytes + readBE(payload, 4));
+}

@@ -16,6 +16,16 @@ export function vaultDbPath(directory: string): string {
 
 /** Null if there is no such file, or it does not say. Takes no lock. */
 export async function vaultIndex(files: FileLayer, directory: string): Promise<bigint | null> {
+  const stored = await vaultSetting(files, directory, 'latest_indexes');
+  return stored === null ? null : indexIn(stored);
+}
+
+/** Likewise, a value of its bucket `config`. */
+export async function vaultSetting(
+  files: FileLayer,
+  directory: string,
+  name: string,
+): Promise<Buffer | null> {
   const path = (await readFence(files, vaultDbPath(directory)))?.parked ?? vaultDbPath(directory);
   if ((await files.stat(path))?.kind !== 'file') return null;
   let handle: FileHandle | undefined;
@@ -24,8 +34,7 @@ export async function vaultIndex(files: FileLayer, directory: string): Promise<b
     const file = await BoltFile.of(handle, path);
     const bucket = (await file.buckets()).get('config');
     const items = bucket === undefined ? [] : await file.items(bucket);
-    const found = items.find(({ key }) => key === 'latest_indexes');
-    return found === undefined ? null : indexIn(found.value);
+    return items.find(({ key }) => key === name)?.value ?? null;
   } catch (error) {
     if (hasCode(error, 'data.corrupt')) return null;
     throw error;

@@ -17,6 +17,9 @@ const attempts = 20;
 /** Two meta pages and the list of free pages. */
 const fixedPages = 3;
 
+/** A half-full branch leads to 20 leaves, if keys are as long as those of Vault. */
+const branchShare = 1 / 20;
+
 /** @throws `data.corrupt` */
 export async function liveBytes(file: BoltFile): Promise<number> {
   return (await measureBolt(file)).liveBytes;
@@ -24,6 +27,19 @@ export async function liveBytes(file: BoltFile): Promise<number> {
 
 /** @throws `data.corrupt` */
 export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
+  const { packed, inUse } = await measurePages(file);
+  // bbolt splits a full page in half, so writes at most double the packed pages.
+  return { liveBytes: packed, refilledBytes: Math.max(0, Math.min(packed, inUse - packed)) };
+}
+
+/** About the bytes of the pages that are not free. @throws `data.corrupt` */
+export async function occupiedBytes(file: BoltFile): Promise<number> {
+  const { inUse } = await measurePages(file);
+  return Math.ceil(inUse * (1 + branchShare)) + fixedPages * file.meta.pageSize;
+}
+
+/** The bytes after a rewrite, and those of today's leaves. */
+async function measurePages(file: BoltFile): Promise<{ packed: number; inUse: number }> {
   const { pageSize } = file.meta;
   let [packed, inUse, pagesLeft] = [fixedPages * pageSize, 0, file.pages.pages];
   const add = async (names: readonly string[]): Promise<void> => {
@@ -39,8 +55,7 @@ export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
     }
   };
   await add([]);
-  // bbolt splits a full page in half, so writes at most double the packed pages.
-  return { liveBytes: packed, refilledBytes: Math.max(0, Math.min(packed, inUse - packed)) };
+  return { packed, inUse };
 }
 
 /** An inline bucket is counted with its parent's leaf. */

@@ -115,7 +115,7 @@ export function isSnapshotId(id: string): boolean {
 }
 
 /** Reads only what `raft.EncodeConfiguration` writes. The caller compares by encoding it again. */
-function serversIn(configuration: Buffer): Server[] | null {
+export function serversIn(configuration: Buffer): Server[] | null {
   const reader = new MsgpackReader().open(configuration);
   const field = () => {
     reader.skipBytes();

@@ -1,0 +1,32 @@
+/** `quorumshift trim`: frees the unused pages of a stopped server's BoltDB files. */
+import { resolve } from 'node:path';
+
+import { fail } from '../../core/errors.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import { oneLine } from '../../core/text/one-line.ts';
+import { trimDirectory } from '../../storage/families/hashicorp/trim/trim-directory.ts';
+import { freedBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
+import { diskSpace, nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+
+export async function trim(
+  given: string,
+  options: { readonly output: OutputFormat },
+): Promise<void> {
+  if (given === '') throw fail('usage.invalid', { reason: 'the name of the directory is empty' });
+  const directory = resolve(given);
+  const { files, warnings } = await trimDirectory(nodeFileLayer, directory);
+  const { freeBytes } = await diskSpace(files[0]?.path ?? directory);
+  const sizes = { freedBytes: freedBytes(files), freeBytes };
+  const lines = [
+    ...files.map(
+      ({ path, bytesBefore, bytesAfter }) =>
+        `${path}: ${bytesText(bytesBefore)} before, ${bytesText(bytesAfter)} now`,
+    ),
+    ...warnings.map((warning) => `warning: an old copy was skipped: ${warning}`),
+    `The files take ${bytesText(sizes.freedBytes)} less, and the disk has ${bytesText(freeBytes)} free.`,
+  ];
+  print(options.output, { t: 'trimmed', directory, files, warnings, ...sizes }, () =>
+    lines.map(oneLine).join('\n'),
+  );
+}

@@ -1,0 +1,126 @@
+/**
+ * Finds the parts of a bbolt file that neither meta page reaches (SPACE-5). The older transaction
+ * is kept too, because bbolt falls back to it if the newer meta page is ever damaged.
+ */
+import { hasCode } from '../../../../core/errors.ts';
+import type { Pace } from '../../../external-database.ts';
+import type { ByteRange } from '../../../files/file-layer.ts';
+import { readAt } from '../read-at.ts';
+import type { BoltFile, Bucket } from '../bbolt/bolt-file.ts';
+import { maxBucketDepth } from '../bbolt/bucket-walk.ts';
+import type { Extent } from '../bbolt/free-pages.ts';
+import { hasOwnPages } from '../bbolt/live-bytes.ts';
+import {
+  childOf,
+  decodeMeta,
+  isBucket,
+  itemOf,
+  metaBytes,
+  pageHeaderBytes,
+  readPageId,
+  type BoltMeta,
+  type TreePage,
+} from '../bbolt/pages.ts';
+
+/** A freelist with this count stores the real one in place of its first id. */
+const longFreelist = 0xffff;
+
+/** In ascending order. @throws `data.corrupt` at any doubt about the newer transaction */
+export async function unreachableRanges(file: BoltFile, pace: Pace): Promise<ByteRange[]> {
+  const { meta, pages, handle } = file;
+  const older = await otherMeta(file);
+  if (pages.pages < meta.pages) throw pages.damaged(pages.pages, 'it ends before its last page');
+  // One byte for each page: 1 if it is kept. A failed commit may have written past the last page.
+  const kept = Buffer.alloc(Math.floor((await handle.size()) / meta.pageSize)).fill(1, 0, 2);
+  await keepNewer(file, kept, pace);
+  await keepOlder(file, kept, older);
+  const ranges: ByteRange[] = [];
+  for (let page = kept.indexOf(0); page >= 0;) {
+    const next = kept.indexOf(1, page);
+    const end = next < 0 ? kept.length : next;
+    ranges.push({ start: page * meta.pageSize, end: end * meta.pageSize });
+    page = kept.indexOf(0, end);
+  }
+  return ranges;
+}
+
+async function otherMeta({ handle, meta, pages, hasInvalidMeta }: BoltFile): Promise<BoltMeta> {
+  for (const position of hasInvalidMeta ? [] : [0, meta.pageSize]) {
+    const found = decodeMeta(await readAt(handle, Buffer.alloc(metaBytes), position));
+    if (found !== null && found.txid !== meta.txid) return found;
+  }
+  throw pages.damaged(0, 'one of its meta pages is invalid');
+}
+
+async function keepNewer(file: BoltFile, kept: Buffer, pace: Pace): Promise<void> {
+  const keep = ({ page, pages }: Extent): void => {
+    if (kept.subarray(page, page + pages).includes(1))
+      throw file.pages.damaged(page, `page ${page} is used twice`);
+    kept.fill(1, page, page + pages);
+  };
+  const keepBucket = async (bucket: Bucket, depth: number): Promise<void> => {
+    if (depth > maxBucketDepth) throw file.pages.damaged(0, 'its buckets are nested too deep');
+    for await (const leaves of file.leaves(bucket, { branch: keep })) {
+      for (const leaf of leaves) keep(leaf);
+      for (const value of leaves.flatMap(bucketsIn))
+        await keepBucket(await file.bucketIn(value), depth + 1);
+      await pace(leaves.reduce((sum, { used }) => sum + used, 0));
+    }
+  };
+  await keepBucket(await file.rootBucket(), 1);
+  const { freelist: page } = file.meta;
+  if (page === null) return;
+  const freelist = { page, pages: await file.pages.freelistPages(page) };
+  keep(freelist);
+  await requireFree(file, kept, freelist);
+}
+
+/** The stored freelist is bbolt's own opinion, and must agree with the walk. */
+async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent): Promise<void> {
+  const { pageSize } = file.meta;
+  const bytes = await readAt(file.handle, Buffer.alloc(pages * pageSize), page * pageSize);
+  const isLong = bytes.readUInt16LE(10) === longFreelist;
+  const start = pageHeaderBytes + (isLong ? 8 : 0);
+  const end = start + 8 * (isLong ? readPageId(bytes, pageHeaderBytes) : bytes.readUInt16LE(10));
+  if (end > bytes.length) throw file.pages.damaged(page, 'its freelist does not fit in its pages');
+  const known = Buffer.from(kept.subarray(0, file.meta.pages));
+  for (let at = start; at < end; at += 8) {
+    const listed = readPageId(bytes, at);
+    if (known[listed] !== 0)
+      throw file.pages.damaged(page, `its freelist has page ${listed}, which is not free`);
+    known[listed] = 1;
+  }
+  // Damage may have cut such a page off its tree, and a repair would need it.
+  const lost = known.indexOf(0);
+  if (lost >= 0) throw file.pages.damaged(lost, `page ${lost} is neither in use nor free`);
+}
+
+/** An unfinished commit may have overwritten any page that only this transaction has. */
+async function keepOlder({ pages }: BoltFile, kept: Buffer, meta: BoltMeta): Promise<void> {
+  const waiting = [meta.root];
+  for (let page = waiting.pop(); page !== undefined; page = waiting.pop()) {
+    // Pages are copied on write, so all below a shared page is shared too.
+    const node = kept[page] === 0 ? await pages.node(page).catch(nullIfDamaged) : null;
+    if (node === null) continue;
+    kept.fill(1, page, page + node.pages);
+    if (node.isLeaf) for (const value of bucketsIn(node)) waiting.push(readPageId(value, 0));
+    else for (let i = 0; i < node.count; i += 1) waiting.push(childOf(node, i));
+  }
+  if (meta.freelist === null) return;
+  const length = await pages.freelistPages(meta.freelist).catch(nullIfDamaged);
+  if (length !== null) kept.fill(1, meta.freelist, meta.freelist + length);
+}
+
+function nullIfDamaged(error: unknown): null {
+  if (hasCode(error, 'data.corrupt')) return null;
+  throw error;
+}
+
+/** The values of the leaf's buckets, except for inline ones. */
+function bucketsIn(leaf: TreePage): Buffer[] {
+  const values: Buffer[] = [];
+  for (let i = 0; i < leaf.count; i += 1) {
+    if (isBucket(leaf, i) && hasOwnPages(itemOf(leaf, i))) values.push(itemOf(leaf, i).value);
+  }
+  return values;
+}

@@ -1,0 +1,34 @@
+/** Returns a part of a file to its file system. The file keeps its length (fallocate(2)). */
+import { fstatSync } from 'node:fs';
+import { setImmediate as turn } from 'node:timers/promises';
+import { getSystemErrorMap } from 'node:util';
+
+import koffi from 'koffi';
+
+const FALLOC_FL_KEEP_SIZE = 1;
+const FALLOC_FL_PUNCH_HOLE = 2;
+
+/** Each call blocks the event loop, for longer the more cached pages it drops. */
+const blocksPerCall = 16_384;
+
+const fallocate = koffi
+  .load('libc.so.6')
+  .func('int fallocate64(int fd, int mode, int64_t offset, int64_t length)');
+
+/** Frees the whole blocks within `[start, end)`. The kernel would write zeros to a partial one. */
+export async function punchHole(
+  fd: number,
+  { start, end }: { readonly start: number; readonly end: number },
+): Promise<void> {
+  const { blksize } = fstatSync(fd);
+  const endBlock = Math.floor(end / blksize);
+  for (let block = Math.ceil(start / blksize); block < endBlock; block += blocksPerCall) {
+    const bytes = Math.min(blocksPerCall, endBlock - block) * blksize;
+    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, block * blksize, bytes) !== 0) {
+      const errno = -koffi.errno();
+      const [code, text] = getSystemErrorMap().get(errno) ?? ['UNKNOWN', `errno ${-errno}`];
+      throw Object.assign(new Error(`${code}: ${text}`), { code, errno, syscall: 'fallocate' });
+    }
+    await turn();
+  }
+}
