@@ -33,6 +33,8 @@ import type {
   PreflightScope,
   SoakAnswer,
   SoakRequest,
+  SpaceAnswer,
+  SpaceRequest,
   StepAnswer,
   StepRequest,
 } from './messages/migration.ts';
@@ -55,6 +57,8 @@ export interface HostActivities extends StepActivities {
     request: Addressee & PreflightScope & { readonly input: MigrationInput },
   ): Promise<PreflightAnswer>;
   checkSoak(request: SoakRequest): Promise<SoakAnswer>;
+  /** Called only after the agent has reported a tight disk, because earlier releases lack it. */
+  watchSpace(request: SpaceRequest): Promise<SpaceAnswer>;
   /** Fails as `finalize` would. Agents before 0.8.0 do not have it. */
   checkFinalize(request: FinalizeCheckRequest): Promise<void>;
   own(request: OwnActivityRequest): Promise<OwnAnswer & Marked>;

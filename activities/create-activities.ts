@@ -27,6 +27,7 @@ import { preflight } from './preflight/preflight.ts';
 import { listJournal, readLatency } from './queries/observe-replica.ts';
 import { listProofs, readProofPart } from './queries/proof-files.ts';
 import { listReplicas, readMachine } from './queries/read-machine.ts';
+import { watchSpace } from './space/watch-space.ts';
 import { loggedStep } from './step-runner/step-runner.ts';
 import { asActivity } from './temporal-attempt.ts';
 
@@ -116,6 +117,9 @@ export function createHostActivities(context: AgentContext): HostActivities {
     ),
     checkFinalize: asActivity(
       unlessReverted(context, (request, attempt) => checkFinalize(context, request, attempt)),
+    ),
+    watchSpace: asActivity(
+      unlessReverted(context, (request, attempt) => watchSpace(context, request, attempt)),
     ),
     own: ownActivity(context),
     decideRollback: decisionActivity(context, 'rollback', decideToRollBack),

@@ -15,6 +15,7 @@ import type { RaftRole } from '../core/raft/raft-view.ts';
 import type { ServerAccess } from '../schemas/agent-config.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
 import { nameSchema } from '../schemas/names.ts';
+import type { FullDiskCalls } from './full-disk.ts';
 
 /** Both commands upload to `home` and take its lock, so they exclude each other. */
 export type Purpose = 'migrate' | 'enroll';
@@ -47,6 +48,7 @@ export const jobSchema = z.object({
     .object({
       allow: z.array(z.enum(allowed)).readonly(),
       warnsOnly: z.literal(true).exactOptional(),
+      budgetsSpace: z.literal(true).exactOptional(),
     })
     .exactOptional(),
 });
@@ -146,7 +148,7 @@ export interface MemberRecord {
   readonly kept: readonly string[];
 }
 
-export interface MachineCalls extends EnrollmentCalls {
+export interface MachineCalls extends EnrollmentCalls, FullDiskCalls {
   /** Takes the machine for this connection. It precedes every other call. @returns its job */
   claim(operator: string): Promise<unknown>;
   keepSecrets(secrets: Secrets): Promise<void>;

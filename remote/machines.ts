@@ -54,6 +54,15 @@ export class Machines {
     await first?.call('uninstall');
   }
 
+  /** Undoes {@link openFirst}, because those machines may get other destinations with their names. */
+  async closeUnnamed(kept: Link): Promise<void> {
+    for (const [destination, link] of this.#opened) {
+      if (link === kept || [...this.links.values()].includes(link)) continue;
+      await link.close();
+      this.#opened.delete(destination);
+    }
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#opened.values()].map((link) => link.close()));
   }

@@ -16,6 +16,7 @@ import {
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
 import { probeTarget } from '../hooks/probe-target.ts';
 import { revertedSetting } from '../server/site-steps.ts';
+import { spaceOf } from '../space/watch-space.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
 
@@ -39,7 +40,7 @@ export async function checkSoak(
   const setting = await revertedSetting(context, migration, request);
   const failure =
     (await probeTarget(context, migration, signal)) ?? (await slowness(context, migration));
-  return { failure, ...(setting && { setting }) };
+  return { failure, ...(setting && { setting }), ...(await spaceOf(context, migration)) };
 }
 
 /** Null if appends are fast enough, or no limit is set. */

@@ -4,6 +4,7 @@ import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
 import type { Space } from '../../core/migration/compaction.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
+import type { TightSpace } from '../../core/migration/space-budget.ts';
 import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -159,7 +160,18 @@ export interface FinalizeCheckRequest extends Omit<Addressee, 'agentId'>, WithSi
   readonly migrationId: string;
 }
 
-export interface SoakAnswer extends Marked {
+export interface SpaceRequest extends SoakRequest, Signed {
+  /** Trims the source if the disk is low, and `trim-source` is allowed. */
+  readonly trims: boolean;
+}
+
+export interface SpaceAnswer {
+  /** Absent while the disk has plenty of room, and from earlier releases (SPACE-6). */
+  readonly space?: TightSpace;
+  readonly trimFailure?: string;
+}
+
+export interface SoakAnswer extends Pick<SpaceAnswer, 'space'>, Marked {
   /** Null if the replica serves correctly. */
   readonly failure: string | null;
   /** The failure is that somebody has changed the storage by hand (AVAIL-4). */

@@ -13,7 +13,12 @@ import { bytesText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
+import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 import type { AgentContext } from '../agent-context.ts';
+import { checkBudget } from '../space/check-budget.ts';
+import { needsBudget, reserveOf } from '../space/measure-budget.ts';
+import { boltFiles, targetDisk } from '../space/source-files.ts';
+import { includedVaultDb } from './compaction-checks.ts';
 import { Obstacle, type Check } from './findings.ts';
 import { fileCount } from './state-size.ts';
 
@@ -23,37 +28,41 @@ export const spareInodes = 32;
 /** No family splits a log into smaller files than braft's segments. */
 const bytesPerLogFile = 8 * 1024 * 1024;
 
-/**
- * A compaction is the way out of a full disk, so it may use the reserve except for this. bbolt
- * grows a file by 16 MiB, Vault has two, and a log of another family may add a 64 MiB segment.
- */
-function roomToRestart({ name }: { readonly name: string }): number {
-  return (name === 'boltdb' ? 32 : 96) * 1024 * 1024;
+interface Needed extends WithSiteTerms {
+  readonly input: MigrationInput;
+  /** The size of the state, with `vault.db`. */
+  readonly bytes: number;
+  /** Set for a stopped migration, whose whole course is budgeted (SPACE-4). */
+  readonly vaultDbBytes?: number;
+  readonly check: Check;
 }
 
-/** @param options.bytes the size of the state */
 export async function checkSpace(
-  { files, families, config }: AgentContext,
-  {
-    input,
-    bytes,
-    check,
-    site = strictTerms,
-  }: { input: MigrationInput; bytes: number; check: Check } & WithSiteTerms,
+  context: AgentContext,
+  { input, bytes, vaultDbBytes, check, site = strictTerms }: Needed,
 ): Promise<void> {
+  const { files, families } = context;
   const parents = () =>
     Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
-  const reserve = input.policy.compact ? roomToRestart(families.familyOf(input.target)) : Infinity;
-  const needed = bytes + Math.min(config.reserveBytes, reserve);
-  await check('free space', `at least ${bytesText(needed)}`, async () =>
-    requireFreeBytes(await parents(), needed).catch((error: unknown) => {
-      if (error instanceof Error && 'errno' in error) throw error;
-      const found = `${messageOf(error)} is free, and ${bytesText(needed)} is needed`;
-      if (isAllowed(allowing({ site }, input.policy.allow), 'low-space'))
-        return { warning: found, remedy: 'free some space' };
-      throw new Obstacle(messageOf(error), `free some space, ${overrideText('low-space')}`);
-    }),
-  );
+  const terms = allowing({ site }, input.policy.allow);
+  const reserveBytes = reserveOf(context, input);
+  const disk = await unlessFailing(() => targetDisk(context, input));
+  if (vaultDbBytes !== undefined && needsBudget(disk, bytes, reserveBytes)) {
+    const { source } = input;
+    const paths = await boltFiles(context, source, [await includedVaultDb(context, input)]);
+    const sizes = { stateBytes: bytes - vaultDbBytes, vaultDbBytes };
+    await checkBudget(context, { input, disk, source, paths, terms, ...sizes }, check);
+  } else {
+    const needed = bytes + reserveBytes;
+    await check('free space', `at least ${bytesText(needed)}`, async () =>
+      requireFreeBytes(await parents(), needed).catch((error: unknown) => {
+        if (error instanceof Error && 'errno' in error) throw error;
+        const found = `${messageOf(error)} is free, and ${bytesText(needed)} is needed`;
+        if (isAllowed(terms, 'low-space')) return { warning: found, remedy: 'free some space' };
+        throw new Obstacle(messageOf(error), `free some space, ${overrideText('low-space')}`);
+      }),
+    );
+  }
   await check('free inodes', 'one for each file of the copy', async () => {
     // Every family stores each file of a snapshot as a file.
     const copied = await fileCount(files, ownPaths(families, input.source));

@@ -160,7 +160,7 @@ export async function preflight(
   if (size === null) return { findings, ...nothing };
   const vaultDb = await checkVaultDb(context, input, check);
   const bytes = size.bytes + vaultDb.used;
-  await checkSpace(context, { ...request, bytes, check });
+  await checkSpace(context, { ...request, bytes, vaultDbBytes: vaultDb.used, check });
   const space =
     isCompaction && (await reportCompaction(context, { ...size, input, vaultDb }, check));
   return { findings, mode, entries: size.entries, bytes, ...space };

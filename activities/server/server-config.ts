@@ -28,7 +28,7 @@ export interface ServerConfig extends ConfigFlags {
 
 export function configOf(
   program: ProgramName,
-  { argv, cwd }: RunningProcess,
+  { argv, cwd }: Pick<RunningProcess, 'argv' | 'cwd'>,
 ): Promise<ServerConfig> {
   const flags = flagsOf(argv);
   const paths = flags.flatMap(([name, path]) =>

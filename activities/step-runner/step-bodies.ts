@@ -4,6 +4,8 @@ import type { MigrationMode, StepPhase } from '../../core/phases.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
 import { notingDependents, thenDependents } from '../server/site-steps.ts';
+import { withRoomForCopy, withRoomForSoak } from '../space/trim-steps.ts';
+import { thenMeasureRoom } from '../space/watch-space.ts';
 import { admit } from '../steps/admit.ts';
 import {
   ifPrimaryIsSound,
@@ -60,7 +62,7 @@ const startBack = unlessRecovering(
   ifVaultDbIsThere(thenDependents('start', hookStep('start', 'source'))),
 );
 const start = unlessRecovering(
-  ifVaultDbIsThere(thenDependents('start', hookStep('start', 'target'))),
+  ifVaultDbIsThere(withRoomForSoak(thenDependents('start', hookStep('start', 'target')))),
 );
 const checkedStart = byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) });
 const checkedStartBack = byMode({
@@ -80,7 +82,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'stop-again': stop,
   look: lookAtSource,
   mirror: beginMirror,
-  copy: whileCopyingBack(afterCopyingVaultDb(copy)),
+  copy: whileCopyingBack(withRoomForCopy(afterCopyingVaultDb(copy))),
   publish: whileCopyingBack(publish),
   validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
   'digest-again': whileCopyingBack(digestAgain),
@@ -91,7 +93,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   start: checkedStart,
   probe: startingAgain(
     checkedStart,
-    unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target'))),
+    thenMeasureRoom(unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target')))),
   ),
   'soak-validate': validateInSoak,
   finalize: byMode({

@@ -4,6 +4,7 @@ import { leaveGuards } from '../../storage/binding/fences/family-guards.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
@@ -48,7 +49,8 @@ async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
     before.push(vaultDb.retired);
     after.push(vaultDb.path);
   }
-  const bytesBefore = await allocatedBytes(files, before);
+  const trimmedBytes = resultsOf(guard.migration, 'copy')[0]?.info.trimmedBytes ?? 0;
+  const bytesBefore = trimmedBytes + (await allocatedBytes(files, before));
   const bytesAfter = await allocatedBytes(files, after);
   return { bytesBefore, bytesAfter, savedBytes: bytesBefore - bytesAfter };
 }

@@ -17,6 +17,7 @@ import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { revertedSetting } from '../server/site-steps.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
@@ -93,7 +94,7 @@ async function retire(
     if (!deleteSource) await moveToTrash(files, { parked: trashName(parked, id), trash: aside });
     const isMoved = (await lookAt(files, aside)).kind === 'directory';
     if (!isMoved) await tellWhere(files, path, { holds: 'nothing', parked });
-    else if (deleteSource) await tellWhere(files, path, { holds: 'deleted', parked });
+    else if (deleteSource) await tellDeleted(files, path, { parked, trash: aside });
     else await tellWhere(files, path, { holds: 'directory', parked: aside });
     return isMoved || (await readFence(files, path))?.holds === 'deleted';
   });
@@ -135,4 +136,19 @@ async function tellWhere(
   const fence = await readFence(files, path);
   const isSaved = fence?.holds === 'deleted' && now.holds === 'directory';
   if (fence?.holds === 'directory' || isSaved) await writeFence(files, path, { ...fence, ...now });
+}
+
+/** On a full disk, only the deletion itself makes room for the new fence (SPACE-6). */
+async function tellDeleted(
+  files: FileLayer,
+  path: string,
+  { parked, trash }: { readonly parked: string; readonly trash: string },
+): Promise<void> {
+  try {
+    await tellWhere(files, path, { holds: 'deleted', parked });
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    await removeTrash(files, trash);
+    await tellWhere(files, path, { holds: 'deleted', parked });
+  }
 }

@@ -26,6 +26,8 @@ export interface Draft {
   readonly inventory: DeclaredInventory;
   readonly rollout: ClusterRollout;
   readonly hasWork: boolean;
+  /** The command has just started servers, which may be unhealthy until then. */
+  readonly recoversUntilMs?: number;
   readonly addresses: Readonly<Record<string, string>>;
   /** The agent's configuration and hooks, by machine. */
   readonly files: ReadonlyMap<string, readonly NewFile[]>;

@@ -20,6 +20,7 @@ import {
   type MigrateOptions,
 } from './options.ts';
 import { hasRun } from './run-directory.ts';
+import { despiteFullDisks, helpOpenJob } from './space/stopped-servers.ts';
 
 export async function findJob(
   machines: Machines,
@@ -56,10 +57,12 @@ export async function findJob(
     if (!allowsReverted(options)) requireStart(options);
     const chosen = await firstSecrets({ program, secrets, say });
     await first.call('keepSecrets', chosen);
-    const servers = await findServers(machines, first, { ...options, program });
-    const open = await commonJob(machines, options);
-    if (open !== null) return continued(machines, open, { options, program, secrets, say });
-    return discoveredCluster(machines, servers, { ...options, program, secrets: chosen });
+    return despiteFullDisks({ machines, options, say, first, program }, async () => {
+      const servers = await findServers(machines, first, { ...options, program });
+      const open = await commonJob(machines, options);
+      if (open !== null) return continued(machines, open, { options, program, secrets, say });
+      return discoveredCluster(machines, servers, { ...options, program, secrets: chosen });
+    });
   }
   const { job } = first;
   requireOwn(first, options);
@@ -70,6 +73,7 @@ export async function findJob(
   machines.links.set(own?.member ?? '', first);
   await machines.openAll(destinationsOf(options, job.addresses));
   await commonJob(machines, options);
+  await helpOpenJob({ machines, options, say }, job);
   return continued(machines, job, { options, program, secrets, say });
 }
 

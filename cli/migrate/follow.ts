@@ -18,6 +18,7 @@ import {
   type Sight,
   type Wish,
 } from './next-move.ts';
+import type { LowDisks } from './space/low-disks.ts';
 import type { Display } from './text/display.ts';
 import { progressEvents, progressTable } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -30,6 +31,7 @@ export interface Followed {
   readonly client: ClusterClient;
   readonly machines: Machines;
   readonly watch: ServerWatch;
+  readonly lowDisks: LowDisks;
   readonly display: Display;
   readonly page: string;
   readonly mayAsk: boolean;
@@ -65,6 +67,9 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       await showUnitLogs(run, seen, shownLogs);
       const ending = { decision: wish.decision, report: seen.report };
       if (move.do === 'end') return { ...ending, question: null };
+      const room = await run.lowDisks.attend(seen.report);
+      if (room === 'offered') continue;
+      if (room === 'stuck') return { ...ending, question: 'stuck' };
       if (move.do === 'ask') {
         const answer = run.mayAsk ? await answerTo(run, move.question, wish) : null;
         if (answer === null) return { ...ending, question: move.question };

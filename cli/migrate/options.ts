@@ -107,6 +107,11 @@ export function firstDestination({ ssh }: PerMachine): Destination {
   return given.get('') ?? [...given.values()][0] ?? null;
 }
 
+/** The other machines that `--ssh` names. */
+export function namedDestinations(options: PerMachine): Map<string, string> {
+  return new Map([...byName(options.ssh)].filter(([, to]) => to !== firstDestination(options)));
+}
+
 /** The names that options can have for the first machine before its server is found. */
 export function firstNames(options: PerMachine): string[] {
   const first = firstDestination(options);

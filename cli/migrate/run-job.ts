@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import { MigrationClient } from '../../client/temporal/migration-client.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { messageOf } from '../../core/errors.ts';
 import { allowing, strictTerms } from '../../core/migration/overrides.ts';
@@ -16,11 +17,12 @@ import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
 import { durationText, print } from '../text/output.ts';
 import type { Draft } from './declared-cluster.ts';
 import { follow, type Ending } from './follow.ts';
-import { rolloutOfJob } from './job-rollout.ts';
 import { attemptsOf } from './next-move.ts';
 import { goalOf, type MigrateOptions } from './options.ts';
 import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
 import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
+import { LowDisks } from './space/low-disks.ts';
+import { acceptsTrim, planJob } from './space/plan-with-trim.ts';
 import type { Display } from './text/display.ts';
 import { machineOf } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -120,14 +122,19 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
 }
 
 /** Shows the plan, and gives the machines their job if it is confirmed. */
-async function confirm(running: Running, { inventory, notes }: Draft): Promise<boolean> {
+async function confirm(running: Running, draft: Draft): Promise<boolean> {
+  const { inventory, notes } = draft;
   const { options, machines, display, job, plane, client } = running;
   const { rollout } = job;
-  const plan = await client.plan(rolloutOfJob(job), { site: allowing(job) });
+  const plan = await planJob(client, job, draft.recoversUntilMs);
   const members = plan.members.map((one) => ({ ...one, host: machineOf(job, one.member) }));
   display.write(
     clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond, 'migrate'),
   );
+  if (await acceptsTrim(plan, options)) {
+    job.site = allowing(job, ['trim-source']);
+    return confirm(running, draft);
+  }
   await showValidators(running);
   for (const note of [...notes, ...plane.notes]) display.write(`\n${note}`);
   const soak = durationText(rollout.policy.soakSeconds * 1000);
@@ -195,8 +202,18 @@ async function followToEnd(
     plane.ended,
     ...[...machines.links.values()].map((link) => link.stayConnected(job.runId, plane.namespace)),
   ];
+  const migrations = new MigrationClient(plane.clientOptions);
+  const lowDisks = new LowDisks({ ...running, migrations, watch, mayAsk });
   const ending = follow(
-    { ...running, watch, page: plane.page, mayAsk, signal, allowed: new Set(options.allow) },
+    {
+      ...running,
+      watch,
+      lowDisks,
+      page: plane.page,
+      mayAsk,
+      signal,
+      allowed: new Set(options.allow),
+    },
     { decision, retry: isContinued ? attempts : null },
   );
   try {

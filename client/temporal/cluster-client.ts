@@ -107,7 +107,12 @@ export class ClusterClient {
       QuorumshiftCluster: cluster,
     });
     const rollout = { kind: 'given', input } as const;
-    const signed = await this.#calls.signed((signer) => signer.cluster(input));
+    const trim = { kind: 'allow', override: 'trim-source', subject: workflowId } as const;
+    const signed = await this.#calls.signed(async (signer) => ({
+      ...(await signer.cluster(input)),
+      ...(site.allow.includes(trim.override) &&
+        (await signer.decision({ ...trim, id: rolloutId }))),
+    }));
     await this.#untilEnded(cluster);
     const change = await this.#membersChange(input);
     if (change?.isOpen === true) {

@@ -82,6 +82,11 @@ export const agentErrors = {
     message: 'Cannot migrate on {machine}: {reason}',
     remedy: 'Correct that, and run the command again. See docs/operate/migrate.md.',
   },
+  'migrate.disk-full': {
+    ...refused,
+    message: 'The cluster cannot be examined, and these disks are full:{disks}\n  {reason}',
+    remedy: 'Free some space as described. A dry run never trims. See docs/operate/full-disks.md.',
+  },
   'enroll.refused': {
     ...refused,
     message: 'Cannot change the enrollment of {subject}: {reason}',

@@ -42,6 +42,8 @@ export interface SiteTerms {
   readonly allow: readonly Override[];
   /** An earlier release began the migration, so no check of the site refuses. */
   readonly warnsOnly?: true;
+  /** Absent if a release without the space budget began it, so the budget only warns (SPACE-4). */
+  readonly budgetsSpace?: true;
 }
 
 /** A message or state. Earlier releases and recoveries have no terms, and then checks only warn. */
@@ -50,7 +52,7 @@ export interface WithSiteTerms {
 }
 
 /** The terms of whatever this release begins. */
-export const strictTerms: SiteTerms = { allow: [] };
+export const strictTerms: SiteTerms = { allow: [], budgetsSpace: true };
 
 export const warningTerms: SiteTerms = { allow: [], warnsOnly: true };
 

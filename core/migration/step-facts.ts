@@ -7,6 +7,7 @@
  */
 import type { Phase } from '../phases.ts';
 import type { Loss } from './losses.ts';
+import type { TrimTime } from './space-budget.ts';
 
 /** Any step may have these. A state is an outline as JSON (CUT-12). */
 interface CommonFacts {
@@ -58,17 +59,32 @@ interface Saving {
   bytesAfter: number;
 }
 
+interface Trim {
+  trim: TrimTime;
+  /** What a trim before the copy has freed. */
+  trimmedBytes: number;
+}
+
+interface Room {
+  /** Free space and the source's free pages, from which the soak's low mark follows (SPACE-6). */
+  roomBytes: number;
+  /** Why the disk is low; null if it is only near that, and absent otherwise. */
+  lowSpace: string | null;
+  mayTrim: boolean;
+}
+
 /** A phase is listed if code reads its facts. Those of the others are only for people. */
 interface FactsByPhase {
   /** The checks of its site could have refused it, so they may refuse later steps too. */
   stop: { siteChecked: true };
   look: Search;
   mirror: { mirror: string; digestVersion: number };
-  copy: Range & { place: string; digestVersion: number };
+  copy: Range & { place: string; digestVersion: number } & Trim;
   validate: Validation;
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving;
+  probe: Room;
   /** `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. */
   finalize: { source: string; survivor: 'good' | 'doubtful' };
   /** Null if the target's disk could not be written. */

@@ -69,7 +69,7 @@ export async function discover(
   return { raftId: raftId ?? '', unit, serverConfig, raftDir, from, access, cluster, ...setting };
 }
 
-async function serverProcess(given: Question) {
+export async function serverProcess(given: Question) {
   const { title } = programs[given.program];
   const found = [];
   for (const { pid, argv } of await processes()) {

@@ -10,9 +10,10 @@ import { unitNamedIn } from '../../activities/server/find-server.ts';
 import { serverOutputFile } from '../../activities/server/server-output.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentConfigFile, home, type OutputQuestion } from '../contract.ts';
+import { logExcerpt } from '../log-excerpt.ts';
 
-/** systemd repeats a failed start, and adds several lines of its own each time. */
-const readLines = 80;
+/** A crash may print the stacks of hundreds of goroutines, and systemd repeats a failed start. */
+const readLines = 10_000;
 const shownLines = 12;
 
 export async function serverOutput({ replica, period }: OutputQuestion): Promise<string[]> {
@@ -34,12 +35,12 @@ export async function serverOutput({ replica, period }: OutputQuestion): Promise
     '--output=cat',
     '--quiet',
   ];
-  const { stdout } = await promisify(execFile)('journalctl', args);
-  return [...new Set(stdout.split('\n').filter(Boolean))].slice(0, shownLines).toReversed();
+  const { stdout } = await promisify(execFile)('journalctl', args, { maxBuffer: 2 ** 26 });
+  return logExcerpt(stdout.split('\n'), shownLines);
 }
 
 /** From the hooks that `migrate` or `init` has written, in any release. */
-async function unitOf(cluster: string): Promise<string | undefined> {
+export async function unitOf(cluster: string): Promise<string | undefined> {
   const scripts = ['', 'hook-'].map((prefix) =>
     readFile(`${home}/${prefix}${cluster}-hooks`, 'utf8').catch(() => ''),
   );

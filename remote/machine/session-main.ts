@@ -32,6 +32,7 @@ import {
 import { Peer, silenceMs } from '../peer.ts';
 import { discover } from './discover.ts';
 import { finalizeObstacles, finalizeWarnings } from './finalize-obstacles.ts';
+import { fullDiskCalls } from './full-disk.ts';
 import { configure, keepJob, readJob, startAgent, uninstall } from './installation.ts';
 import { memberRecords } from './member-records.ts';
 import { noteOutages } from './outages.ts';
@@ -131,6 +132,8 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   serverOutput,
   finalizeObstacles,
   finalizeWarnings,
+  ...fullDiskCalls,
+  trimAndStart: inTurn((disk) => fullDiskCalls.trimAndStart(disk)),
   uninstall: inTurn(async () => {
     if (held.lock === undefined) return;
     await uninstall();

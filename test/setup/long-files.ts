@@ -99,6 +99,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/replica/late-requests.test.ts',
   'e2e/replica/live.test.ts',
   'e2e/replica/long-failure.test.ts',
+  'e2e/replica/low-space.test.ts',
   'e2e/replica/operator.test.ts',
   'e2e/replica/refused-fence.test.ts',
   'e2e/replica/replacement.test.ts',
@@ -182,6 +183,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/live.test.ts',
   'storage/families/hashicorp/odd-states.test.ts',
   'storage/families/hashicorp/rewrite.test.ts',
+  'storage/families/hashicorp/trim.test.ts',
   'storage/families/large-entries.test.ts',
   'storage/families/local/crash.test.ts',
   'storage/families/local/fixtures.test.ts',
@@ -245,6 +247,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
+  'e2e/machines/migrate-full-disk.test.ts':
+    'Fills the disks of four clusters. activities/steps/vault-db and e2e/replica/low-space have the rules',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',

@@ -16,6 +16,7 @@ import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
+import { lowSpaceText, untilRoom } from './low-space.ts';
 import {
   awaitsCutoverDown,
   candidateOf,
@@ -235,7 +236,7 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
     const reason = 'it reads its part of the fleet’s signed order';
     return waitFor({ kind: 'member', reason, remedy: 'wait' });
   }
-  const closed = untilOpen(state, nowMs);
+  const closed = untilRoom(state) ?? untilOpen(state, nowMs);
   if (closed !== null) return closed;
   const checked = freshCheck(state, nowMs);
   const next = memberNamed(state, state.order[0] ?? '');
@@ -312,14 +313,14 @@ function toSoak(state: ClusterState): ClusterAction {
   if (standing !== null) return standing;
   const left = soaking.filter(({ report }) => report?.waiting?.kind !== 'finalize');
   if (left.length > 0) {
-    const reason = `${left.map(({ spec }) => spec.member).join(', ')} soak`;
+    const reason = `${left.map(({ spec }) => spec.member).join(', ')} soak${lowSpaceText(state)}`;
     const remedy = 'wait, finalize or roll back';
     return waitFor({ kind: 'soak', reason, remedy });
   }
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;
   if (finalize !== 'manual' && !byFleet && unwell.length === 0) return { do: 'end-soak' };
-  const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}`;
+  const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}${lowSpaceText(state)}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
 }
 

@@ -113,6 +113,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         sendToAll(state, isAsking, { order: 'allow', by, allow: once });
       }
       state.site = allowing(state, allow);
+      // A member that soaks gets no other order that would carry it.
+      if (allow.includes('trim-source'))
+        sendToAll(state, () => true, { order: 'allow', allow: ['trim-source'], by });
     },
   },
   throttle: {
@@ -195,6 +198,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
     // No member is known before the pinned configuration is read. Each is asked for a report later.
     if (state.rollout === null) return;
     chooseReportRules(state);
+    if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
     if (cancelledMs !== undefined && rules.receivesCancel(state))
       receiveCancel(state, report, cancelledMs);
     // An older run may have treated such a member as continuing, and keeps to that.

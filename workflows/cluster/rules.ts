@@ -55,6 +55,7 @@ export const rules = {
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
   notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
+  waitsForRoom: (): boolean => patched('low-space-holds'),
   countsStepDowns: (): boolean => patched('counted-step-downs'),
   skipsMigratedMember: (): boolean => patched('moved-already'),
   awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),

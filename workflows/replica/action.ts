@@ -32,6 +32,8 @@ export interface ReplicaActions {
   accept: { readonly acceptance: Acceptance };
   step: { readonly phase: StepPhase };
   probe: object;
+  /** Measures a disk that is nearly full, and trims the source if that is allowed. */
+  'watch-space': object;
 }
 
 export type ReplicaAction =

@@ -27,6 +27,7 @@ import {
 import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
 import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
+import { takeSpace, takeSpaceOfStep, watchSpace } from './space-watch.ts';
 import {
   isNodeExcused,
   isSoaking,
@@ -185,6 +186,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     cancelRollback(state);
     state.soak.startedMs = startedMs;
   },
+  'watch-space': watchSpace,
   'find-groups': findGroups,
   'request-lock': requestLock,
   'release-locks': releaseLocks,
@@ -244,7 +246,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
-      ...(['stop', 'probe'].includes(phase) && { site: allowing(state) }),
+      ...(['stop', 'copy', 'probe'].includes(phase) && { site: allowing(state) }),
       ...(phase === 'finalize' && {
         site: allowingOnce(state, 'unhealthy-node', isNodeExcused(state)),
       }),
@@ -268,7 +270,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     if (phases[phase].kind === 'bulk')
       void condition(() => hasEnded || isPointless()).then(() => scope.cancel());
     try {
-      afterStep(state, await running, Date.now());
+      const answer = await running;
+      afterStep(state, answer, Date.now());
+      takeSpaceOfStep(state, answer.result);
     } finally {
       hasEnded = true;
       noteEnd(state, { phase, outcome: null }, Date.now());
@@ -283,11 +287,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = allowing(state);
-      const { failure, isRepair, setting, lastSeen } = await calls.probe.checkSoak({
+      const { failure, isRepair, setting, lastSeen, ...disk } = await calls.probe.checkSoak({
         ...request,
         site,
       });
       state.lastSeen ??= lastSeen;
+      takeSpace(state, disk);
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;
       if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
@@ -302,6 +307,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
+      // A probe cannot even begin if the state directory is on the disk that has filled.
+      if (reason.includes('ENOSPC') && !state.space) takeSpace(state, { space: { low: null } });
     }
   },
 };

@@ -1,4 +1,4 @@
-/** What a migration notifies. A member of a running rollout leaves all but its downtime to that. */
+/** What a migration notifies. In a running rollout, that is only its downtime and a low disk. */
 import { condition } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
@@ -9,6 +9,7 @@ import { whileDown } from '../../core/view/run-view.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { effectOf } from './effect.ts';
 import { rules } from './rules.ts';
+import { spaceEvent } from './space-watch.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 /** A store that is away does not keep the replica from its next migration for longer. */
@@ -20,6 +21,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   if (notified === undefined) return async () => {};
   const subject = replicaWorkflowId(state.input.replica);
   keepNotifying(notified, { topic: 'downtime', subject, event: () => downtimeEvent(state) });
+  keepNotifying(notified, { topic: 'space', subject, event: () => spaceEvent(state) });
   const isTold = keepNotifying(notified, { topic: 'run', subject, event: () => runEvent(state) });
   return async () => isTold() || condition(isTold, lastNoticeMs);
 }

@@ -3,6 +3,7 @@ import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { effectOf } from './effect.ts';
+import { lowSpaceOf } from './space-watch.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
 
@@ -45,6 +46,7 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     // An operator had to decide, and has done so. The earlier report must be replaced.
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
+    lowSpaceOf(state),
   ];
 }
 
@@ -58,6 +60,7 @@ function isPassing(state: ReplicaState, sent: string | null): boolean {
 
 function nextReport(state: ReplicaState): SentMemberReport {
   const { input, view, waiting, outcome, rollout, hasFailed } = state;
+  const lowSpace = lowSpaceOf(state);
   rollout.reports += 1;
   return {
     member: input.replica.member,
@@ -68,6 +71,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     waiting,
     proof: view?.proof ?? null,
     soakProblem: soakProblemOf(state),
+    ...(lowSpace && { lowSpace }),
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,

@@ -29,6 +29,7 @@ export const rules = {
   expiresPermission: (): boolean => patched('permission-lapses'),
   writesAuditLog: (): boolean => patched('replica-audit'),
   listsPause: (): boolean => patched('pause-is-listed'),
+  watchesSpace: (): boolean => patched('space-watch'),
   reportsSetting: (): boolean => patched('reverted-setting'),
   waitsAfterComparison: (): boolean => patched('refusal-after-comparison'),
   waitsIfReverted: (): boolean => patched('reverted-machine'),

@@ -6,6 +6,7 @@
 import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
+import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
   forwardStart,
   isInTransition,
@@ -114,6 +115,8 @@ export class ReplicaState extends ReplayedRules {
   node: NodeState = {};
   soak = new SoakState();
   locks = new LockState();
+  /** Only while the disk is nearly full (space-watch.ts). */
+  space?: WatchedSpace;
   rollout: RolloutLink;
 
   /**
@@ -224,6 +227,12 @@ export class SoakState {
   setting?: Finding | undefined;
   /** `unhealthy-node` was allowed, and no finalize has been refused since. */
   mayBeUnhealthy?: boolean;
+}
+
+interface WatchedSpace extends TightSpace {
+  readonly checkedMs: number;
+  /** With the count of resumes at that time. */
+  failedTrim?: { readonly reason: string; readonly resumes: number };
 }
 
 /** Locks of Raft groups: one voter of a group is at risk at a time. */

@@ -6,6 +6,7 @@ import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { effectOf } from './effect.ts';
 import { isReverted } from './reversion.ts';
+import { spaceFindings } from './space-watch.ts';
 import {
   canGoForward,
   canRollBack,
@@ -37,7 +38,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     paused,
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
-    findings: [...findings, ...laterWarnings(state)],
+    findings: [...findings, ...laterWarnings(state), ...spaceFindings(state)],
     results: [...results],
     compensations: view && phase ? [...rollbackPlan(positionOf(view))] : [],
     actions: actionsOf(state),

@@ -24,6 +24,7 @@ import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { endReverted } from './reversion.ts';
 import { chooseRules, rules } from './rules.ts';
+import { watchingSpace } from './space-watch.ts';
 import { phaseOf, ReplicaState, rollbackReasonOf } from './state.ts';
 import { warningOf } from './status.ts';
 
@@ -58,7 +59,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {
     chooseRules(state);
-    const action = nextAction(state, Date.now());
+    const action = watchingSpace(state, nextAction(state, Date.now()), Date.now());
     show(state, action, Date.now());
     const auditOutcome = log.decided(action);
     if (action.do === 'end')
@@ -86,6 +87,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
 
 const queries: readonly ReplicaAction['do'][] = [
   'probe',
+  'watch-space',
   'request-lock',
   'read-record',
   'roll-call',

@@ -8,6 +8,7 @@ import type { Refusal } from '../../../core/raft/quorum.ts';
 import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
+import { isHeldForRoom } from '../space/low-disks.ts';
 import { adviceFor } from './advice.ts';
 import type { ProgressEvent } from './display.ts';
 
@@ -22,6 +23,7 @@ export function waitLines(report: ClusterReportSeen): string[] {
   });
   if (stage === 'preflight' && waiting === null) return ['the servers are being checked'];
   if (stage === 'finalizing') return [...ofMembers, 'each server is checked and finalized'];
+  if (isHeldForRoom(report)) return [...ofMembers, 'no other server starts while a disk is low'];
   if (waiting?.kind === 'health' && refusals.length === 0)
     return [...ofMembers, 'the group is healthy; if the next server leads, it hands over first'];
   return [...ofMembers, ...(waiting === null ? [] : ofRollout(waiting, { refusals, soakEndsMs }))];

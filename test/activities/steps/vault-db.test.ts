@@ -1,7 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import {
   chmod,
   cp,
+  link,
   readFile,
   rename,
   rm,
@@ -9,7 +9,6 @@ import {
   statfs,
   symlink,
   truncate,
-  writeFile,
 } from 'node:fs/promises';
 
 import { describe, expect, it } from 'vitest';
@@ -18,7 +17,12 @@ import type { AgentContext } from '../../../activities/agent-context.ts';
 import type { StepProgress } from '../../../activities/contract.ts';
 import { preflight } from '../../../activities/preflight/preflight.ts';
 import { contractVersion } from '../../../core/ids.ts';
-import { warningTerms, type WithSiteTerms } from '../../../core/migration/overrides.ts';
+import {
+  allowing,
+  strictTerms,
+  warningTerms,
+  type WithSiteTerms,
+} from '../../../core/migration/overrides.ts';
 import type { Phase } from '../../../core/phases.ts';
 import { vaultDbNames } from '../../../storage/binding/fences/vault-db-fence.ts';
 import { batchOf } from '../../../storage/entry-batch.ts';
@@ -27,6 +31,7 @@ import { readFence } from '../../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { leaveFree as leaveFreeOn } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import { raftEntry, scratch } from '../../storage/families/hashicorp/raft-directories.ts';
 import { readSecret, writeSecret } from '../../storage/families/hashicorp/vault-db-file.ts';
@@ -189,18 +194,6 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     }
   });
 
-  it.runIf(mayMount())('needs room only for what is in use', async () => {
-    const vault = vaultAt(`${await scratch()}/disk`);
-    await mountNew(vault.root, ['-t', 'tmpfs', '-o', 'size=100m']);
-    await vault.install(disk);
-    for (const secret of ['x'.repeat(65 * 2 ** 20), '1'])
-      await writeSecret(disk, vault.path, secret);
-    expect((await vault.plan()).findings.filter(({ ok }) => !ok)).toEqual([]);
-    await vault.driverOn(disk).drive();
-    const { bfree, blocks } = await statfs(vault.root);
-    expect([await vault.startsOn(disk), bfree / blocks > 0.98]).toEqual(['2', true]);
-  });
-
   it('rolls back if the copy differs', async () => {
     const vault = await vaultOnDisk();
     const before = await readFile(vault.path);
@@ -349,12 +342,7 @@ async function vaultOnSmallDisk(mounts: readonly string[]) {
   await log.close();
   await writeSecret(disk, vault.path, '10000');
   const leaveFree = async (mib: number) => {
-    for (const path of mounts) {
-      await writeFile(`${vault.root}${path}/filler`, '');
-      const { bavail, bsize } = await statfs(vault.root + path);
-      const length = `--length=${bavail * bsize - mib * 2 ** 20}`;
-      execFileSync('fallocate', [length, `${vault.root}${path}/filler`]);
-    }
+    for (const path of mounts) await leaveFreeOn(vault.root + path, mib);
   };
   return { ...vault, leaveFree };
 }
@@ -405,5 +393,104 @@ describe.runIf(mayMount())('uneven entries on a nearly full disk', () => {
       await vault.driverOn(disk, { rollbackAt: phase }, { ...driver.memory, step: 50 }).drive();
       expect([await vault.startsOn(disk), await vault.left(disk)]).toEqual(['10000', []]);
     });
+  });
+});
+
+/** A server with 65 MiB of free pages, on a disk without the agent's state. */
+async function bloatedVault(freeMib: number) {
+  const vault = vaultAt(await scratch());
+  const data = `${vault.root}/data`;
+  await mountNew(data, ['-t', 'tmpfs', '-o', 'size=200m']);
+  await vault.install(disk);
+  for (const secret of ['x'.repeat(65 * 2 ** 20), '0', '1'])
+    await writeSecret(disk, vault.path, secret);
+  await leaveFreeOn(data, freeMib);
+  const policy = { ...vault.input.policy, allow: ['trim-source' as const] };
+  return {
+    ...vault,
+    trimming: { ...vault.input, policy },
+    gainedMib: async () => Math.floor((await statfs(data)).bavail / 256 - freeMib + 0.5),
+    verdict: async (site = strictTerms) =>
+      (await vault.plan(undefined, { site })).findings.find(({ check }) => check === 'free space'),
+  };
+}
+
+describe.runIf(mayMount())('free pages on a nearly full disk', () => {
+  const mayTrim = allowing({ site: strictTerms }, ['trim-source']);
+
+  it('are room that the node would lose until finalize [SPACE-4]', async () => {
+    const vault = await bloatedVault(40);
+    expect(await vault.verdict()).toMatchObject({ ok: false, override: 'trim-source' });
+    expect((await vault.verdict(mayTrim))?.measured).toContain('is trimmed');
+    const lowSpace = allowing({ site: strictTerms }, ['low-space']);
+    for (const site of [warningTerms, { allow: [] }, lowSpace])
+      expect(await vault.verdict(site)).toMatchObject({ ok: true, remedy: 'free some space' });
+    await leaveFreeOn(`${vault.root}/data`, 70);
+    expect(await vault.verdict()).toMatchObject({ ok: true, remedy: '' });
+  });
+
+  it('do not count if the trim would fail [SPACE-4]', async () => {
+    const vault = await bloatedVault(0);
+    const refused = (text: string) => ({ ok: false, measured: expect.stringContaining(text) });
+    expect(await vault.verdict(mayTrim)).toMatchObject(refused('not even the fences fit'));
+    await link(vault.path, `${vault.root}/data/backup`);
+    expect(await vault.verdict(mayTrim)).toMatchObject(refused('second hard link'));
+  });
+
+  it.each<[number, number[], Partial<Scenario>]>([
+    [0.0625, [65, 65], {}],
+    [0.0625, [65, 65], { rollbackAt: 'soak' }],
+    [40, [0, 65], { rollbackAt: 'soak' }],
+    [100, [0, 0], {}],
+  ])(
+    'with %d MiB free, yield %j MiB by the admission and the start [SPACE-5]',
+    async (mib, gains, way) => {
+      const vault = await bloatedVault(mib);
+      const driver = await driveTo(
+        vault.driverOn(disk, { ...way, input: vault.trimming }),
+        'start',
+      );
+      const admitted = await vault.gainedMib();
+      await driveTo(driver, 'probe');
+      expect([admitted, await vault.gainedMib()]).toEqual(gains);
+      expect(await readSecret(disk, vault.retired)).toBe('1');
+      await driver.drive();
+      expect([await vault.startsOn(disk), await vault.left(disk)]).toEqual(['2', []]);
+    },
+  );
+
+  it('leave a source to roll back to when they are trimmed [SPACE-5]', async () => {
+    const vault = await bloatedVault(0.5);
+    await vault.driverOn(disk, { input: vault.trimming, rollbackAt: 'swap' }).drive();
+    expect([await vault.startsOn(disk), await vault.gainedMib()]).toEqual(['1', 65]);
+  });
+
+  it.each(['raft', 'other'])(
+    'do not keep a move to %s from finalizing at 0 B [SPACE-6]',
+    async (name) => {
+      const vault = await bloatedVault(40);
+      const target = families.expand(`boltdb://${vault.root}/data/${name}?snapshots=external`);
+      const input =
+        name === 'raft'
+          ? vault.input
+          : migrationInput('m1', { source: vault.input.source, target, deleteSource: true });
+      const driver = await driveTo(
+        vault.driverOn(disk, { input, duringSoak: async () => {} }),
+        'soak',
+      );
+      await leaveFreeOn(`${vault.root}/data`, 0);
+      await driver.drive();
+      expect(await disk.stat(`${vault.root}/data/raft.quorumshift-m1-source`)).toBeNull();
+    },
+  );
+
+  it.each(['is not allowed', 'fails'])('stay until finalize if the trim %s [I12]', async (why) => {
+    const vault = await bloatedVault(40);
+    if (why === 'fails') await link(`${vault.root}/data/raft/raft.db`, `${vault.root}/data/backup`);
+    const input = why === 'fails' ? vault.trimming : vault.input;
+    const driver = await driveTo(vault.driverOn(disk, { input }), 'soak');
+    expect(await vault.gainedMib()).toBe(0);
+    await driver.drive();
+    expect(await vault.gainedMib()).toBe(65);
   });
 });

@@ -1,0 +1,134 @@
+/**
+ * Watches the free space of a node that runs on its target (SPACE-6). It asks neither the node nor
+ * its group, and writes nothing before a trim has made room.
+ */
+import { fail, messageOf } from '../../core/errors.ts';
+import { ampleBytes, lowMarkBytes, type TightSpace } from '../../core/migration/space-budget.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
+import { innerPaths } from '../../storage/binding/fences/in-place.ts';
+import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import type { OwnedRecord } from '../../storage/binding/migration/step-guard.ts';
+import { readJournal } from '../../storage/binding/record/journal.ts';
+import { trimFiles, trimmableBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
+import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import {
+  checkAddressee,
+  contextOf,
+  recordStore,
+  type AgentContext,
+  type Attempt,
+} from '../agent-context.ts';
+import type { SpaceAnswer, SpaceRequest } from '../contract.ts';
+import type { StepBody } from '../step-runner/step.ts';
+import { parkedBoltFiles, targetDisk } from './source-files.ts';
+import { isTrimAllowed, trimEvent, trimNote } from './trim-steps.ts';
+
+/** More room does not raise the low mark. */
+const mostRoomBytes = 2 * ampleBytes;
+
+/** For `probe`, so that the rollout knows of a low disk before it begins the next member. */
+export function thenMeasureRoom(body: StepBody): StepBody {
+  return async (step) => {
+    const ending = await body(step);
+    const {
+      context,
+      guard: { migration },
+    } = step;
+    if (migration.direction === 'back') return ending;
+    const roomBytes = await roomOf(context, migration).catch(() => null);
+    if (roomBytes === null) return ending;
+    const { space } = await spaceOf(context, migration, roomBytes);
+    const facts = {
+      roomBytes,
+      ...(space && { lowSpace: space.low?.reason ?? null, mayTrim: space.low?.mayTrim ?? false }),
+    } satisfies StepFacts['probe'];
+    return { ...ending, info: { ...ending.info, ...facts } };
+  };
+}
+
+/** About the room that the node had before its migration. */
+async function roomOf(context: AgentContext, migration: MigrationState): Promise<number | null> {
+  const disk = migration.mode === 'binary' ? null : await targetDisk(context, migration.input);
+  if (disk === null) return null;
+  const isMeasured = disk.hasSource && disk.freeBytes < mostRoomBytes;
+  const paths = isMeasured ? await parkedBoltFiles(context, migration) : [];
+  return Math.min(mostRoomBytes, disk.freeBytes + (await trimmableBytes(context.files, paths)));
+}
+
+/** Never fails, because other checks report a disk that cannot be read. */
+export async function spaceOf(
+  context: AgentContext,
+  migration: MigrationState,
+  roomBytes: number | undefined = resultsOf(migration, 'probe')[0]?.info.roomBytes,
+): Promise<SpaceAnswer> {
+  const space = await tightSpace(contextOf(context, migration), migration, roomBytes).catch(
+    () => null,
+  );
+  return space === null ? {} : { space };
+}
+
+async function tightSpace(
+  context: AgentContext,
+  migration: MigrationState,
+  recordedRoom: number | undefined,
+): Promise<TightSpace | null> {
+  const { files, families } = context;
+  const disk = migration.mode === 'binary' ? null : await targetDisk(context, migration.input);
+  if (disk === null) return null;
+  const isShared = disk.hasSource && migration.mode === 'stopped';
+  const target = innerPaths(families, urisNow(families, migration.target));
+  const copyBackBytes = isShared ? await allocatedBytes(files, target) : 0;
+  const paths = isShared ? await parkedBoltFiles(context, migration) : [];
+  // An earlier release has recorded none.
+  const roomBytes = recordedRoom ?? disk.freeBytes + (await allocatedBytes(files, paths));
+  const mark = lowMarkBytes({ roomBytes, copyBackBytes });
+  if (disk.freeBytes >= mark) return disk.freeBytes < mark + ampleBytes ? { low: null } : null;
+  const reason = `the disk of ${disk.path} is running out of space: ${bytesText(disk.freeBytes)} is free, and the soak and a rollback need ${bytesText(mark)}`;
+  return { low: { reason, mayTrim: paths.length > 0 && !(await wasTrimmed(context, migration)) } };
+}
+
+async function wasTrimmed(context: AgentContext, { id, input }: MigrationState): Promise<boolean> {
+  const { journal } = recordStore(context, input).directory;
+  const lines = await readJournal(context.files, journal).catch(() => []);
+  return lines.some((line) => line['event'] === trimEvent && line['migration'] === id);
+}
+
+/** Measures the disk, and trims the source on request if it is low. @throws `record.superseded` */
+export async function watchSpace(
+  agent: AgentContext,
+  request: SpaceRequest,
+  { signal }: Pick<Attempt, 'signal'>,
+): Promise<SpaceAnswer> {
+  checkAddressee(agent, request);
+  const store = recordStore(agent, request);
+  const { migration } = onTarget(await store.read(), request);
+  const found = await spaceOf(agent, migration);
+  if (!request.trims || found.space?.low?.mayTrim !== true) return found;
+  if (!isTrimAllowed(migration, request))
+    return { ...found, trimFailure: 'the machine has no valid order for "trim-source"' };
+  try {
+    const paths = await parkedBoltFiles(contextOf(agent, migration), migration);
+    const trimmed = await trimFiles(agent.files, paths, {
+      pace: async () => signal.throwIfAborted(),
+      confirm: async () => void onTarget(await store.read(), request),
+    });
+    await store.locked(({ record, write }) =>
+      write({ next: onTarget(record, request).record, audit: trimNote(migration, trimmed) }),
+    );
+    return await spaceOf(agent, migration);
+  } catch (error) {
+    return { ...(await spaceOf(agent, migration)), trimFailure: messageOf(error).slice(0, 500) };
+  }
+}
+
+/** A rollback that has not stopped the node yet may be waiting for room. */
+function onTarget(record: BindingRecord | null, request: SpaceRequest): OwnedRecord {
+  const migration = record?.migration ?? null;
+  const isOwn = migration?.id === request.migrationId && record?.lease === request.lease;
+  if (isOwn && ['soak', 'rollback-stop'].includes(migration.phase)) return { record, migration };
+  const actual = migration === null ? 'the migration has ended' : `it is in ${migration.phase}`;
+  throw fail('record.superseded', { step: 'soak', migration: request.migrationId, actual });
+}

@@ -1,0 +1,180 @@
+/** Names the full disks of servers that do not answer, and offers to trim them (SPACE-7). */
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { fail, hasCode, messageOf } from '../../../core/errors.ts';
+import type { Log } from '../../../core/log.ts';
+import type { ProgramName } from '../../../core/raft/programs.ts';
+import { bytesText } from '../../../core/text/amount-text.ts';
+import { oneLine } from '../../../core/text/one-line.ts';
+import type { Job } from '../../../remote/contract.ts';
+import type { DiskQuestion, FullDisk } from '../../../remote/full-disk.ts';
+import type { Link } from '../../../remote/link.ts';
+import type { Machines } from '../../../remote/machines.ts';
+import { parseRaftUri } from '../../../storage/families/hashicorp/raft-uri.ts';
+import {
+  destinationOf,
+  firstNames,
+  namedDestinations,
+  overridesOf,
+  sshHostOf,
+  type MigrateOptions,
+} from '../options.ts';
+import { ask } from '../text/prompts.ts';
+
+interface Command {
+  readonly machines: Machines;
+  readonly options: MigrateOptions;
+  readonly say: Log;
+}
+
+interface FullServer {
+  readonly link: Link;
+  readonly disk: FullDisk;
+}
+
+/** For a restart, an automatic unseal, an election and autopilot's verdict. */
+const recoveryMs = 120_000;
+const retryMs = 2_000;
+
+/** A server would not get far with less. */
+const usefulBytes = 2 ** 20;
+
+/** How the three programs answer without a leader, which the disks of other servers may explain. */
+const leaderless = /status 500|no (cluster )?leader|not active/i;
+
+/**
+ * Runs `discover`, and again if it has failed because of disks that could be trimmed.
+ * @throws `migrate.disk-full`, or what `discover` throws
+ */
+export async function despiteFullDisks<Found extends object>(
+  command: Command & { readonly first: Link; readonly program: ProgramName },
+  discover: () => Promise<Found>,
+): Promise<Found & { readonly recoversUntilMs?: number }> {
+  try {
+    return await discover();
+  } catch (cause) {
+    const full = hasCode(cause, 'migrate.refused') ? await fullServers(command, cause) : [];
+    if (full.length === 0) throw cause;
+    if (!(await offerTrim(command, full))) {
+      const disks = full.map((one) => `\n  ${diskText(one)}; ${wayOut(one.disk)}`).join('');
+      throw fail('migrate.disk-full', { disks, reason: messageOf(cause) }, { cause });
+    }
+  }
+  await command.machines.closeUnnamed(command.first);
+  const unseal = command.program === 'vault' ? '; unseal those that need it' : '';
+  command.say(`waiting for the servers to elect a leader${unseal}`);
+  for (const untilMs = Date.now() + recoveryMs; ; await delay(retryMs)) {
+    try {
+      return { ...(await discover()), recoversUntilMs: Date.now() + recoveryMs };
+    } catch (error) {
+      if (!hasCode(error, 'migrate.refused') || Date.now() > untilMs) throw error;
+    }
+  }
+}
+
+/** The same offer in an open migration, for the servers that it has not stopped itself. */
+export async function helpOpenJob(command: Command, { rollout }: Job): Promise<void> {
+  const { machines, options, say } = command;
+  const { program } = options;
+  if (program === undefined) return;
+  const found = await machines.each(async (link, host) => {
+    const source = rollout.members.find((one) => one.host === host)?.source;
+    if (source === undefined) return [];
+    const { directory: raftDir } = parseRaftUri(source);
+    const full = await ifFull(link, { program, cluster: rollout.cluster, raftDir });
+    if (full.every(({ disk }) => disk.isRunning)) return [];
+    const records = await link.call('records', rollout);
+    return records.every(({ phase }) => phase === null || phase === 'soak') ? full : [];
+  });
+  if (await offerTrim(command, found.flat())) return;
+  for (const one of found.flat()) say(`${diskText(one)}; ${wayOut(one.disk)}`);
+}
+
+async function fullServers(
+  { machines, options, say, first, program }: Parameters<typeof despiteFullDisks>[0],
+  cause: unknown,
+): Promise<FullServer[]> {
+  const about = (...names: string[]): DiskQuestion => ({
+    ...overridesOf(options, ...names),
+    program,
+  });
+  const ofFirst = about(...firstNames(options));
+  const full = await ifFull(first, ofFirst);
+  const others = new Map([...machines.links].filter(([, link]) => link !== first));
+  const searches = options.ssh !== undefined && machines.links.size === 0;
+  if (searches && (full.length > 0 || leaderless.test(messageOf(cause)))) {
+    const peers = await first.call('storedPeers', ofFirst).catch(() => []);
+    for (const [name, destination] of peerDestinations(options, peers)) {
+      await machines.openFirst(destination).then(
+        (link) => others.set(name, link),
+        (error: unknown) => say(`warning: a disk was not checked: ${messageOf(error)}`),
+      );
+    }
+  }
+  for (const [name, link] of others) {
+    if (link.job === null) full.push(...(await ifFull(link, about(name, sshHostOf(link.name)))));
+  }
+  return full;
+}
+
+/** The files of Consul and Nomad have no names, so machines that `--ssh` names are tried too. */
+function peerDestinations(
+  options: MigrateOptions,
+  peers: readonly { readonly raftId: string; readonly host: string }[],
+): Map<string, string> {
+  const found = namedDestinations(options);
+  for (const { raftId, host } of found.size < peers.length ? peers : []) {
+    const destination = /^\w[\w.:-]*$/.test(host) ? destinationOf(options, raftId, host) : null;
+    if (destination !== null && ![...found.values()].includes(destination))
+      found.set(raftId, destination);
+  }
+  return found;
+}
+
+/** A failure of this diagnosis must not hide the failure that it is to explain. */
+async function ifFull(link: Link, question: DiskQuestion): Promise<FullServer[]> {
+  const disk = await link.call('fullDisk', question).catch(() => null);
+  return disk === null ? [] : [{ link, disk }];
+}
+
+/** @returns whether servers were trimmed and started */
+async function offerTrim({ options, say }: Command, full: readonly FullServer[]): Promise<boolean> {
+  const stopped = full.filter(({ disk }) => !disk.isRunning && isWorthTrim(disk));
+  const mayAsk = options.yes !== true && process.stdin.isTTY;
+  const isAllowed = options.allow?.includes('trim-source') === true;
+  if (stopped.length === 0 || options.dryRun === true || !(mayAsk || isAllowed)) return false;
+  for (const one of full)
+    say(stopped.includes(one) ? diskText(one) : `${diskText(one)}; ${wayOut(one.disk)}`);
+  const question = `A trim frees unused pages in place, and changes no data. Trim and start ${stopped.map(({ link }) => link.name).join(', ')}?`;
+  if (mayAsk && (await ask(question, 'yes', 'no')) === 'no') return false;
+  // The others may form a quorum without a server that fails here.
+  const ends = await Promise.allSettled(
+    stopped.map(async ({ link, disk }) => {
+      for (const line of await link.call('trimAndStart', disk))
+        say(`${link.name}: ${oneLine(line)}`);
+    }),
+  );
+  for (const end of ends) if (end.status === 'rejected') throw end.reason;
+  return true;
+}
+
+function isWorthTrim({ trimmableBytes }: FullDisk): boolean {
+  return trimmableBytes === null || trimmableBytes >= usefulBytes;
+}
+
+function diskText({ link, disk }: FullServer): string {
+  const { mountPoint, freeBytes, trimmableBytes, unit, isRunning } = disk;
+  const gain =
+    trimmableBytes === null ? '' : `, and a trim would free about ${bytesText(trimmableBytes)}`;
+  return oneLine(
+    `${link.name}: the disk at ${mountPoint} is full (${bytesText(freeBytes)} free), ${unit} is ${isRunning ? 'running' : 'down'}${gain}`,
+  );
+}
+
+function wayOut(disk: FullDisk): string {
+  if (!isWorthTrim(disk)) return 'delete other files there, or enlarge the disk';
+  const again = 'run this command with "--allow trim-source" to trim and start it';
+  return disk.isRunning
+    ? `if it no longer serves, run "systemctl stop ${oneLine(disk.unit)}" there, and then ${again}`
+    : again;
+}

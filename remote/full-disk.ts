@@ -1,0 +1,30 @@
+/** The calls with which `migrate` helps a server that a full disk has stopped (SPACE-7). */
+import type { ProgramName } from '../core/raft/programs.ts';
+
+export interface DiskQuestion {
+  readonly program: ProgramName;
+  readonly unit?: string;
+  readonly raftDir?: string;
+  /** Of an open migration, whose hooks name the unit. */
+  readonly cluster?: string;
+}
+
+export interface FullDisk {
+  readonly unit: string;
+  readonly raftDir: string;
+  readonly mountPoint: string;
+  readonly freeBytes: number;
+  /** An estimate; null if the files cannot be read. */
+  readonly trimmableBytes: number | null;
+  readonly isRunning: boolean;
+}
+
+/** None of them asks the server. */
+export interface FullDiskCalls {
+  /** Null if the server's disk has room, or its files are not found. */
+  fullDisk(given: DiskQuestion): Promise<FullDisk | null>;
+  /** The servers on other machines, according to this server's files. */
+  storedPeers(given: DiskQuestion): Promise<{ raftId: string; host: string }[]>;
+  /** It does not wait for the server, which may need the others. @returns what it has done */
+  trimAndStart(disk: FullDisk): Promise<string[]>;
+}

@@ -1,0 +1,131 @@
+/** Finds a server that does not answer by its unit and its files, and frees its disk (SPACE-7). */
+import { lookup } from 'node:dns/promises';
+import { realpath } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { dirname, resolve } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { configOf } from '../../activities/server/server-config.ts';
+import { blocksOf, flagsOf } from '../../activities/server/server-settings.ts';
+import { readUnits, startUnits, type Unit } from '../../activities/server/systemd.ts';
+import { hasCode } from '../../core/errors.ts';
+import { leastFreeBytes } from '../../core/migration/space-budget.ts';
+import { programs, type ProgramName } from '../../core/raft/programs.ts';
+import { bytesText } from '../../core/text/amount-text.ts';
+import { storeAt } from '../../install/detect-store.ts';
+import { boltdbFormat } from '../../storage/families/hashicorp/boltdb/store.ts';
+import { parseRaftUri } from '../../storage/families/hashicorp/raft-uri.ts';
+import { storedServers } from '../../storage/families/hashicorp/stored-servers.ts';
+import {
+  boltFilesIn,
+  trimDirectory,
+  type TrimmedDirectory,
+} from '../../storage/families/hashicorp/trim/trim-directory.ts';
+import { freedBytes, trimmableBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
+import { walFormat } from '../../storage/families/hashicorp/wal/store.ts';
+import { diskSpace, nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { isMountPoint } from '../../storage/os/mount-points.ts';
+import type { DiskQuestion, FullDisk, FullDiskCalls } from '../full-disk.ts';
+import { serverProcess } from './discover.ts';
+import { unitOf } from './server-output.ts';
+
+/** The settings that name the data directory, by precedence, and the Raft directory in it. */
+const dataDirectories: Readonly<Record<ProgramName, { settings: string[]; raft: string }>> = {
+  consul: { settings: ['-data-dir', 'data_dir'], raft: 'raft' },
+  nomad: { settings: ['-data-dir', 'data_dir'], raft: 'server/raft' },
+  vault: { settings: ['storage/raft/path', 'ha_storage/raft/path'], raft: 'raft' },
+};
+
+/** A server that systemd keeps restarting holds its lock for about this long each time. */
+const crashSeconds = 15;
+
+export const fullDiskCalls: FullDiskCalls = {
+  async fullDisk(given) {
+    const server = await installedServer(given);
+    if (server === null) return null;
+    const { freeBytes } = await diskSpace(server.raftDir);
+    if (freeBytes >= leastFreeBytes) return null;
+    const { current, old } = await boltFilesIn(files, server.raftDir);
+    const trimmable = await trimmableBytes(files, [...current, ...old]).catch(() => null);
+    let mountPoint = await realpath(server.raftDir);
+    while (mountPoint !== '/' && !(await isMountPoint(mountPoint)))
+      mountPoint = dirname(mountPoint);
+    return { ...server, mountPoint, freeBytes, trimmableBytes: trimmable };
+  },
+
+  async storedPeers(given) {
+    const server = await installedServer(given);
+    if (server === null) return [];
+    const format = storeAt(server.raftDir) === 'wal' ? walFormat() : boltdbFormat;
+    const log = `${format.name}://${server.raftDir}${programs[given.program].uriQuery}`;
+    const uri = parseRaftUri({ log, meta: log, snapshot: log });
+    const peers = [];
+    for (const { raftId, address } of await storedServers({
+      files,
+      format,
+      uri,
+      skipsStrayFiles: true,
+    })) {
+      const host = address.replaceAll(/^\[|\]?:\d+$/g, '');
+      if (!(await isThisMachine(host))) peers.push({ raftId, host });
+    }
+    return peers;
+  },
+
+  async trimAndStart({ unit, raftDir }) {
+    const trimmed = await trimBetweenCrashes(raftDir);
+    const freed = `the trim has freed ${bytesText(freedBytes(trimmed.files))}`;
+    if ((await startUnits([unit], { waits: false })).length === 0)
+      return [...trimmed.warnings, `${freed}, and ${unit} is starting`];
+    throw new Error(`${freed}, but ${unit} cannot be started; see "systemctl status ${unit}"`);
+  },
+};
+
+async function trimBetweenCrashes(raftDir: string): Promise<TrimmedDirectory> {
+  for (let seconds = 0; ; seconds += 1) {
+    try {
+      return await trimDirectory(files, raftDir);
+    } catch (error) {
+      if (!hasCode(error, 'instance.locked') || seconds === crashSeconds) throw error;
+      await delay(1000);
+    }
+  }
+}
+
+async function installedServer(
+  given: DiskQuestion,
+): Promise<Pick<FullDisk, 'unit' | 'raftDir' | 'isRunning'> | null> {
+  const { program, cluster } = given;
+  const named = (cluster === undefined ? undefined : await unitOf(cluster)) ?? given.unit;
+  const running = await serverProcess({ ...given, ...(named && { unit: named }) }).catch(
+    () => null,
+  );
+  const name = running?.unit ?? named ?? program;
+  const [unit] = await readUnits([name]);
+  if (unit?.value('LoadState') !== 'loaded') return null;
+  const raftDir = running?.raftDir ?? given.raftDir ?? (await configuredRaftDir(program, unit));
+  const isCrashing =
+    Number(unit.value('NRestarts')) > 0 &&
+    Date.now() - unit.timeMs('ExecMainStart') < crashSeconds * 1000;
+  const isRunning = running !== null && !isCrashing;
+  return storeAt(raftDir) === undefined ? null : { unit: name, raftDir, isRunning };
+}
+
+async function configuredRaftDir(program: ProgramName, unit: Unit): Promise<string> {
+  const argv = unit.commands('ExecStart').flatMap(({ line }) => line.split(' '));
+  const cwd = /\/.*/.exec(unit.value('WorkingDirectory'))?.[0] ?? '/';
+  const config = await configOf(program, { argv, cwd });
+  const inFiles = config.files.flatMap(({ text }) => blocksOf(text ?? '').flat());
+  const values = new Map([...inFiles, ...flagsOf(argv)]);
+  const { settings, raft } = dataDirectories[program];
+  const data = settings.map((name) => values.get(name)).find(Boolean);
+  return data === undefined ? programs[program].raftDir : resolve(cwd, data, raft);
+}
+
+async function isThisMachine(host: string): Promise<boolean> {
+  const own = Object.values(networkInterfaces()).flatMap((all = []) =>
+    all.map((one) => one.address),
+  );
+  const found = await lookup(host, { all: true }).catch(() => []);
+  return found.some(({ address }) => address.startsWith('127.') || own.includes(address));
+}

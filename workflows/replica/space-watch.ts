@@ -1,0 +1,111 @@
+/**
+ * Watches a disk that is nearly full while the node runs on its target (SPACE-6). Each probe reports
+ * whether it is. The watch continues during every other wait, because a full disk crashes the node
+ * and refuses its rollback, and a trim is then the way out.
+ */
+import type { Finding, SpaceAnswer } from '../../activities/contract.ts';
+import { replicaText } from '../../core/ids.ts';
+import { allowing, isAllowed } from '../../core/migration/overrides.ts';
+import { lowSpaceRemedy, type LowSpace } from '../../core/migration/space-budget.ts';
+import { factsOf } from '../../core/migration/step-facts.ts';
+import type { StepResult } from '../../schemas/binding-record.ts';
+import type { AgentCalls } from '../shared/agent-calls.ts';
+import { failureOf, hasFailedWith } from '../shared/failures.ts';
+import type { NoticeEvent } from '../shared/notices.ts';
+import { signedOf } from '../shared/signed-orders.ts';
+import type { ReplicaAction } from './action.ts';
+import { isReverted } from './reversion.ts';
+import { rules } from './rules.ts';
+import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
+import { addresseeOf } from './step-request.ts';
+
+/** A burst of writes can fill a small disk between two probes. */
+const watchEveryMs = 10_000;
+
+/** The watch or a trim, if one is due; otherwise `action`, which as a wait ends in time for them. */
+export function watchingSpace(
+  state: ReplicaState,
+  action: ReplicaAction,
+  nowMs: number,
+): ReplicaAction {
+  const { space, machine } = state;
+  const isReachable = machine.ownership === 'owned' && machine.away === null && !machine.doubt;
+  if (space === undefined || !isReachable || !isOnTarget(state) || action.do === 'end')
+    return action;
+  if (wantsTrim(state)) return { do: 'watch-space' };
+  if (action.do !== 'wait') return action;
+  const dueMs = space.checkedMs + watchEveryMs;
+  if (nowMs >= dueMs && state.waiting?.kind === action.waiting?.kind) return { do: 'watch-space' };
+  return { ...action, untilMs: Math.min(action.untilMs ?? Infinity, Math.max(dueMs, nowMs + 1)) };
+}
+
+export async function watchSpace({
+  state,
+  calls,
+}: {
+  readonly state: ReplicaState;
+  readonly calls: AgentCalls;
+}): Promise<void> {
+  const { input, view, resumes } = state;
+  const trims = wantsTrim(state);
+  const answer = await calls.probe
+    .watchSpace({
+      ...addresseeOf(state),
+      migrationId: input.migrationId,
+      lease: view?.lease ?? 0,
+      trims,
+      ...(trims && { site: allowing(state), ...signedOf(state) }),
+    })
+    .catch((error: unknown) => {
+      if (hasFailedWith(error, ['record.reverted'])) throw error;
+      // The probes and the steps deal with a machine that does not answer.
+      return { space: { low: state.space?.low ?? null }, trimFailure: failureOf(error).reason };
+    });
+  takeSpace(state, answer);
+  if (trims && state.space?.low?.mayTrim === true)
+    state.space.failedTrim = { reason: answer.trimFailure ?? 'it had no effect', resumes };
+}
+
+export function takeSpace(state: ReplicaState, { space }: SpaceAnswer): void {
+  if (space === undefined || !rules.watchesSpace()) delete state.space;
+  else state.space = { ...state.space, ...space, checkedMs: Date.now() };
+}
+
+export function takeSpaceOfStep(state: ReplicaState, result: StepResult): void {
+  const { lowSpace: reason, mayTrim = false } = factsOf(result, 'probe') ?? {};
+  if (reason !== undefined)
+    takeSpace(state, { space: { low: reason === null ? null : { reason, mayTrim } } });
+}
+
+/** Null unless the disk is low. A trim that has failed is offered again only by a resume. */
+export function lowSpaceOf(state: ReplicaState): LowSpace | null {
+  const { low = null, failedTrim } = state.space ?? {};
+  if (low === null || !isOnTarget(state)) return null;
+  if (failedTrim?.resumes !== state.resumes || !low.mayTrim) return low;
+  return { reason: `${low.reason}; the trim failed: ${failedTrim.reason}`, mayTrim: false };
+}
+
+/** A warning for the status, if the disk is low. */
+export function spaceFindings(state: ReplicaState): Finding[] {
+  const low = lowSpaceOf(state);
+  if (low === null) return [];
+  const { replica, policy } = state.input;
+  const remedy = lowSpaceRemedy(replicaText(replica), { ...policy, ...low });
+  const limit = 'room for writes and a rollback';
+  return [{ check: 'free space in the soak', ok: true, measured: low.reason, limit, remedy }];
+}
+
+export function spaceEvent(state: ReplicaState): NoticeEvent | null {
+  const [found] = spaceFindings(state);
+  if (found === undefined || wantsTrim(state)) return null;
+  return { key: 'low', kind: 'waiting', text: `${found.measured} (${found.remedy})` };
+}
+
+function isOnTarget(state: ReplicaState): boolean {
+  return (isSoaking(state) || phaseOf(state) === 'rollback-stop') && !isReverted(state);
+}
+
+function wantsTrim(state: ReplicaState): boolean {
+  const isPermitted = isAllowed(allowing(state, state.input.policy.allow), 'trim-source');
+  return isPermitted && !state.paused && lowSpaceOf(state)?.mayTrim === true;
+}
