@@ -54,7 +54,7 @@ export class Machines {
     await first?.call('uninstall');
   }
 
-  /** Undoes {@link openFirst}, because those machines may get other destinations with their names. */
+  /** Undoes {@link openFirst}, because a named machine may get another destination. */
   async closeUnnamed(kept: Link): Promise<void> {
     for (const [destination, link] of this.#opened) {
       if (link === kept || [...this.links.values()].includes(link)) continue;

@@ -9,6 +9,7 @@
 import type { EntryBatch } from './entry-batch.ts';
 import type { ExternalDatabase } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
+import type { Trimming } from './trimming.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
 export type Auxiliary = ReadonlyMap<string, Uint8Array>;
@@ -495,4 +496,13 @@ export interface Family {
   unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
   /** The part of {@link unusedBytes} that is room inside pages, which later writes leave again. */
   refilledBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
+  /** Absent if its files cannot give up unused space in place. */
+  readonly trimming?: Trimming;
+  /** The newest stored configuration of its group. It takes no lock. */
+  storedServers?(uris: InstanceUris, context: OpenContext): Promise<StoredServer[]>;
+}
+
+export interface StoredServer {
+  readonly raftId: string;
+  readonly address: string;
 }

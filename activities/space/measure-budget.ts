@@ -3,10 +3,9 @@ import { ampleBytes, leastFreeBytes, type SpaceBudget } from '../../core/migrati
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { sameUris } from '../../storage/binding/fences/parking.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { trimmableBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import type { AgentContext } from '../agent-context.ts';
-import type { Disk } from './source-files.ts';
+import { trimmableBytes, type Disk } from './source-files.ts';
 
 export interface Copied {
   readonly input: MigrationInput;
@@ -52,7 +51,7 @@ export async function measureBudget(context: AgentContext, copied: Copied): Prom
       : await family.compactedBytes?.(source, { files }).catch(() => undefined);
   return {
     freeBytes: disk.freeBytes,
-    freePageBytes: await trimmableBytes(files, paths).catch(async () =>
+    freePageBytes: await trimmableBytes(context, paths).catch(async () =>
       Math.max(0, (await allocatedBytes(files, paths)) - copyBytes),
     ),
     copyBytes,

@@ -5,6 +5,7 @@ import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { holdsData, vaultDbNames } from '../../storage/binding/fences/vault-db-fence.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
+import { trimmingOf } from '../../storage/trimming.ts';
 import type { AgentContext } from '../agent-context.ts';
 
 export interface Disk {
@@ -59,4 +60,11 @@ export async function parkedBoltFiles(
   if (mode !== 'stopped' || direction !== 'forward' || source.parkedTag === null) return [];
   const names = vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
   return boltFiles(context, urisNow(context.families, source), [names?.parked, names?.retired]);
+}
+
+export async function trimmableBytes(
+  { files, families }: AgentContext,
+  paths: readonly string[],
+): Promise<number> {
+  return paths.length === 0 ? 0 : trimmingOf(families).trimmableBytes(files, paths);
 }

@@ -13,12 +13,8 @@ import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import type { AuditNote } from '../../storage/binding/record/record-store.ts';
-import {
-  freedBytes,
-  trimFiles,
-  type TrimmedFile,
-} from '../../storage/families/hashicorp/trim/trim-files.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import { freedBytes, trimmingOf, type TrimmedFile } from '../../storage/trimming.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { vaultDbOf } from '../steps/vault-db.ts';
 import { measureBudget, needsBudget, reserveOf } from './measure-budget.ts';
@@ -88,7 +84,8 @@ async function neededTrim({ context, guard: { migration } }: Step): Promise<Trim
 
 /** @returns the freed bytes */
 async function trimSource({ context, guard, attempt }: Step): Promise<number> {
-  const trimmed = await trimFiles(context.files, await parkedBoltFiles(context, guard.migration), {
+  const paths = await parkedBoltFiles(context, guard.migration);
+  const trimmed = await trimmingOf(context.families).trimFiles(context.files, paths, {
     pace: async () => attempt.signal.throwIfAborted(),
     confirm: () => guard.effect(async () => {}),
   });

@@ -12,8 +12,8 @@ import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import type { OwnedRecord } from '../../storage/binding/migration/step-guard.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
-import { trimFiles, trimmableBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import { trimmingOf } from '../../storage/trimming.ts';
 import {
   checkAddressee,
   contextOf,
@@ -23,7 +23,7 @@ import {
 } from '../agent-context.ts';
 import type { SpaceAnswer, SpaceRequest } from '../contract.ts';
 import type { StepBody } from '../step-runner/step.ts';
-import { parkedBoltFiles, targetDisk } from './source-files.ts';
+import { parkedBoltFiles, targetDisk, trimmableBytes } from './source-files.ts';
 import { isTrimAllowed, trimEvent, trimNote } from './trim-steps.ts';
 
 /** More room does not raise the low mark. */
@@ -55,7 +55,7 @@ async function roomOf(context: AgentContext, migration: MigrationState): Promise
   if (disk === null) return null;
   const isMeasured = disk.hasSource && disk.freeBytes < mostRoomBytes;
   const paths = isMeasured ? await parkedBoltFiles(context, migration) : [];
-  return Math.min(mostRoomBytes, disk.freeBytes + (await trimmableBytes(context.files, paths)));
+  return Math.min(mostRoomBytes, disk.freeBytes + (await trimmableBytes(context, paths)));
 }
 
 /** Never fails, because other checks report a disk that cannot be read. */
@@ -111,7 +111,7 @@ export async function watchSpace(
     return { ...found, trimFailure: 'the machine has no valid order for "trim-source"' };
   try {
     const paths = await parkedBoltFiles(contextOf(agent, migration), migration);
-    const trimmed = await trimFiles(agent.files, paths, {
+    const trimmed = await trimmingOf(agent.families).trimFiles(agent.files, paths, {
       pace: async () => signal.throwIfAborted(),
       confirm: async () => void onTarget(await store.read(), request),
     });

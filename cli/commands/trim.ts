@@ -4,9 +4,9 @@ import { resolve } from 'node:path';
 import { fail } from '../../core/errors.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { oneLine } from '../../core/text/one-line.ts';
-import { trimDirectory } from '../../storage/families/hashicorp/trim/trim-directory.ts';
-import { freedBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
 import { diskSpace, nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { freedBytes, trimmingOf } from '../../storage/trimming.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
 export async function trim(
@@ -15,7 +15,8 @@ export async function trim(
 ): Promise<void> {
   if (given === '') throw fail('usage.invalid', { reason: 'the name of the directory is empty' });
   const directory = resolve(given);
-  const { files, warnings } = await trimDirectory(nodeFileLayer, directory);
+  const trimming = trimmingOf(defaultFamilies());
+  const { files, warnings } = await trimming.trimDirectory(nodeFileLayer, directory);
   const { freeBytes } = await diskSpace(files[0]?.path ?? directory);
   const sizes = { freedBytes: freedBytes(files), freeBytes };
   const lines = [

@@ -13,18 +13,10 @@ import { leastFreeBytes } from '../../core/migration/space-budget.ts';
 import { programs, type ProgramName } from '../../core/raft/programs.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { storeAt } from '../../install/detect-store.ts';
-import { boltdbFormat } from '../../storage/families/hashicorp/boltdb/store.ts';
-import { parseRaftUri } from '../../storage/families/hashicorp/raft-uri.ts';
-import { storedServers } from '../../storage/families/hashicorp/stored-servers.ts';
-import {
-  boltFilesIn,
-  trimDirectory,
-  type TrimmedDirectory,
-} from '../../storage/families/hashicorp/trim/trim-directory.ts';
-import { freedBytes, trimmableBytes } from '../../storage/families/hashicorp/trim/trim-files.ts';
-import { walFormat } from '../../storage/families/hashicorp/wal/store.ts';
+import { defaultFamilies } from '../../storage/families/registry.ts';
 import { diskSpace, nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { isMountPoint } from '../../storage/os/mount-points.ts';
+import { freedBytes, trimmingOf, type TrimmedDirectory } from '../../storage/trimming.ts';
 import type { DiskQuestion, FullDisk, FullDiskCalls } from '../full-disk.ts';
 import { serverProcess } from './discover.ts';
 import { unitOf } from './server-output.ts';
@@ -39,14 +31,17 @@ const dataDirectories: Readonly<Record<ProgramName, { settings: string[]; raft: 
 /** A server that systemd keeps restarting holds its lock for about this long each time. */
 const crashSeconds = 15;
 
+const families = defaultFamilies();
+const trimming = trimmingOf(families);
+
 export const fullDiskCalls: FullDiskCalls = {
   async fullDisk(given) {
     const server = await installedServer(given);
     if (server === null) return null;
     const { freeBytes } = await diskSpace(server.raftDir);
     if (freeBytes >= leastFreeBytes) return null;
-    const { current, old } = await boltFilesIn(files, server.raftDir);
-    const trimmable = await trimmableBytes(files, [...current, ...old]).catch(() => null);
+    const { current, old } = await trimming.filesIn(files, server.raftDir);
+    const trimmable = await trimming.trimmableBytes(files, [...current, ...old]).catch(() => null);
     let mountPoint = await realpath(server.raftDir);
     while (mountPoint !== '/' && !(await isMountPoint(mountPoint)))
       mountPoint = dirname(mountPoint);
@@ -56,16 +51,15 @@ export const fullDiskCalls: FullDiskCalls = {
   async storedPeers(given) {
     const server = await installedServer(given);
     if (server === null) return [];
-    const format = storeAt(server.raftDir) === 'wal' ? walFormat() : boltdbFormat;
-    const log = `${format.name}://${server.raftDir}${programs[given.program].uriQuery}`;
-    const uri = parseRaftUri({ log, meta: log, snapshot: log });
+    const { raftDir } = server;
+    const uris = families.expand(
+      `${storeAt(raftDir)}://${raftDir}${programs[given.program].uriQuery}`,
+    );
+    const stored = await families
+      .familyOf(uris)
+      .storedServers?.(uris, { files, skipsStrayFiles: true });
     const peers = [];
-    for (const { raftId, address } of await storedServers({
-      files,
-      format,
-      uri,
-      skipsStrayFiles: true,
-    })) {
+    for (const { raftId, address } of stored ?? []) {
       const host = address.replaceAll(/^\[|\]?:\d+$/g, '');
       if (!(await isThisMachine(host))) peers.push({ raftId, host });
     }
@@ -84,7 +78,7 @@ export const fullDiskCalls: FullDiskCalls = {
 async function trimBetweenCrashes(raftDir: string): Promise<TrimmedDirectory> {
   for (let seconds = 0; ; seconds += 1) {
     try {
-      return await trimDirectory(files, raftDir);
+      return await trimming.trimDirectory(files, raftDir);
     } catch (error) {
       if (!hasCode(error, 'instance.locked') || seconds === crashSeconds) throw error;
       await delay(1000);

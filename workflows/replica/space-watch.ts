@@ -1,5 +1,5 @@
 /**
- * Watches a disk that is nearly full while the node runs on its target (SPACE-6). Each probe reports
+ * Watches a nearly full disk while the node runs on its target (SPACE-6). Each probe reports
  * whether it is. The watch continues during every other wait, because a full disk crashes the node
  * and refuses its rollback, and a trim is then the way out.
  */
@@ -22,7 +22,7 @@ import { addresseeOf } from './step-request.ts';
 /** A burst of writes can fill a small disk between two probes. */
 const watchEveryMs = 10_000;
 
-/** The watch or a trim, if one is due; otherwise `action`, which as a wait ends in time for them. */
+/** The watch or a trim if one is due; otherwise `action`, with a wait cut short for them. */
 export function watchingSpace(
   state: ReplicaState,
   action: ReplicaAction,

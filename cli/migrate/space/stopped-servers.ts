@@ -10,7 +10,8 @@ import type { Job } from '../../../remote/contract.ts';
 import type { DiskQuestion, FullDisk } from '../../../remote/full-disk.ts';
 import type { Link } from '../../../remote/link.ts';
 import type { Machines } from '../../../remote/machines.ts';
-import { parseRaftUri } from '../../../storage/families/hashicorp/raft-uri.ts';
+import { directoryOf } from '../../../storage/binding/fences/in-place.ts';
+import { defaultFamilies } from '../../../storage/families/registry.ts';
 import {
   destinationOf,
   firstNames,
@@ -79,8 +80,8 @@ export async function helpOpenJob(command: Command, { rollout }: Job): Promise<v
   if (program === undefined) return;
   const found = await machines.each(async (link, host) => {
     const source = rollout.members.find((one) => one.host === host)?.source;
-    if (source === undefined) return [];
-    const { directory: raftDir } = parseRaftUri(source);
+    const raftDir = source && directoryOf(defaultFamilies(), source);
+    if (!raftDir) return [];
     const full = await ifFull(link, { program, cluster: rollout.cluster, raftDir });
     if (full.every(({ disk }) => disk.isRunning)) return [];
     const records = await link.call('records', rollout);

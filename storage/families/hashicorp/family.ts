@@ -18,6 +18,9 @@ import { RaftDirectory } from './raft-directory.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { parseRaftUri } from './raft-uri.ts';
 import { recoveryName } from './side-files.ts';
+import { storedServers } from './stored-servers.ts';
+import { boltFilesIn, trimDirectory } from './trim/trim-directory.ts';
+import { trimFiles, trimmableBytes } from './trim/trim-files.ts';
 import { vaultDbPath } from './vault-index.ts';
 import { walFormat } from './wal/store.ts';
 
@@ -72,6 +75,8 @@ export function raftFamily(format: StoreFormat): Family {
     recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
     externalDatabase: boltDatabase,
+    trimming: { trimmableBytes, trimFiles, filesIn: boltFilesIn, trimDirectory },
+    storedServers: (uris, context) => storedServers(placeOf(uris, context)),
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>
       peeking(uris, context, ({ state, warnings, hazards, externalIndex }) => ({

@@ -1,15 +1,11 @@
 /** Reads the servers of a Raft group from a member's files, for when no leader can be asked. */
 import { allBytes, allTexts, parseMessage } from '../../braft-payloads/protobuf.ts';
+import type { StoredServer } from '../../contracts.ts';
 import { payloadAt } from '../../entry-batch.ts';
 import { configurationIn } from './log-payload.ts';
 import { RaftDirectory, type RaftPlace } from './raft-directory.ts';
 import { serversIn } from './snapshots/snapshot-meta.ts';
 import { vaultSetting } from './vault-index.ts';
-
-export interface StoredServer {
-  readonly raftId: string;
-  readonly address: string;
-}
 
 /** The newest configuration, which may not be committed. Takes no lock. @throws `data.corrupt` */
 export async function storedServers(place: RaftPlace): Promise<StoredServer[]> {

@@ -5,19 +5,8 @@ import { fail, messageOf } from '../../../../core/errors.ts';
 import { isErrno } from '../../../files/durable-files.ts';
 import { refuseFenced } from '../../../files/fence-text.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
-import { trimFiles, type TrimmedFile } from './trim-files.ts';
-
-export interface TrimmedDirectory {
-  readonly files: readonly TrimmedFile[];
-  /** Why old copies were skipped. */
-  readonly warnings: readonly string[];
-}
-
-interface BoltFiles {
-  readonly current: readonly string[];
-  /** What migrations have parked or retired. */
-  readonly old: readonly string[];
-}
+import type { TrimmableFiles, TrimmedDirectory } from '../../../trimming.ts';
+import { trimFiles } from './trim-files.ts';
 
 /**
  * @param directory a Raft directory, or the data directory of Consul, Nomad or Vault
@@ -48,7 +37,7 @@ export async function trimDirectory(
 }
 
 /** @throws `instance.fenced`, because a proof may depend on the files' times then (CUT-17) */
-export async function boltFilesIn(files: FileLayer, directory: string): Promise<BoltFiles> {
+export async function boltFilesIn(files: FileLayer, directory: string): Promise<TrimmableFiles> {
   const raft = await raftDirectory(files, directory);
   const unparked = ((await resolved(files, raft)) ?? raft).replace(/\.quorumshift-[\w-]+$/, '');
   const vaultDb = join(dirname(raft), 'vault.db');

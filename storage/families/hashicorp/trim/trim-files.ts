@@ -14,24 +14,12 @@ import { isErrno } from '../../../files/durable-files.ts';
 import type { ByteRange, FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { lockInstance } from '../../../files/instance-lock.ts';
 import { isOutOfSpace } from '../../../files/system-errors.ts';
+import { noHolesText, type TrimmedFile, type TrimOptions } from '../../../trimming.ts';
 import { BoltFile, withBoltFile } from '../bbolt/bolt-file.ts';
 import { BucketWalk, digestBolt } from '../bbolt/bucket-walk.ts';
 import { occupiedBytes } from '../bbolt/live-bytes.ts';
 import { maskedFile } from './masked-file.ts';
 import { unreachableRanges } from './unreachable-pages.ts';
-
-/** The sizes count allocated blocks. */
-export interface TrimmedFile {
-  readonly path: string;
-  readonly bytesBefore: number;
-  readonly bytesAfter: number;
-}
-
-export interface TrimOptions {
-  readonly pace?: Pace;
-  /** Runs when all files are locked and checked. If it throws, none is changed. */
-  readonly confirm?: () => Promise<void>;
-}
 
 interface HeldFile {
   readonly path: string;
@@ -48,8 +36,6 @@ const measurableBytes = 4 * 2 ** 20;
 /** With this much free, it does not matter whether other writers have hidden the gain. */
 const ampleBytes = 2 ** 30;
 
-export const noHolesText = 'its file system cannot punch holes';
-
 /** About what a trim would free. The files may be in use. @throws `data.corrupt` */
 export async function trimmableBytes(files: FileLayer, paths: readonly string[]): Promise<number> {
   let bytes = 0;
@@ -58,10 +44,6 @@ export async function trimmableBytes(files: FileLayer, paths: readonly string[])
     bytes += Math.max(0, (await allocatedBytes(files, [path])) - occupied);
   }
   return bytes;
-}
-
-export function freedBytes(trimmed: readonly TrimmedFile[]): number {
-  return trimmed.reduce((sum, one) => sum + Math.max(0, one.bytesBefore - one.bytesAfter), 0);
 }
 
 /**

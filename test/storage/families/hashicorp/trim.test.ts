@@ -7,10 +7,11 @@ import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-
 import type { BoltMeta } from '../../../../storage/families/hashicorp/bbolt/pages.ts';
 import { maskedFile } from '../../../../storage/families/hashicorp/trim/masked-file.ts';
 import { trimDirectory } from '../../../../storage/families/hashicorp/trim/trim-directory.ts';
-import { freedBytes, trimFiles } from '../../../../storage/families/hashicorp/trim/trim-files.ts';
+import { trimFiles } from '../../../../storage/families/hashicorp/trim/trim-files.ts';
 import { unreachableRanges } from '../../../../storage/families/hashicorp/trim/unreachable-pages.ts';
 import { lockInstance } from '../../../../storage/files/instance-lock.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
+import { freedBytes } from '../../../../storage/trimming.ts';
 import { mountNew } from '../../../activities/preflight/plan-machine.ts';
 import { mayMount } from '../../../setup/may-mount.ts';
 import { isExhaustive, seed } from '../../../setup/sampling.ts';

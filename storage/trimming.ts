@@ -1,0 +1,60 @@
+/** How a family frees the unused pages of its files in place (SPACE-5). */
+import assert from 'node:assert/strict';
+
+import type { Pace } from './external-database.ts';
+import type { FileLayer } from './files/file-layer.ts';
+
+/** The sizes count allocated blocks. */
+export interface TrimmedFile {
+  readonly path: string;
+  readonly bytesBefore: number;
+  readonly bytesAfter: number;
+}
+
+export interface TrimOptions {
+  readonly pace?: Pace;
+  /** Runs when all files are locked and checked. If it throws, none is changed. */
+  readonly confirm?: () => Promise<void>;
+}
+
+export interface TrimmedDirectory {
+  readonly files: readonly TrimmedFile[];
+  /** Why old copies were skipped. */
+  readonly warnings: readonly string[];
+}
+
+export interface TrimmableFiles {
+  readonly current: readonly string[];
+  /** What migrations have parked or retired. */
+  readonly old: readonly string[];
+}
+
+export interface Trimming {
+  /** An estimate. The files may be in use. @throws `data.corrupt` */
+  trimmableBytes(files: FileLayer, paths: readonly string[]): Promise<number>;
+  /** Durable when resolved. @throws `instance.locked`, `data.corrupt`, `trim.failed` */
+  trimFiles(
+    files: FileLayer,
+    paths: readonly string[],
+    options?: TrimOptions,
+  ): Promise<TrimmedFile[]>;
+  /** Of a server's data directory, or its Raft directory. @throws `instance.fenced` */
+  filesIn(files: FileLayer, directory: string): Promise<TrimmableFiles>;
+  /** Trims those files. @throws as both functions above, and `usage.invalid` if there are none */
+  trimDirectory(files: FileLayer, directory: string): Promise<TrimmedDirectory>;
+}
+
+export const noHolesText = 'its file system cannot punch holes';
+
+/** That of BoltDB files, which the families `boltdb` and `wal` share. */
+export function trimmingOf(registry: {
+  readonly families: readonly { readonly trimming?: Trimming }[];
+}): Trimming {
+  const found = registry.families.find(({ trimming }) => trimming !== undefined)?.trimming;
+  assert(found !== undefined, 'a registry that has BoltDB files can trim them');
+  return found;
+}
+
+export function freedBytes(trimmed: readonly TrimmedFile[]): number {
+  return trimmed.reduce((sum, one) => sum + Math.max(0, one.bytesBefore - one.bytesAfter), 0);
+}
