@@ -142,7 +142,8 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
   const isPossible = !isRefused(plan) && options.dryRun !== true;
   if (!isPossible || !(options.yes ?? (await ask(question, 'yes', 'no')) === 'yes')) {
     const result = { t: 'plan', cluster: rollout.cluster, rollout, ...plan };
-    print(options.output, result, () => '\nNothing was changed.');
+    const nothing = draft.recoversUntilMs === undefined ? 'Nothing' : 'Nothing else';
+print(options.output, result, () => `\n${nothing} was changed.`);
     if (isRefused(plan) || isPossible) process.exitCode = exitCodes.refused;
     return false;
   }
