@@ -15,6 +15,7 @@ import { programs } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import type { Discovered, Question, Secrets } from '../contract.ts';
 import { storeAt } from '../../install/detect-store.ts';
+import { otherStorageText } from './other-storage.ts';
 import { secretFiles } from './secrets.ts';
 import { findAccess } from './server-access.ts';
 
@@ -72,6 +73,7 @@ export async function discover(
 export async function serverProcess(given: Question) {
   const { title } = programs[given.program];
   const found = [];
+  const withoutLog: number[] = [];
   for (const { pid, argv } of await processes()) {
     const unit = unitOf(await procText(pid, 'cgroup'));
     const isMeant =
@@ -84,9 +86,12 @@ export async function serverProcess(given: Question) {
     );
     const raftDir = logs.find(Boolean)?.[1];
     if (raftDir !== undefined) found.push({ pid, argv, unit, raftDir: given.raftDir ?? raftDir });
+    else withoutLog.push(pid);
   }
   const [server, other] = found;
   if (server === undefined) {
+    const elsewhere = given.program === 'vault' ? await otherStorageText(withoutLog) : null;
+    if (elsewhere !== null) throw new Error(elsewhere);
     const where = given.unit === undefined ? 'a systemd unit' : `the unit ${given.unit}`;
     throw new Error(
       `no ${title} server with Raft storage runs in ${where}; start it, or name its unit with --unit`,
