@@ -31,7 +31,7 @@ export class InstalledCluster {
   readonly acknowledged: string[] = [];
   readonly #isPlain: boolean;
   #rootToken: string = randomUUID();
-  #unsealKey = '';
+  #unsealKeys: readonly string[] = [];
 
   /** The machines are `vault-1` and so on. */
   static async start(
@@ -139,10 +139,11 @@ export class InstalledCluster {
     return this.acknowledged.filter((key) => lists.some((list) => list?.includes(key) !== true));
   }
 
-  /** Unseals each Vault server that does not do so itself. */
-  async unseal(): Promise<void> {
+  /** Unseals each Vault server that does not do so itself, which takes three keys. */
+  async unseal(keys: number = 3): Promise<void> {
     for (const { name } of this.#isPlain ? this.servers : [])
-      await this.call(name, 'sys/unseal', { key: this.#unsealKey });
+      for (const key of this.#unsealKeys.slice(0, keys))
+        await this.call(name, 'sys/unseal', { key });
   }
 
   /** Autopilot may have removed a stopped server, and calls the others healthy. */
@@ -227,11 +228,11 @@ export class InstalledCluster {
     if (this.program === 'nomad')
       return this.put('acl/bootstrap', { BootstrapSecret: this.#rootToken });
     const kind = this.#isPlain ? 'secret' : 'recovery';
-    const made = await this.put<{ keys: [string]; root_token: string }>('sys/init', {
-      [`${kind}_shares`]: 1,
-      [`${kind}_threshold`]: 1,
+    const made = await this.put<{ keys: string[]; root_token: string }>('sys/init', {
+      [`${kind}_shares`]: this.#isPlain ? 5 : 1,
+      [`${kind}_threshold`]: this.#isPlain ? 3 : 1,
     });
-    [this.#rootToken, this.#unsealKey] = [made.root_token, made.keys[0]];
+    [this.#rootToken, this.#unsealKeys] = [made.root_token, made.keys];
     await this.unseal();
     await this.put('sys/storage/raft/autopilot/configuration', { server_stabilization_time: '1s' });
     await this.put('sys/mounts/kv', { type: 'kv' });

@@ -193,3 +193,46 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault ser
     expect((await migrate('--to wal').ended).out).toContain('no longer selects wal');
   });
 });
+
+describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))(
+  'a Vault server that is unsealed by hand',
+  long,
+  () => {
+    const file = '/etc/vault.d/vault.hcl';
+    shareCluster('vault', { size: 1, isPlain: true });
+
+    test('a key that does not match its certificate is refused', async () => {
+      const listener =
+        'listener "tcp" { tls_cert_file = "/etc/tls/ca.pem", tls_key_file = "/etc/tls/key.pem" }';
+      await first.run(`cp ${file} before; echo '${listener}' >>${file}`);
+      const text = await refused('--compact --dry-run');
+      await first.run(`cp before ${file}`);
+      expect(text).toMatch(/key.pem does not match.*--allow invalid-config/);
+      expect(text).not.toContain('policy accepts');
+    });
+
+    test('the key holders are announced and counted, and the warning ends', async () => {
+      const run = migrate('--compact --soak 1');
+      await run.until('0 of 3 keys entered');
+      expect(run.said.text).toMatch(/3 of 5 key holders.*again for a rollback.*Save a snapshot/s);
+      await cluster.unseal(2);
+      await run.until('2 of 3 keys entered');
+      await run.until('warning: it is sealed');
+      await cluster.unseal();
+      expect((await run.result()).outcome).toBe('soaked');
+      expect(run.said.text).toContain('no longer applies');
+      await migrate('--finalize').result();
+    });
+
+    test('one that stores its data in Consul is sent there', async () => {
+      // It keeps running while it waits for Consul.
+      await first.write(
+        file,
+        'disable_mlock = true\nstorage "consul" {}\nlistener "tcp" { tls_disable = true }\n',
+      );
+      await amendUnit(first, '[Service]\nType=exec\n');
+      await first.run('systemctl reset-failed; systemctl restart vault');
+      expect(await refused('--compact --dry-run')).toContain('quorumshift migrate consul');
+    });
+  },
+);
