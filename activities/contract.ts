@@ -25,6 +25,7 @@ import type {
   ControlRequest,
   DecisionRequest,
   FinalizeCheckRequest,
+  KeepAliveRequest,
   Marked,
   OwnActivityRequest,
   OwnAnswer,
@@ -81,6 +82,7 @@ export interface ControlActivities {
   readLatency(request: LatencyRequest): Promise<ReplicaLatency | null>;
   readBinding(request: Addressee): Promise<BindingView | null>;
   setControl(request: ControlRequest): Promise<void>;
+  keepAlive(request: KeepAliveRequest): Promise<void>;
   /** Queries the member itself, through the adapter of the agent's configuration. */
   readMember(request: MemberRequest): Promise<MemberAnswer>;
   /**

@@ -12,6 +12,7 @@ import type {
   StepRequest,
 } from './contract.ts';
 import { checkFinalize } from './control/check-finalize.ts';
+import { keepAlive } from './control/keep-alive.ts';
 import { marking, unlessReverted } from './control/last-seen.ts';
 import { setControl } from './control/pause-and-throttle.ts';
 import {
@@ -22,12 +23,14 @@ import {
 } from './control/record-decision.ts';
 import { own, readBinding } from './control/take-replica.ts';
 import { checkSoak } from './members/check-soak.ts';
+import { PromptAbsence } from './members/prompt-absence.ts';
 import { readMember, transferLeadership } from './members/read-member.ts';
 import { preflight } from './preflight/preflight.ts';
 import { listJournal, readLatency } from './queries/observe-replica.ts';
 import { listProofs, readProofPart } from './queries/proof-files.ts';
 import { listReplicas, readMachine } from './queries/read-machine.ts';
 import { watchSpace } from './space/watch-space.ts';
+import { interruptibly } from './step-runner/running-steps.ts';
 import { loggedStep } from './step-runner/step-runner.ts';
 import { asActivity } from './temporal-attempt.ts';
 
@@ -36,7 +39,11 @@ export function stepActivity(
   phase: StepPhase,
 ): (request: StepRequest) => Promise<StepAnswer> {
   return asActivity(
-    marking(context, (request, attempt) => loggedStep(context, { phase, request, attempt })),
+    marking(context, (request, given) =>
+      interruptibly(request.replica, given, (attempt) =>
+        loggedStep(context, { phase, request, attempt }),
+      ),
+    ),
   );
 }
 
@@ -131,6 +138,7 @@ export function createHostActivities(context: AgentContext): HostActivities {
 
 /** Activities on the queue `host-<id>-control`. */
 export function createControlActivities(context: AgentContext): ControlActivities {
+  const absence = new PromptAbsence();
   return {
     ping: async () => ({
       agentId: context.agentId,
@@ -145,7 +153,8 @@ export function createControlActivities(context: AgentContext): ControlActivitie
     readLatency: asActivity((request) => readLatency(context, request)),
     readBinding: asActivity(unlessReverted(context, (request) => readBinding(context, request))),
     setControl: asActivity(unlessReverted(context, (request) => setControl(context, request))),
-    readMember: asActivity((request) => readMember(context, request)),
+    keepAlive: asActivity((request) => keepAlive(context, request)),
+    readMember: asActivity((request) => readMember(context, request, absence.check())),
     transferLeadership: asActivity((request) => transferLeadership(context, request)),
   };
 }

@@ -48,6 +48,8 @@ export const migrationPolicySchema = z.strictObject({
   compact: z.literal(true).exactOptional(),
   /** The throttle for copies and comparisons; none if null. */
   bytesPerSecond: z.number().int().min(1).nullable().default(defaults.bytesPerSecond),
+  /** The agent starts a stopped node by itself after this long without its workflow. */
+  rescueAfterSeconds: z.number().int().min(10).max(86_400).exactOptional(),
   allow: overridesSchema.exactOptional(),
 });
 

@@ -47,6 +47,8 @@ const ofRollout = {
 };
 
 const threshold = written(shape.minReclaimable.unwrap(), [size]);
+const skipAfter = seconds(shape.skipBlockedAfterSeconds.unwrap());
+const rescueAfter = seconds(replica.rescueAfterSeconds.unwrap());
 
 const ofReplica = {
   probeEverySeconds: seconds(replica.probeEverySeconds, zero),
@@ -71,9 +73,14 @@ export const policyFileSchema = z
     ...shape,
     ...inForm(ofRollout, 'read'),
     minReclaimable: threshold.read.exactOptional(),
+    skipBlockedAfterSeconds: skipAfter.read.exactOptional(),
     replica: z.preprocess(
       (given) => (given === undefined ? {} : given),
-      z.strictObject({ ...replica, ...inForm(ofReplica, 'read') }),
+      z.strictObject({
+        ...replica,
+        ...inForm(ofReplica, 'read'),
+        rescueAfterSeconds: rescueAfter.read.exactOptional(),
+      }),
     ),
   })
   .transform((policy): z.input<typeof rolloutPolicySchema> => policy)
@@ -84,5 +91,12 @@ export const describedPolicySchema = z.strictObject({
   ...shape,
   ...inForm(ofRollout, 'described'),
   minReclaimable: threshold.described.exactOptional(),
-  replica: z.strictObject({ ...replica, ...inForm(ofReplica, 'described') }).prefault({}),
+  skipBlockedAfterSeconds: skipAfter.described.exactOptional(),
+  replica: z
+    .strictObject({
+      ...replica,
+      ...inForm(ofReplica, 'described'),
+      rescueAfterSeconds: rescueAfter.described.exactOptional(),
+    })
+    .prefault({}),
 });

@@ -118,6 +118,8 @@ export const rolloutPolicySchema = z
     smallGroup: z.boolean().exactOptional(),
     /** Only for `migrate`: 6acfd42 began single migrations, whose cutovers need no permission. */
     continuesSingles: z.boolean().exactOptional(),
+    /** A cluster that is unhealthy, unreachable or refused for this long is left untouched. */
+    skipBlockedAfterSeconds: z.number().int().min(1).max(31_536_000).exactOptional(),
     /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
     /**
@@ -132,6 +134,7 @@ export const rolloutPolicySchema = z
         appendP99Ms: true,
         deleteSource: true,
         bytesPerSecond: true,
+        rescueAfterSeconds: true,
       })
       .prefault({}),
   })

@@ -90,6 +90,8 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms {
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
   readonly roster?: GroupRoster;
+  /** Its rollout may keep the node stopped until the next window, so no agent may start it. */
+  readonly holdsForWindow?: boolean;
   /** Whether there is a control store, for its notifications and its lines in the audit log. */
   readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
@@ -266,7 +268,10 @@ interface OfCancel {
   readonly cancelledMs?: number;
 }
 
-export interface SentMemberReport extends MemberReport, OfCancel, Marked {}
+export interface SentMemberReport extends MemberReport, OfCancel, Marked {
+  /** Its agent has rolled it back, under the policy's `rescueAfterSeconds`. */
+  readonly isRescued?: true;
+}
 
 /** A report from a member's migration. Each report is complete, and the newest counts. */
 export const memberReportSignal = defineSignal<[SentMemberReport]>('memberReport');
@@ -294,6 +299,8 @@ export type ClusterOrder = OfFleet &
     | { readonly order: 'pause' | 'resume' | 'approve' | 'complete' }
     /** It has a slot for its second step. */
     | { readonly order: 'next-step' }
+    /** It ends, unless it has touched a member. */
+    | { readonly order: 'give-up' }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
     | { readonly order: 'rollback'; readonly reason: string }
     /** With `ifUnread`, only a rollout that has not read its pinned configuration obeys. */
@@ -310,6 +317,10 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
+  /** It cannot begin, and has touched no member. */
+  readonly isBlocked?: true;
+  /** It has ended for that reason. */
+  readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */
   readonly hosts?: readonly string[];
 }

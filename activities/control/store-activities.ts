@@ -43,6 +43,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
       }
       await store.audit.append(entry);
     }),
+    wasTouched: asActivity((request) => wasTouched(store, request)),
     notify: asActivity(async (notice) => {
       if (notifies) await store.notices.put({ ...notice, id: noticeId(notice) });
     }),
@@ -53,6 +54,18 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     describeSchedule: asActivity(({ schedule }) => describeSchedule(client, schedule)),
     describeRuns: asActivity(({ workflowIds }) => describeRuns(client, workflowIds)),
   };
+}
+
+/** Both requests have a durable line before they are sent (I18). */
+async function wasTouched(
+  { audit }: ControlStore,
+  { subject, rolloutId, startId }: Parameters<StoreActivities['wasTouched']>[0],
+): Promise<boolean> {
+  const newest = (action: string) =>
+    audit.page({ subject, action, newestFirst: true, limit: 1000 });
+  const start = (await newest('start')).find(({ id }) => id === startId)?.seq ?? Infinity;
+  const requests = [...(await newest('begin')), ...(await newest('transfer-leadership'))];
+  return requests.some(({ id, seq }) => seq < start && id.startsWith(`${subject}/${rolloutId}/`));
 }
 
 /** The same for every attempt of an activity, so that a retry does not notify twice. */

@@ -2,7 +2,7 @@
 import { fail } from '../../core/errors.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { recoveryOf } from '../../storage/binding/migration/operator-recovery.ts';
+import { recoveryOf, wasRescued } from '../../storage/binding/migration/operator-recovery.ts';
 import { firstLease, ownReplica } from '../../storage/binding/migration/replica-lease.ts';
 import { readControl } from '../../storage/binding/record/control-file.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
@@ -59,7 +59,12 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
         return write();
       }),
   });
-  if (owned.kind === 'ended') return owned;
+  if (owned.kind === 'ended') {
+    const mayBe = owned.result === 'rolled-back' && input.policy.rescueAfterSeconds !== undefined;
+    return mayBe && (await wasRescued(store, input.migrationId))
+      ? { ...owned, isRescued: true }
+      : owned;
+  }
   const control = await controlOf(store, input.migrationId);
   return { kind: 'owned', view: viewOf(owned.record, input.migrationId), control };
 }

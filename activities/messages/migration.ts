@@ -126,7 +126,12 @@ export type OwnAnswer =
       /** Null if nothing was requested for this migration yet. */
       readonly control: RequestedControl | null;
     }
-  | { readonly kind: 'ended'; readonly result: 'finalized' | 'rolled-back' | 'abandoned' };
+  | {
+      readonly kind: 'ended';
+      readonly result: 'finalized' | 'rolled-back' | 'abandoned';
+      /** The agent has rolled it back, under the policy's `rescueAfterSeconds`. */
+      readonly isRescued?: true;
+    };
 
 export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly migrationId: string;
@@ -200,6 +205,12 @@ export interface ControlRequest extends Addressee {
   readonly order: { readonly lease: number; readonly version: number };
   readonly paused: boolean;
   readonly bytesPerSecond: number | null;
+}
+
+export interface KeepAliveRequest extends Addressee {
+  readonly migrationId: string;
+  /** The node stays down until the next request, however long that takes. */
+  readonly holds: boolean;
 }
 
 /** Heartbeat details of bulk steps; what `status` shows as progress. */

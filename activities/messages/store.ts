@@ -58,6 +58,13 @@ export interface StoreActivities {
   /** The proof that the cluster is part of the pinned configuration, for a signed fleet. */
   readMembership(request: { readonly snapshot: string; readonly cluster: string }): Promise<string>;
   audit(entry: AuditEntry): Promise<void>;
+  /** Whether an earlier run of a cluster's rollout has requested a migration or a transfer. */
+  wasTouched(request: {
+    readonly subject: string;
+    readonly rolloutId: string;
+    /** The id of this run's `start` line. */
+    readonly startId: string;
+  }): Promise<boolean>;
   notify(notice: Notice): Promise<void>;
   windowAt(request: {
     readonly windows: readonly MaintenanceWindow[];

@@ -68,6 +68,12 @@ export async function preflight(
     if (findings.every(({ ok }) => ok)) await checkNode();
     return { findings, mode, ...size };
   }
+  // A storage host of an earlier release could not read a record that has this setting.
+  if (mode === 'live' && input.policy.rescueAfterSeconds !== undefined) {
+    await check('rescue', 'only for a node that is stopped', async () => {
+      throw new Error('the migration is live: remove "rescueAfterSeconds" from the policy');
+    });
+  }
   if (mode === 'stopped') await checkSchemes(context, input, check);
   const known = await check('paths allowed', `under ${context.config.roots.join(', ')}`, () =>
     checkRoots(context, [input.source, input.target]).then(() => 'all are'),

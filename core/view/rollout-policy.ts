@@ -14,6 +14,7 @@ export interface ReportedPolicy {
   readonly finalize: string;
   readonly onFailure: string;
   readonly deadlineSeconds: number | null;
+  readonly skipBlockedAfterSeconds?: number;
   readonly windows: readonly {
     readonly days?: readonly string[];
     readonly from: string;
@@ -21,7 +22,11 @@ export interface ReportedPolicy {
     readonly timeZone: string;
   }[];
   readonly allow?: readonly string[];
-  readonly replica: { readonly bytesPerSecond: number | null; readonly deleteSource: boolean };
+  readonly replica: {
+    readonly bytesPerSecond: number | null;
+    readonly deleteSource: boolean;
+    readonly rescueAfterSeconds?: number;
+  };
 }
 
 /** The settings that an operator should know before an approval. */
@@ -37,6 +42,8 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: policy.finalize },
     { name: 'on failure', value: policy.onFailure },
+    ...delaySetting('skip if blocked', policy.skipBlockedAfterSeconds),
+    ...delaySetting('rescue', replica.rescueAfterSeconds),
     ...(replica.deleteSource ? [{ name: 'sources', value: deletedAtFinalize }] : []),
     ...(policy.allow ?? []).map((value) => ({ name: 'allowed', value })),
     ...windows.map(({ days = ['daily'], from, to, timeZone }) => ({
@@ -47,6 +54,10 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
       ? []
       : [{ name: 'deadline', value: `${durationText(deadlineSeconds * 1000)} after the start` }]),
   ];
+}
+
+function delaySetting(name: string, seconds: number | undefined): Setting[] {
+  return seconds === undefined ? [] : [{ name, value: `after ${durationText(seconds * 1000)}` }];
 }
 
 /** The target and the policy of a rollout, before an operator has changed its throttle. */

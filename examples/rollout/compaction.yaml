@@ -7,7 +7,16 @@ minReclaimable: 30%
 # A server that does not start on its new files returns to the old ones.
 undoFailedStart: true
 
-# After the soak, the old files are deleted, which frees the space.
+# A cluster that cannot begin is skipped and reported. The next run tries it again.
+skipBlockedAfterSeconds: 5m
+
+# No compaction begins after this time, even if a repair lets the run continue.
+deadlineSeconds: 12h
+
 soakSeconds: 1h
 finalize: auto
-replica: { deleteSource: true }
+replica:
+  # After the soak, the old files are deleted, which frees the space.
+  deleteSource: true
+  # An agent that loses its workflow starts its stopped server.
+  rescueAfterSeconds: 2m

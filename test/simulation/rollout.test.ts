@@ -19,3 +19,15 @@ test.each([
     expect(await search(scenario, { first: seed, count })).toMatchObject({ code: 0, failures: '' });
   },
 );
+
+test(
+  '52 weekly runs end, serve every healthy cluster and report the others [ROLL-7]',
+  { timeout: 600_000 },
+  async () => {
+    expect(await search('year', { first: 1, count: 1 })).toEqual({
+      code: 0,
+      failures: '',
+      unreached: [],
+    });
+  },
+);

@@ -5,6 +5,7 @@ import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.
 import { simulateReplica } from './replica/simulate-replica.ts';
 import * as rollout from './rollout/plan.ts';
 import { simulateRollout } from './rollout/simulate-rollout.ts';
+import { year } from './rollout/year.ts';
 import type { World } from './world.ts';
 
 export interface Scenario<Plan extends { readonly seed: number }> {
@@ -20,6 +21,7 @@ export type AnyScenario = Scenario<{ readonly seed: number }>;
 export const scenarios: Readonly<Record<string, AnyScenario>> = {
   availability,
   live,
+  year,
   stopped: {
     planOf,
     run: simulateReplica,

@@ -1,10 +1,14 @@
 /** A disconnected agent, at every step of a migration and of its rollback. */
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
+import { keepAlive } from '../../activities/control/keep-alive.ts';
+import { setControl } from '../../activities/control/pause-and-throttle.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
+import { contractVersion } from '../../core/ids.ts';
 import { phaseNames, type Phase } from '../../core/phases.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
+import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
 import { rescueOf, rescueReplica } from '../../worker/recovery/rescue.ts';
 import {
   machineContext,
@@ -26,11 +30,12 @@ import {
 const copying = ['copy', 'publish', 'validate', 'digest-again', 'swap'] as const;
 const starting = ['repoint', 'admit', 'start'] as const;
 
-async function disconnectedAt(phase: Phase, { isBack = false } = {}) {
+async function disconnectedAt(phase: Phase, { isBack = false, policy = {} } = {}) {
   const files = new CrashFileLayer(1);
   await makeSource(files);
   const context = machineContext(files);
-  const input = migrationInput('m1', { source: uriA, target: uriB });
+  const plain = migrationInput('m1', { source: uriA, target: uriB });
+  const input = { ...plain, policy: { ...plain.policy, ...policy } };
   const driver = new MachineDriver(context, {
     name: phase,
     input,
@@ -98,4 +103,34 @@ test('leaves a live migration and a finalize to the operator', () => {
     [],
   );
   expect(rescueOf({ phase: 'finalize', direction }, false)).toBeNull();
+});
+
+describe('an installed agent [AVAIL-6]', () => {
+  const policy = { rescueAfterSeconds: 120 };
+  const { agentId } = machineContext(new CrashFileLayer(1));
+  const call = { contractVersion, agentId, replica, migrationId: 'm1', holds: false };
+  const pause = { order: { lease: 1, version: 1 }, paused: true, bytesPerSecond: null };
+
+  test('counts the time from the last call of its workflow', async () => {
+    const { context, record } = await disconnectedAt('swap', { policy });
+    const watch = new RescueWatch(context);
+    await watch.look(0);
+    await keepAlive(context, call);
+    for (const nowMs of [120_000, 239_000]) await watch.look(nowMs);
+    expect((await record())?.migration?.phase).toBe('swap');
+    await watch.look(240_000);
+    expect((await record())?.lastEnded?.result).toBe('rolled-back');
+  });
+
+  test.for(['no such policy', 'a hold', 'a pause'])('leaves the node down for %s', async (why) => {
+    const { context, record } = await disconnectedAt(
+      'swap',
+      why === 'no such policy' ? {} : { policy },
+    );
+    if (why === 'a hold') await keepAlive(context, { ...call, holds: true });
+    if (why === 'a pause') await setControl(context, { ...call, ...pause });
+    const watch = new RescueWatch(context);
+    for (const nowMs of [0, 86_400_000]) await watch.look(nowMs);
+    expect(await record()).toMatchObject({ lease: 1, migration: { phase: 'swap' } });
+  });
 });

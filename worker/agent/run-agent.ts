@@ -3,6 +3,7 @@ import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { serveHealth, type Listen } from '../health-server.ts';
+import { watchForSilence } from '../recovery/rescue-watch.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
 import { connectWorker } from '../temporal/worker-connection.ts';
 import { untilAvailable } from '../until-available.ts';
@@ -36,6 +37,8 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   // Report unusable keys now, not at the first order.
   if (config.signing !== undefined) await machineSigning(config.signing);
   const context = await agentContext(config, log);
+  // Before the connection, because Temporal may be the part that is gone.
+  void watchForSilence(context);
   const health = await serveHealth(run);
   const connection = await untilAvailable(run, () => connectWorker(target, log, health?.sdkPort));
   const ends = await beginRun(stateDir);

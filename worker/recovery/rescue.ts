@@ -4,6 +4,7 @@
  */
 import { recordStore, type AgentContext } from '../../activities/agent-context.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
+import { interruptSteps } from '../../activities/step-runner/running-steps.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { isBeforeCutover, phases, type Phase, type Position } from '../../core/phases.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
@@ -40,7 +41,7 @@ export function rescueOf(position: Position, isRunning: boolean): 'roll-back' | 
 export async function rescueReplica(context: AgentContext, replica: ReplicaName): Promise<void> {
   const record = await recordStore(context, { replica }).read();
   if (record?.migration == null || phases[record.migration.phase].node === 'settled') return;
-  const { source, target } = record.migration;
+  const { id, source, target } = record.migration;
   const paths = [source, target].flatMap(({ uris }) => ownPaths(context.families, uris));
   const isRunning = async () =>
     (await answers(context, replica)) ||
@@ -62,6 +63,7 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
       signal: new AbortController().signal,
       onProgress: () => {},
       beforeStep: async (phase) => {
+        interruptSteps(replica, id);
         if (stopping.has(phase) && (await isRunning()))
           throw new Error(`${name} is running, so only an operator may continue with ${phase}`);
       },

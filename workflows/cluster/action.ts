@@ -32,6 +32,8 @@ export interface ClusterActions {
   /** Applies the failure policy. */
   'handle-failure': { readonly member: string };
   'leave-out': { readonly reason: string };
+  /** Skips all members, unless one turns out to have been touched. */
+  'give-up': { readonly reason: string };
   /** All have soaked, and the policy lets them be finalized. */
   'end-soak': object;
   finalize: object;

@@ -23,6 +23,7 @@ import {
   rollbackLine,
   startLine,
 } from './audit-lines.ts';
+import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
@@ -54,6 +55,8 @@ const permitMs = 60_000;
 /** An agent that responds within this time was not down, but cannot report its replica's state. */
 const atOnceMs = 1_000;
 
+/** How often a blocked rollout looks whether another migration of a member has ended. */
+const openMigrationMs = 60_000;
 /** How many times the rollout checks whether another migration of a member is running. */
 const asks = 4;
 
@@ -72,7 +75,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const seen = state.news;
     const beganMs = Date.now();
     const isOver = () => state.news !== seen || workflowInfo().continueAsNewSuggested;
-    await untilOneIsBack(hosts, isOver);
+    await untilOneIsBack(hosts, isOver, giveUpMs(state));
     if (Date.now() - beganMs < atOnceMs) {
       await untilNews(state, checkAgainMs(state, waiting, Date.now()));
     }
@@ -169,6 +172,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
     const order = { rolloutId, ...signedOf(state) };
+    state.isTouched = true;
     let problem: string | null = null;
     let isImpossible = false;
     try {
@@ -258,6 +262,25 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const names = pending.map(({ spec }) => spec.member).join(', ');
     log.add(clusterLine(state, { action: 'leave-out', reason: `${names}: ${reason}` }));
     for (const member of pending) Object.assign(member, { stage: 'skipped', reason });
+  },
+
+  async 'give-up'({ state, log }, { reason }) {
+    const { subject, id: startId } = startLine(state, workflowInfo().firstExecutionRunId);
+    const request = { subject, startId, rolloutId: rolloutOf(state).rolloutId };
+    if (await untilStored(state, () => storeCalls().wasTouched(request))) {
+      state.isTouched = true;
+      // Its fleet must learn that it cannot be skipped.
+      state.fleet.asked += 1;
+      return;
+    }
+    const { members } = await checkMembers(state);
+    if (members.some(({ binding }) => binding?.migrationId != null) || !isUntouched(state)) {
+      state.giveUpAfterMs = Date.now() + openMigrationMs;
+      return;
+    }
+    log.add(clusterLine(state, { action: 'leave-out', reason: `all members: ${reason}` }));
+    for (const member of membersAt(state, 'pending')) member.stage = 'skipped';
+    state.gaveUp = reason;
   },
 
   async 'end-soak'({ state, log }) {

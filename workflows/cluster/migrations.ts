@@ -31,6 +31,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   async attach(member: Member): Promise<void> {
     const { rolloutId } = rolloutOf(this.state);
     const { step, attempt, contact } = member;
+    this.state.isTouched = true;
     member.migrationId ??= memberMigrationId({ rolloutId, step, attempt });
     // Its run has ended, so the next run continues from the machine's record.
     if (!isOpen(member)) member.report = null;
@@ -69,6 +70,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const rollout = rolloutOf(state);
     const { spec, step } = member;
     const { searchAttributes = [] } = state.request;
+    const { atWindowEnd, windows } = rollout.policy;
     const input = memberInput({ rollout, spec, step, migrationId });
     const inputDigest = memberInputDigest(input);
     const coordinator = workflowInfo().workflowId;
@@ -85,6 +87,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             searchAttributes,
             notifies: true,
             lastSeen: member.lastSeen,
+            holdsForWindow: atWindowEnd === 'hold' && windows.length > 0,
             site: siteTermsOf(state),
             ...signedOf(state),
           },

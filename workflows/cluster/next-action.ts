@@ -14,6 +14,7 @@ import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
+import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
@@ -59,7 +60,7 @@ const longestAskMs = 60_000;
 /** When the next action may change even without any news. */
 export function alarmMs(state: ClusterState, nowMs: number): number {
   // Under `detach` the end of a window counts for a member that waits for something else.
-  const times = [deadlineMsOf(state), state.window?.untilMs ?? Infinity];
+  const times = [deadlineMsOf(state), giveUpMs(state), state.window?.untilMs ?? Infinity];
   const silences = membersToReach(state).map(silentUntilMs);
   return Math.min(...times.filter((ms) => ms > nowMs), ...silences);
 }
@@ -69,6 +70,7 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   if (state.rollout === null) return { do: 'read-rollout' };
   if (state.amendment !== undefined) return { do: 'amend', members: state.amendment };
   return (
+    toGiveUp(state, nowMs) ??
     toReach(state, nowMs) ??
     toFind(state, nowMs) ??
     toEnd(state) ??

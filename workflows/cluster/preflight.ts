@@ -4,6 +4,7 @@
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { allowing } from '../../core/migration/overrides.ts';
 import { signedOf } from '../shared/signed-orders.ts';
+import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
 import { checkAgainMs } from './group-risk.ts';
@@ -12,6 +13,9 @@ import type { Member } from './members.ts';
 import { planMember } from './plan-cluster.ts';
 import { rules } from './rules.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } from './state.ts';
+
+/** The checks read the whole log, so a refusal is not checked again any sooner. */
+const refusedMs = 2 * 60_000;
 
 /** Checks the members that are to begin, and stores any obstacle in the state. */
 export async function preflight(state: ClusterState): Promise<void> {
@@ -37,6 +41,14 @@ export async function preflight(state: ClusterState): Promise<void> {
   }
   // A request that arrived while the machines were queried may have fixed it.
   if (state.news !== seen) return;
+  if (rolloutOf(state).policy.skipBlockedAfterSeconds !== undefined && isUntouched(state)) {
+    const remedy = 'fix the listed problems; otherwise this rollout skips the cluster';
+    state.problem = {
+      waiting: { kind: 'health', reason, remedy },
+      untilMs: Date.now() + refusedMs,
+    };
+    return;
+  }
   const remedy = 'fix the listed problems, then resume to repeat the checks';
   state.problem = { waiting: { kind: 'failed', reason, remedy }, untilMs: null };
 }

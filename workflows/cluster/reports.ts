@@ -2,6 +2,7 @@
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { isBlocked } from './blocked.ts';
 import { isWaitingPaused } from './members.ts';
 import { rules } from './rules.ts';
 import {
@@ -85,6 +86,8 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     reason: state.reason ?? undecided?.reason ?? null,
     ...((state.paused || state.members.some(isWaitingPaused)) && { paused: true }),
     ...(state.outcome !== null && clusterEffect(state)),
+    ...(isBlocked(state) && { isBlocked: true }),
+    ...(state.gaveUp !== undefined && { hasGivenUp: true }),
     ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };
 }

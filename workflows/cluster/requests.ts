@@ -34,7 +34,7 @@ import {
   type Member,
 } from './members.ts';
 import { noteUnfollowed } from './reports.ts';
-import { receiveCancel, receiveMark, receiveReport } from './results.ts';
+import { receiveCancel, receiveMark, receiveReport, receiveRescue } from './results.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
@@ -194,13 +194,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 
 export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(memberReportSignal, ({ cancelledMs, lastSeen, ...report }) => {
+  setHandler(memberReportSignal, ({ cancelledMs, lastSeen, isRescued, ...report }) => {
     // No member is known before the pinned configuration is read. Each is asked for a report later.
     if (state.rollout === null) return;
     chooseReportRules(state);
     if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
     if (cancelledMs !== undefined && rules.receivesCancel(state))
       receiveCancel(state, report, cancelledMs);
+    if (isRescued === true) receiveRescue(state, report);
     // An older run may have treated such a member as continuing, and keeps to that.
     receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
     receiveMark(state, report, { lastSeen });
@@ -292,7 +293,8 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
     state.needsSlot = false;
     // The report that answers must not name the wait any more.
     if (state.waiting?.kind === 'slot') state.waiting = null;
-  } else if (order.order === 'rollback') {
+  } else if (order.order === 'give-up') state.isSkipped = true;
+  else if (order.order === 'rollback') {
     accept(state, log, { name: 'rollback', given: { ...order, member: null } });
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });

@@ -6,6 +6,9 @@ import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.
 import { rules } from './rules.ts';
 import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
 
+/** Each retry stops a server again (AVAIL-7). */
+const mostRescues = 2;
+
 /**
  * Called when all members' states from an earlier run are known. Members that it rolled back are
  * retried.
@@ -73,6 +76,16 @@ export function receiveCancel(
   member.cancelledMs = cancelledMs;
   const goesOn = !report.rollingBack && report.outcome === null;
   if (goesOn && member.isOrderedBack === true) stopRollback(state, member);
+}
+
+/** Runs before the report of a migration that its agent has rolled back (AVAIL-6). */
+export function receiveRescue(state: ClusterState, report: MemberReport): void {
+  const member = memberNamed(state, report.member);
+  const { rescues = 0 } = state;
+  if (member?.migrationId !== report.migrationId || member.back !== null) return;
+  if (member.stage !== 'moving' || rescues >= mostRescues) return;
+  state.rescues = rescues + 1;
+  member.back = { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs: null };
 }
 
 /** Runs after the report itself. */

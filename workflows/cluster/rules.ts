@@ -14,6 +14,7 @@ export class ReplayedRules {
   hasFourthRules = false;
   restartsFailedMember = false;
   awaitsFailedMember = false;
+  staysBlocked = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -51,6 +52,7 @@ export const rules = {
 
   leavesFailedMember: (state: ReplayedRules): boolean => !state.restartsFailedMember,
   takesFailureAsFound: (state: ReplayedRules): boolean => !state.awaitsFailedMember,
+  endsIfBlocked: (state: ReplayedRules): boolean => !state.staysBlocked,
 
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),
@@ -81,6 +83,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.hasFourthRules = !patched('cluster-rules-5');
   state.restartsFailedMember = !patched('failed-member-waits');
   state.awaitsFailedMember = !patched('failed-member-is-found');
+  state.staysBlocked = !patched('blocked-rollout-ends');
 }
 
 /** The same for the rules that apply to a member's report. */

@@ -136,6 +136,18 @@ export class ClusterState extends ReplayedRules {
   mayBeUnhealthy?: boolean;
   finalizeRefusal?: FinalizeRefusal;
   abandon: Decision | null = null;
+  /** A run under this id has requested a member's migration or a leadership transfer. */
+  isTouched?: boolean;
+  /** Set while the cluster is unhealthy, unreachable or refused (blocked.ts). */
+  blocked?: { readonly sinceMs: number; readonly reason: string };
+  /** An operator has skipped it in its fleet. */
+  isSkipped?: boolean;
+  /** A record showed an open migration, and is read again at this time. */
+  giveUpAfterMs?: number;
+  /** Why it ends without having touched a member. */
+  gaveUp?: string;
+  /** How many migrations were begun again after a rescue (AVAIL-7). */
+  rescues?: number;
   /** The members that replace the present ones before the next action. */
   amendment?: readonly RolloutMember[];
   /** Its members are no longer those of its fleet's pinned configuration. */

@@ -29,6 +29,7 @@ import { takeSigned } from '../shared/signed-orders.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
+import { noteWait } from './blocked.ts';
 import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
@@ -88,7 +89,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
   Object.assign(state, { isOver: true, waiting: null });
-  state.reason = (state.abandon ?? state.rollback)?.reason ?? null;
+  state.reason = (state.abandon ?? state.rollback)?.reason ?? state.gaveUp ?? null;
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
@@ -107,6 +108,7 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Checks are part of a wait, and so is whatever ends it.
   if (!('waiting' in action)) return;
   const { waiting } = action;
+  noteWait(state, waiting, nowMs);
   // A fleet would count the cluster as in progress again, although it has no slot.
   const hidesFailure =
     state.waiting?.kind === 'failed' && ['paused', 'window'].includes(waiting.kind);

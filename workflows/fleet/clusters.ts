@@ -46,6 +46,8 @@ export class FleetCluster {
   slotMs: number | null = null;
   /** The slot that its orders name, and its reports once they have arrived; absent if none. */
   namedSlotMs: number | undefined;
+  /** It has reported that it cannot begin, and has touched no member. */
+  isBlocked?: true | undefined;
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
@@ -160,12 +162,13 @@ function standingOf({ stage, waiting }: ClusterReport): Standing {
  * newest counts.
  */
 export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs: number): boolean {
-  const { hosts = member.hosts, slotMs: _, ...report } = sent;
+  const { hosts = member.hosts, slotMs: _, isBlocked, hasGivenUp: _given, ...report } = sent;
   const { seq } = report;
   if (member.standing === 'ended' || (seq <= (member.report?.seq ?? 0) && seq !== 1)) return false;
   const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
+  member.isBlocked = isBlocked;
   // Its second step needs a separate order to finalize.
   if (standing === 'under-way' || standing === 'between-steps') member.finalizes = false;
   if (standing === 'failed') member.counts = !member.rollingBack;

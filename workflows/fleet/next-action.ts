@@ -18,6 +18,7 @@ import {
   deadlineMsOf,
   hasSpentBudget,
   isHeld,
+  lacksCanary,
   waveNumber,
   wavesOf,
   type Candidate,
@@ -213,7 +214,9 @@ function toTakeFirstStep(state: FleetState): FleetAction | null {
     return { do: 'read-clusters', from: nextPage };
   }
   const inWave = candidates.filter(({ position }) => position < wave.to);
-  const chosen = whoBegins(inWave, slotsOf(state));
+  const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking').length;
+  const most = lacksCanary(state) ? Math.max(0, 1 - unsoaked) : Infinity;
+  const chosen = whoBegins(inWave, slotsOf(state)).slice(0, most);
   if (chosen.length === 0) return null;
   return number < state.announcedWaves
     ? { do: 'begin', clusters: chosen }

@@ -1,6 +1,7 @@
 /** The requests that operators may send to a fleet rollout. */
 import { setHandler } from '@temporalio/workflow';
 
+import type { FleetPage } from '../../activities/messages/store.ts';
 import { allowing, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
@@ -10,6 +11,7 @@ import {
   type PendingRequest,
   type RequestTable,
 } from '../shared/requests.ts';
+import { storeCalls } from '../shared/store-calls.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import { endCluster, isUnfollowed, receiveReport } from './results.ts';
@@ -77,7 +79,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   skip: {
     check: (state, { cluster }) => {
       const member = clusterNamed(state, cluster);
-      if (member === undefined || isStill(member) || isUnread(member)) return;
+      if (member === undefined || isStill(member) || isUnread(member) || member.isBlocked) return;
       refuseIn(state, `skip ${cluster} in`, 'the cluster must not be in progress', member.standing);
     },
     apply: (state, { cluster }) => {
@@ -86,7 +88,14 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       if (member === undefined) {
         state.skip = [...state.skip, cluster];
         leaveOut(state);
-      } else if (isStill(member) || isUnread(member)) {
+        return;
+      }
+      // A cluster in progress keeps its slot until it reports its end, because it may just begin.
+      const mayEnd = member.isBlocked === true || member.report?.stage === 'preflight';
+      if (mayEnd && !member.absent && !isUnread(member) && rules.endsSkippedCluster()) {
+        sendOrder(state, member, { order: 'give-up' });
+      }
+      if (isStill(member) || isUnread(member)) {
         if (isUnread(member)) sendOrder(state, member, { order: 'abandon', reason });
         endCluster(state, member, { outcome: 'skipped', reason });
       }
@@ -144,6 +153,11 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
     check: (name) => {
       if (state.abandon !== undefined) refuseIn(state, name, 'it must not have ended', 'abandoned');
     },
+    verify: ({ name, given }) => {
+      if (name !== 'skip' || clusterNamed(state, given.cluster) !== undefined) return null;
+      if (state.candidates.some(({ cluster }) => cluster === given.cluster)) return null;
+      return rules.verifiesSkippedName() ? requireListed(state, given.cluster) : null;
+    },
     accept: (request) => {
       const { name, given } = request;
       const reason = reasonOf(request);
@@ -151,6 +165,17 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
       log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
     },
   });
+}
+
+/** Only the store has the names of all clusters. */
+async function requireListed(state: FleetState, name: string): Promise<void> {
+  const { snapshot } = state.request;
+  for (let from: number | null = 0; from !== null;) {
+    const page: FleetPage = await storeCalls().readFleetPage({ snapshot, from, limit: 100 });
+    if (page.clusters.some(({ cluster }) => cluster === name)) return;
+    from = page.next;
+  }
+  refuseIn(state, `skip ${name} in`, 'the cluster must be part of the rollout', 'not');
 }
 
 /** Adds what the request meant when it arrived, because it takes effect later. */

@@ -58,6 +58,8 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
+  const hasSoaked = member.standing === 'soaked' || report.outcome === 'finalized';
+  if (hasSoaked && report.moved > 0) state.hasSoaked = true;
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
   else if (member.standing === 'failed' && !hadFailed) {
     const reason = report.reason ?? report.waiting?.reason ?? 'a member failed';
@@ -84,6 +86,11 @@ function receiveEnd(
 ): void {
   const { outcome, reason } = report;
   if (outcome === null) return;
+  if (report.hasGivenUp === true) {
+    endCluster(state, member, { outcome: 'skipped', reason });
+    notify(state, 'failed', `${member.cluster} was skipped, and is unchanged: ${reason ?? ''}`);
+    return;
+  }
   const isBack =
     member.rollingBack && (outcome !== 'abandoned' || !rules.failsAbandonedRollback(state));
   const isDone = isBack || outcome === 'finalized' || outcome === 'partly';

@@ -101,6 +101,8 @@ export class FleetState extends ReplayedRules {
   reachedWave?: number;
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
   hasPartlyMoved?: boolean;
+  /** A cluster has migrated members, and they have soaked. */
+  hasSoaked?: boolean;
   /** The wave whose need of an approval was notified last. */
   askedWave?: number;
   /** Of the clusters that have ended. */
@@ -233,6 +235,13 @@ export function failuresOf(state: FleetState): number {
   const failed = state.clusters.filter(({ counts }) => counts);
   if (!rules.forgivesRecovered(state)) return failed.length;
   return failed.filter(({ standing }) => standing !== 'between-steps').length;
+}
+
+/** A skipped cluster has tested nothing, so the next one takes the canary's place (ROLL-7). */
+export function lacksCanary({ request, ended, hasSoaked }: FleetState): boolean {
+  return (
+    request.policy.skipBlockedAfterSeconds !== undefined && ended.skipped > 0 && hasSoaked !== true
+  );
 }
 
 export function hasSpentBudget(state: FleetState): boolean {

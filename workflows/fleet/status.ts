@@ -14,6 +14,7 @@ import {
   failuresOf,
   hasSpentBudget,
   isHeld,
+  lacksCanary,
   shownWave,
   waveNumber,
   wavesOf,
@@ -173,6 +174,10 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
     if (limit !== null && soaking >= limit && moving === 0) {
       const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking, which is the limit`;
       return { kind: 'soak', reason, remedy: 'wait, or finalize' };
+    }
+    if (lacksCanary(state) && soaking > 0 && moving === 0) {
+      const reason = 'a cluster was skipped, so the others wait until one has soaked';
+      return { kind: 'soak', reason, remedy: 'wait' };
     }
     // The next ones begin in a moment.
     if (begun < wave.to) return null;

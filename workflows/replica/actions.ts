@@ -209,8 +209,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...signedOf(state),
     });
-    if (answer.kind === 'ended') afterEnd(state, answer.result);
-    else afterOwn(state, answer, Date.now());
+    if (answer.kind === 'owned') return afterOwn(state, answer, Date.now());
+    afterEnd(state, answer.result);
+    if (answer.isRescued && state.rollback === null) {
+      state.isRescued = true;
+      state.reason = 'its agent lost the workflow, and started the node on its source';
+    }
   },
 
   async 'change-direction'({ state, calls }, { to }) {
@@ -335,7 +339,7 @@ async function readAgain(
   before: ReplicaState['view'],
 ): Promise<void> {
   const view = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
-  // A refused finalize has not begun, so a rollback must be offered. Otherwise the machine refuses it.
+  // A refused finalize has not begun, so a rollback is offered. The machine has the last word.
   if (view === null && before?.phase !== state.view?.phase && rules.offersRollbackUnread())
     state.view = before;
   const isSame = view?.lease === state.view?.lease;

@@ -76,6 +76,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,
     lastSeen: state.lastSeen,
+    ...(state.isRescued && { isRescued: true }),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };

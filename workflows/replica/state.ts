@@ -47,6 +47,10 @@ export class ReplicaState extends ReplayedRules {
   /** The reason for its outcome, or why its run failed. */
   reason: string | null = null;
   hasFailed = false;
+  /** Its agent has rolled it back, and nobody had asked for that. */
+  isRescued?: true;
+  /** See {@link MigrateReplicaRequest}. */
+  readonly holdsForWindow?: boolean | undefined;
   /** What the status shows. */
   waiting: Waiting | null = null;
   news = 0;
@@ -133,6 +137,7 @@ export class ReplicaState extends ReplayedRules {
     this.machine.agentId = input.agentId;
     this.bytesPerSecond = input.policy.bytesPerSecond;
     this.lastSeen = request.lastSeen;
+    this.holdsForWindow = request.holdsForWindow;
     this.rollback = rollback;
     if (request.roster !== undefined) this.node.roster = request.roster;
     if (request.notifies === true) this.notified = {};

@@ -18,6 +18,7 @@ import { attempt } from './actions.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
+import { keepAlive, mayBeRescued, tellAgent } from './keep-alive.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
@@ -54,6 +55,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   const isShown = showReplica(state);
   const lastNotice = notifyAbout(state);
   keepControlled(state);
+  void keepAlive(state);
   void keepLocks(run);
 
   let refusal: unknown = null;
@@ -76,6 +78,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
   log.ended();
+  if (state.abandon !== null && mayBeRescued(state)) await tellAgent(state);
   // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   if (!log.isWritten) await log.untilWritten();

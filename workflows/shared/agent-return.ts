@@ -7,10 +7,11 @@ import { CancellationScope, condition } from '@temporalio/workflow';
 
 import { agentCalls } from './agent-calls.ts';
 
-/** @returns whether an agent is back; false if `isOver` ended the wait */
+/** @returns whether an agent is back; false if `isOver` or the time ended the wait */
 export async function untilOneIsBack(
   hosts: readonly string[],
   isOver: () => boolean = () => false,
+  untilMs: number = Infinity,
 ): Promise<boolean> {
   let isBack = false;
   const scope = new CancellationScope();
@@ -22,7 +23,9 @@ export async function untilOneIsBack(
       () => void (isBack = true),
     );
   try {
-    await condition(() => isBack || isOver());
+    const hasEnded = () => isBack || isOver();
+    if (untilMs === Infinity) await condition(hasEnded);
+    else await condition(hasEnded, Math.max(1, untilMs - Date.now()));
     return isBack;
   } finally {
     scope.cancel();

@@ -46,6 +46,8 @@ export type PendingRequest<Requests> = {
 export interface Serving<Requests> {
   /** Refuses every request, as when the workflow is about to end. */
   readonly check?: (name: string) => void;
+  /** A check that has to call an activity; null if the request needs none. */
+  readonly verify?: (request: PendingRequest<Requests>) => Promise<void> | null;
   /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
 }
@@ -54,17 +56,23 @@ export interface Serving<Requests> {
 export function serveUpdates<State extends Requestable, Requests>(
   state: State,
   table: RequestTable<State, Requests>,
-  { check, accept = (request) => applyRequest(state, table, request) }: Serving<Requests> = {},
+  {
+    check,
+    verify,
+    accept = (request) => applyRequest(state, table, request),
+  }: Serving<Requests> = {},
 ): void {
   type Given = Requests[keyof Requests & string] & Operation;
   const serve = (name: keyof Requests & string) => {
     const update = defineUpdate<Accepted, [Given]>(name);
-    const handler = (given: Given): Accepted => {
+    const take = (given: Given): Accepted => {
       if (!isNew(state, given)) return { fresh: false };
       takeSigned(state, given);
       accept({ name, given });
       return { fresh: true, paused: state.paused && name !== 'resume' };
     };
+    const handler = (given: Given) =>
+      verify?.({ name, given })?.then(() => take(given)) ?? take(given);
     const validator = (given: Given) => {
       check?.(name);
       table[name].check?.(state, given);

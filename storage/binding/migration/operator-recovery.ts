@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { replicaText } from '../../../core/ids.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { PathLock } from '../../files/file-layer.ts';
+import { readJournal } from '../record/journal.ts';
 import { lockPatiently } from '../record/lock-with-timeout.ts';
 import type { RecordStore } from '../record/record-store.ts';
 
@@ -57,4 +58,13 @@ export async function recoveryOf(
   if ('holder' in lock) return { by, isRunning: true };
   await lock.release();
   return { by, isRunning: false };
+}
+
+/** Whether the agent itself has decided this migration's rollback. */
+export async function wasRescued({ files, directory }: RecordStore, id: string): Promise<boolean> {
+  const lines = await readJournal(files, directory.journal);
+  const decided = lines.findLast(
+    ({ event, migration }) => event === 'decide-rollback' && migration === id,
+  );
+  return decided?.['by'] === rescuer;
 }

@@ -23,6 +23,8 @@ export interface ReplicaDirectory {
   readonly recoveryLock: string;
   /** Pause and rate limit for bulk work; advisory, polled by running work. */
   readonly control: string;
+  /** The workflow's last sign of life, if its policy asks for a rescue. */
+  readonly contact: string;
   /** Process groups of hooks. */
   readonly hooks: string;
   readonly proofs: string;
@@ -44,6 +46,7 @@ export function replicaDirectory(stateDir: string, replica: ReplicaName): Replic
     recordLock: join(root, 'record.lock'),
     recoveryLock: join(root, 'recovery.lock'),
     control: join(root, 'control.json'),
+    contact: join(root, 'contact.json'),
     hooks: join(root, 'hooks.json'),
     proofs: join(root, 'proofs'),
     attempt: join(root, 'attempt'),

@@ -188,7 +188,7 @@ export class Faults {
     }
   }
 
-  /** Only to before a step that the operator was shown, because no other can be noticed (CUT-20). */
+  /** Only to before a step that the operator saw, because no other can be noticed (CUT-20). */
   async #revert({ choice }: Fault): Promise<void> {
     const shown = this.#parts.operator.status()?.results.at(-1)?.step ?? 0;
     const older = this.#snapshots.filter(({ step }) => step < shown);

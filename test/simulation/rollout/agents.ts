@@ -55,8 +55,12 @@ export class Agents {
     this.#observer = observer;
   }
 
+  /** Starts the machines that do not run yet. */
   async start(): Promise<void> {
-    const nodes = [...this.#groups.values()].flatMap((group) => group.nodes);
+    const { pollers } = this.#server.activities;
+    const nodes = [...this.#groups.values()]
+      .flatMap((group) => group.nodes)
+      .filter(({ host }) => !pollers.has(hostTaskQueue(host)));
     for (const node of nodes) await createReplica(node);
     for (const host of new Set(nodes.map((node) => node.host))) this.#startAgent(host);
   }

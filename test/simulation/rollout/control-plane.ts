@@ -25,6 +25,7 @@ export class ControlPlane {
   /** Until then, half of the attempts do their work and are repeated all the same. */
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
+  readonly results = new Map<string, ClusterResult>();
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
   /** The server recognizes a repeated signal only within one run. */
@@ -93,14 +94,22 @@ function grpcError(code: status): Error {
 
 /** The tables of one snapshot and one rollout. Its pages are short, so that there are several. */
 function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): ControlStore {
-  const results = new Map<string, ClusterResult>();
+  const { results } = control;
+  const lines = new Map<string, AuditEntry & { seq: number }>();
   const listed = rollouts.map(({ cluster, members }) => ({
     cluster,
     hosts: members.map(({ host }) => host),
   }));
   let startedMs: number | null = null;
   const store: unknown = {
-    audit: { append: async (entry: AuditEntry) => control.onAudit(entry) },
+    audit: {
+      append: async (entry: AuditEntry) => {
+        if (!lines.has(entry.id)) lines.set(entry.id, { ...entry, seq: lines.size });
+        control.onAudit(entry);
+      },
+      page: async ({ subject, action }: AuditEntry) =>
+        [...lines.values()].filter((line) => line.subject === subject && line.action === action),
+    },
     notices: { put: async (notice: Notice) => void control.notifications.push(notice) },
     snapshots: {
       page: async ({ from }: { from: number }) => ({

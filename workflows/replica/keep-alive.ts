@@ -1,0 +1,56 @@
+/**
+ * Tells the agent of a stopped node that its workflow is still there, and whether the node is meant
+ * to stay down. Without these calls the agent starts the node (AVAIL-6).
+ */
+import { condition } from '@temporalio/workflow';
+
+import { isInTransition } from '../../core/phases.ts';
+import { agentCalls } from '../shared/agent-calls.ts';
+import { untilOneIsBack } from '../shared/agent-return.ts';
+import { modeOf, phaseOf, type ReplicaState } from './state.ts';
+import { addresseeOf } from './step-request.ts';
+
+/** Several calls in a row must be lost before the agent acts. */
+const callsPerPeriod = 4;
+
+/** Runs until the workflow ends, which does not wait for it. */
+export async function keepAlive(state: ReplicaState): Promise<void> {
+  const { host, policy } = state.input;
+  if (policy.rescueAfterSeconds === undefined) return;
+  const everyMs = (policy.rescueAfterSeconds * 1000) / callsPerPeriod;
+  for (;;) {
+    await condition(() => mayBeRescued(state));
+    const holds = isMeantToWait(state);
+    const hasChanged = () => isMeantToWait(state) !== holds;
+    const hasArrived = await tellAgent(state);
+    if (!hasArrived) await untilOneIsBack([host]);
+    // The machine keeps a hold, so a long pause adds nothing to the history.
+    await (holds && hasArrived ? condition(hasChanged) : condition(hasChanged, everyMs));
+  }
+}
+
+/** A machine that went back in time may be in any phase. */
+export function mayBeRescued(state: ReplicaState): boolean {
+  if (state.input.policy.rescueAfterSeconds === undefined || modeOf(state) === 'live') return false;
+  return isInTransition(phaseOf(state)) || state.reversion !== undefined;
+}
+
+/** Whether an operator has asked for the wait (AVAIL-5), or has to decide how it ends. */
+function isMeantToWait(state: ReplicaState): boolean {
+  const { paused, problem, reversion, abandon, waiting, rollout } = state;
+  if (paused || problem !== null || reversion !== undefined || abandon !== null) return true;
+  if (waiting?.kind !== 'approval') return false;
+  return rollout.coordinator === null || state.holdsForWindow === true;
+}
+
+/** @returns whether the agent has answered */
+export async function tellAgent(state: ReplicaState): Promise<boolean> {
+  const { host, migrationId } = state.input;
+  const request = { ...addresseeOf(state), migrationId, holds: isMeantToWait(state) };
+  return agentCalls(host)
+    .ask.keepAlive(request)
+    .then(
+      () => true,
+      () => false,
+    );
+}
