@@ -54,8 +54,12 @@ async function trimObstacle(files: FileLayer, { paths, disk }: Copied): Promise<
   try {
     await files.allocate?.(probe, fenceBytes);
     const handle = await files.open(probe, 'read-write');
-    // The range must have a whole block of any file system.
-    await handle.punchHole?.({ start: 0, end: 2 ** 24 }).finally(() => handle.close());
+    try {
+      // The range must have a whole block of any file system.
+      await handle.punchHole?.({ start: 0, end: 2 ** 24 });
+    } finally {
+      await handle.close();
+    }
     return null;
   } catch (error) {
     if (isErrno(error, 'ENOTSUP')) return `the source cannot be trimmed, because ${noHolesText}`;

@@ -143,7 +143,7 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
   if (!isPossible || !(options.yes ?? (await ask(question, 'yes', 'no')) === 'yes')) {
     const result = { t: 'plan', cluster: rollout.cluster, rollout, ...plan };
     const nothing = draft.recoversUntilMs === undefined ? 'Nothing' : 'Nothing else';
-print(options.output, result, () => `\n${nothing} was changed.`);
+    print(options.output, result, () => `\n${nothing} was changed.`);
     if (isRefused(plan) || isPossible) process.exitCode = exitCodes.refused;
     return false;
   }

@@ -1,7 +1,7 @@
 /** `quorumshift trim`: frees the unused pages of a stopped server's BoltDB files. */
 import type { Command } from 'commander';
 
-import { outputOption, stateDirOption } from '../text/output.ts';
+import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/trim.ts'));

@@ -10,6 +10,7 @@ export const gateAndAll: readonly string[] = [
   'activities/preflight/acls.test.ts',
   'activities/steps/crash.test.ts',
   'activities/steps/engines.test.ts',
+  'activities/steps/full-disk.test.ts',
   'activities/steps/in-place-crash.test.ts',
   'activities/steps/in-place.test.ts',
   'activities/steps/last-read.test.ts',
@@ -249,7 +250,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
-    'Fills the disks of four clusters. activities/steps/vault-db and e2e/replica/low-space have the rules',
+    'Fills the disks of four clusters. activities/steps/full-disk and e2e/replica/low-space have the rules',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',

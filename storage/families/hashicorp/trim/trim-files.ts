@@ -109,8 +109,9 @@ async function punchAndMeasure(
   await punch(file, holes);
   const bytesAfter = await allocatedBytes(files, [path]);
   const released = bytesBefore - bytesAfter;
+  if (released < measurableBytes) return { path, bytesBefore, bytesAfter };
   const expected = Math.min(unusedBefore + released / 2, released + ampleBytes);
-  for (let ms = 0; released >= measurableBytes && (await unused()) < expected; ms += pollMs) {
+  for (let ms = 0; (await unused()) < expected; ms += pollMs) {
     if (ms >= commitMs) {
       const reason = `it gave up ${bytesText(released)}, but a snapshot, a reflink or another writer holds that space`;
       throw refusal(path, reason);
