@@ -21,11 +21,16 @@ export const otherNames: Readonly<Record<string, string>> = { complete: 'finaliz
 /** Each heading with its commands, in the order of the help. */
 export const commandSections: readonly (readonly [string, readonly ListedCommand[]])[] = [
   [
-    'A first migration:',
+    'Start here:',
     [
-      ['migrate', 'migrate a cluster over SSH, in one command', () => import('./migrate.ts')],
+      ['migrate', 'migrate a cluster over SSH; has --status and --rollback', () => import('./migrate.ts')],
       ['demo', 'watch and approve a fleet rollout on this machine', () => import('./demo.ts')],
       ['dev', 'run all components on this machine, for trying it out', processes],
+    ],
+  ],
+  [
+    'Migrate a replica whose machine has an installed agent:',
+    [
       ['plan', 'run every check of a migration; changes nothing', () => import('./plan.ts')],
       ['start', 'migrate a replica', () => import('./start.ts')],
       ['status', 'show the phase, why it waits, and what is safe to do', operations],

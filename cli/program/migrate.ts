@@ -45,6 +45,8 @@ export function addCommands(program: Command): void {
     .option('--soak <time>', 'how long to watch the migrated servers; by default 1h', parseSeconds)
     .option('-y, --yes', 'ask nothing, and exit after the soak')
     .option('--dry-run', 'show the plan, and remove the agents again')
+    .addOption(allowOption(overrideNames))
+    .optionsGroup('For an open migration:')
     .addOption(new Option('--finalize', 'finalize the open migration').conflicts('rollback'))
     .option('--rollback', 'roll the open migration back')
     .addOption(
@@ -54,9 +56,9 @@ export function addCommands(program: Command): void {
         'dryRun',
       ]),
     )
-    .addOption(allowOption(overrideNames))
     .option('--take-over', 'continue the migration of an operator who is not connected');
   addSiteOptions(command)
+    .optionsGroup('For another Raft program:')
     .addOption(
       new Option('--inventory <file>', 'instead of a program: the inventory').conflicts([
         'to',
@@ -67,6 +69,7 @@ export function addCommands(program: Command): void {
     )
     .option('--policy <file>', 'with --inventory: the rollout’s policy')
     .option('--agent-config <file>', 'with --inventory: hooks and adapter; {host} is the machine')
+    .optionsGroup('Options:')
     .option('--cluster <name>', 'name of the cluster; by default the program’s, or the only one')
     .option('--state-dir <dir>', 'keys and history; by default ~/.local/state/quorumshift')
     .addOption(outputOption())
