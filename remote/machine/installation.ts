@@ -72,7 +72,7 @@ export async function readJob(): Promise<Job | null> {
 
 export async function keepJob(job: Job): Promise<void> {
   await confirmSecrets();
-  await run('sync', ['-f', home, unitFile]);
+  await run('sync', ['-f', home, dirname(unitFile)]);
   await write(jobFile, JSON.stringify(job, null, 2));
 }
 
