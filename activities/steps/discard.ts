@@ -63,7 +63,7 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
   const { signal } = step.attempt;
   const doubt = await survivorDoubt(inspect(step), { side: 'source', serves: true, signal });
-  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt.found);
+  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt.found.replace(/^The/, 'the'));
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {

@@ -30,18 +30,23 @@ export async function renewSecrets(
   job: Job,
   { program, secrets, say }: GivenCredentials,
 ): Promise<void> {
-  await machines.each((link) => link.call('keepSecrets', secrets));
+  // A machine without the job was reverted, and has just got the shell's credentials.
+  const keep = (kept: Secrets) =>
+    machines.each(async (link) => link.job && link.call('keepSecrets', kept));
+  await keep(secrets);
   const kinds = (await machines.records(job.rollout)).map(({ condition }) => condition.kind);
   if (!kinds.includes('denied')) return;
   const isAccepted = async (offer: Secrets): Promise<boolean> =>
-    (await machines.each((link) => link.call('acceptsSecrets', offer))).includes(true);
+    (await machines.each(async (link) => link.job && link.call('acceptsSecrets', offer))).includes(
+      true,
+    );
   const usual = await shellCredentials(program, secrets);
   if (usual.sources.length === 0 || (await isAccepted({}))) return;
   say(`the stored credentials are refused; trying ${usual.sources.join(', ')}`);
   const { tokenFile, ...tls } = usual.secrets;
   for (const offer of [tokenFile === undefined ? {} : { tokenFile }, tls, usual.secrets]) {
     if (!(await isAccepted(offer))) continue;
-    await machines.each((link) => link.call('keepSecrets', offer));
+    await keep(offer);
     return say('they work, and replace the stored ones');
   }
   say('they are refused too, and were not kept');
