@@ -185,6 +185,24 @@ const rows: readonly Row[] = [
     'budget',
   ],
   [
+    'a cluster that has refused gets the order again after a while [CUT-19]',
+    { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
+    (one) => {
+      const waiting = {
+        kind: 'finalize',
+        code: 'finalize.node-unhealthy',
+        reason: '',
+        remedy: '',
+        sinceMs: 0,
+      } as const;
+      for (const member of begin(one, 'soaked', 'soaked')) member.finalizes = true;
+      receiveReport(one, report(0, { stage: 'soaking', waiting }), nowMs - 600_000);
+      receiveReport(one, report(1, { stage: 'soaking', waiting }), nowMs);
+    },
+    { do: 'finalize', wave: 'wave-1', clusters: named(0) },
+    null,
+  ],
+  [
     'but not before',
     { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
     (one) => begin(one, 'soaked', 'soaking'),

@@ -199,6 +199,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async begin({ state, log, migrations }, { member: name }) {
     const member = theMember(state, name);
     delete state.finalizeRefusal;
+    delete state.mayBeUnhealthy;
     if (await log.permits(beginLine(state, member))) await migrations.attach(member);
   },
 

@@ -2,6 +2,7 @@
  * A rollout that cannot begin ends without having changed anything, so that it stalls neither its
  * fleet nor the next run of a schedule (ROLL-7). Pure.
  */
+import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { rules } from './rules.ts';
 import { deadlineMsOf, type ClusterState, type Reason } from './state.ts';
@@ -42,7 +43,15 @@ export function giveUpMs(state: ClusterState): number {
 
 export function toGiveUp(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.gaveUp !== undefined) return { do: 'end', outcome: 'partly' };
-  if (nowMs < giveUpMs(state)) return null;
+  if (nowMs < giveUpMs(state)) {
+    if (state.isSkipped !== true || !isUntouched(state)) return null;
+    const reason = 'it was skipped, but another migration of a member is open';
+    return waitFor({
+      kind: 'member',
+      reason,
+      remedy: 'end that migration, or abandon this rollout',
+    });
+  }
   const obstacle = state.isSkipped === true ? undefined : state.blocked?.reason;
   return { do: 'give-up', reason: obstacle ?? 'an operator skipped it' };
 }

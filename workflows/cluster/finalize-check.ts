@@ -32,11 +32,11 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     (one) =>
       isOpen(one) && (one.wasReverted === true || (one.report !== null && isSoaking(one.report))),
   );
-  const isExcused = mayBeUnhealthy && !due.some(({ final }) => final?.isAutomatic);
+  const isAutomatic = due.some(({ final }) => final?.isAutomatic);
+  const isExcused = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
   const asked = [...due, ...failed].map((one) => obstacleOf(state, one, isExcused));
   const obstacles = (await Promise.all(asked)).flat();
   const [first] = obstacles;
-  const isAutomatic = due.some(({ final }) => final?.isAutomatic) || by === state.fleet.coordinator;
   // A member has failed, or an operator has decided otherwise, while the agents were asked.
   const isOutdated =
     state.rollback !== rollback ||

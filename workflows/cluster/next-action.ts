@@ -22,6 +22,7 @@ import {
   awaitsCutoverDown,
   candidateOf,
   isBeginning,
+  isDown,
   isGoingBack,
   isOpen,
   isWaitingPaused,
@@ -181,7 +182,10 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
   if (final.length === 0) return null;
   const untilMs = Math.min(...final.map((one) => (one.final?.sentMs ?? 0) + silenceMs));
-  if (nowMs >= untilMs) return { do: 'finalize' };
+  // The checks may take long, and a stopped member would wait for them (AVAIL-5).
+  const isOneDown = !state.paused && membersAt(state, 'moving').some(isDown);
+  if (nowMs >= untilMs)
+    return isOneDown && rules.finalizesAfterCutover(state) ? null : { do: 'finalize' };
   const standing = untilResumed(state, final);
   if (standing !== null) return standing;
   const names = final.map(({ spec }) => spec.member).join(', ');

@@ -31,7 +31,10 @@ export async function preflight(state: ClusterState): Promise<void> {
   const problems = plans.flatMap((plan) => plan.problems);
   state.isChecked = problems.length === 0;
   state.problem = null;
-  if (state.isChecked) return;
+  if (state.isChecked) {
+    delete state.blocked;
+    return;
+  }
   const hasBegun = state.members.some(({ stage }) => stage !== 'pending');
   const what = hasBegun ? 'no other member starts' : 'nothing has started';
   const reason = `${what}: ${problems.join('; ')}`;

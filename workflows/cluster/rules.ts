@@ -53,6 +53,7 @@ export const rules = {
   leavesFailedMember: (state: ReplayedRules): boolean => !state.restartsFailedMember,
   takesFailureAsFound: (state: ReplayedRules): boolean => !state.awaitsFailedMember,
   endsIfBlocked: (state: ReplayedRules): boolean => !state.staysBlocked,
+  finalizesAfterCutover: (state: ReplayedRules): boolean => !state.staysBlocked,
 
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   asksFoundMember: (): boolean => patched('found-member-is-asked'),

@@ -346,6 +346,7 @@ export function rollBack(
 ): void {
   if (name === null || state.found === 'yes') state.rollback = { by, reason };
   delete state.finalizeRefusal;
+  delete state.mayBeUnhealthy;
   if (name === null) state.rollsBackAll = true;
   // Applied to the members once it is known how an earlier run has left them.
   if (name === null && state.found !== 'yes') {

@@ -151,6 +151,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     log.add(fleetLine(state, { action: 'finalize-wave', reason }));
     for (const member of named(state, clusters)) {
       member.finalizes = true;
+      member.hasRefused = undefined;
       sendOrder(state, member, { order: 'complete' });
     }
   },

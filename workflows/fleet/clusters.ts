@@ -42,6 +42,8 @@ export class FleetCluster {
   rollingBack = false;
   /** Ordered to finalize, with its wave. */
   finalizes = false;
+  /** Its members have refused that order (CUT-19). */
+  hasRefused?: true | undefined;
   /** When it was given a slot for its second step; null if this run gave none. */
   slotMs: number | null = null;
   /** The slot that its orders name, and its reports once they have arrived; absent if none. */
@@ -169,6 +171,8 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
   member.isBlocked = isBlocked;
+  member.hasRefused =
+    (report.stage === 'soaking' && report.waiting?.code !== undefined) || undefined;
   // Its second step needs a separate order to finalize.
   if (standing === 'under-way' || standing === 'between-steps') member.finalizes = false;
   if (standing === 'failed') member.counts = !member.rollingBack;

@@ -62,6 +62,8 @@ const soakingSilenceMs = 60 * 60_000;
 /** The interval between checks of a cluster that another rollout has. */
 const foreignMs = 30_000;
 
+/** A cluster that has refused to finalize gets the order again after this time. */
+const refusedMs = 10 * 60_000;
 /** Candidates that are read ahead, since some are skipped while their machines are busy. */
 const lookahead = 100;
 
@@ -191,9 +193,13 @@ function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (passed === undefined) return null;
   // A cluster that failed and was repaired later follows its wave.
   const due = clustersAt(state, 'soaked').filter(
-    ({ position, finalizes }) => position < passed.to && !finalizes,
+    (one) => one.position < passed.to && (!one.finalizes || nowMs >= finalizeAgainMs(one)),
   );
   return due.length === 0 ? null : { do: 'finalize', wave: passed.name, clusters: namesOf(due) };
+}
+
+function finalizeAgainMs({ finalizes, hasRefused, heardMs }: FleetCluster): number {
+  return finalizes && hasRefused ? heardMs + refusedMs : Infinity;
 }
 
 /** Clusters that have begun take precedence over those that have not. */
@@ -231,7 +237,11 @@ function slotsOf(state: FleetState): Slots {
 
 /** When the next action may change even without any news. */
 function alarmMs(state: FleetState, nowMs: number): number {
-  const times = [deadlineMsOf(state), state.window?.untilMs ?? Infinity];
+  const times = [
+    deadlineMsOf(state),
+    state.window?.untilMs ?? Infinity,
+    ...state.clusters.map(finalizeAgainMs),
+  ];
   return Math.min(...times.filter((ms) => ms > nowMs), ...state.clusters.map(silentUntilMs));
 }
 

@@ -21,11 +21,9 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
   for (;;) {
     await condition(() => mayBeRescued(state));
     const holds = isMeantToWait(state);
-    const hasChanged = () => isMeantToWait(state) !== holds;
-    const hasArrived = await tellAgent(state);
-    if (!hasArrived) await untilOneIsBack([host]);
-    // The machine keeps a hold, so a long pause adds nothing to the history.
-    await (holds && hasArrived ? condition(hasChanged) : condition(hasChanged, everyMs));
+    if (!(await tellAgent(state))) await untilOneIsBack([host]);
+    // A hold is repeated too, because a machine that is reverted forgets it.
+    await condition(() => isMeantToWait(state) !== holds, everyMs);
   }
 }
 

@@ -22,8 +22,8 @@ export interface Survivor {
 }
 
 export interface SurvivorDoubt {
-  /** `unsteady`: each read has failed in another way, or a lock has kept it out. */
-  readonly kind: 'behind' | 'unreadable' | 'unsteady';
+  /** `unsteady`: each read has failed in another way. `locked`: its node keeps readers out. */
+  readonly kind: 'behind' | 'unreadable' | 'unsteady' | 'locked';
   readonly found: string;
 }
 
@@ -34,11 +34,14 @@ export async function survivorDoubt(
 ): Promise<SurvivorDoubt | null> {
   const { side, serves } = survivor;
   const short = await steadyDoubt(inspection, { ...survivor, isWhole: false, peeks: true });
-  if (short !== null) return short.kind === 'unsteady' && serves ? null : short;
+  if (short?.kind === 'locked' && serves) return null;
+  if (short !== null && short.kind !== 'unsteady') return short;
+  // Only a node that writes can tear a read.
   const peeks = await isInUse(inspection, side);
   if (peeks && serves) return null;
+  if (short !== null) return short;
   const whole = await steadyDoubt(inspection, { ...survivor, isWhole: true, peeks });
-  return whole?.kind === 'unsteady' ? null : whole;
+  return whole?.kind === 'locked' ? null : whole;
 }
 
 async function steadyDoubt(
@@ -55,7 +58,7 @@ async function steadyDoubt(
       lost = expected && lossIn(reading.outline, expected);
       if (lost === null) return null;
     } else if (reading.isInUse === true)
-      return { kind: 'unsteady', found: readingText(side, reading) };
+      return { kind: 'locked', found: readingText(side, reading) };
     else failures.add(readingText(side, reading));
   }
   if (lost !== null) return { kind: 'behind', found: `The ${side} has gone backwards: ${lost}` };

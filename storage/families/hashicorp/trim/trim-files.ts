@@ -63,7 +63,15 @@ export async function trimFiles(
     for (const file of held) checked.set(file, await provenHoles(file, pace));
     await confirm?.();
     const trimmed: TrimmedFile[] = [];
-    for (const [file, holes] of checked) trimmed.push(await punchAndMeasure(files, file, holes));
+    const failures: unknown[] = [];
+    // Another writer may take what a small file gives up, and the next file may free much more.
+    for (const [file, holes] of checked) {
+      await punchAndMeasure(files, file, holes).then(
+        (one) => trimmed.push(one),
+        (error: unknown) => failures.push(error),
+      );
+    }
+    if (failures.length > 0) throw failures[0];
     return trimmed;
   } finally {
     await Promise.all(releases.map((release) => release()));
