@@ -5,6 +5,7 @@ import type { Client } from '@temporalio/client';
 import type { FastifyBaseLogger, FastifyInstance, RawServerDefault } from 'fastify';
 import type { ZodTypeProvider } from 'fastify-type-provider-zod';
 
+import type { Editor } from '../client/schedules/pinning.ts';
 import { ClusterClient } from '../client/temporal/cluster-client.ts';
 import { FleetClient } from '../client/temporal/fleet-client.ts';
 import { MachineClient } from '../client/temporal/machine-client.ts';
@@ -22,6 +23,8 @@ export interface Clients {
   readonly fleets: FleetClient;
   readonly schedules: ScheduleClient;
   readonly machines: MachineClient;
+  /** Of the key with which they sign. */
+  readonly keyDir?: string | undefined;
 }
 
 /** The clients hold nothing but the connection. */
@@ -40,6 +43,7 @@ export function clientsOf(
     fleets: new FleetClient({ client, identity, keyDir }),
     schedules: new ScheduleClient({ client }),
     machines: new MachineClient(client),
+    keyDir,
   });
 }
 
@@ -55,6 +59,10 @@ export interface ApiContext {
   readonly changes: Changes;
   readonly streams: EventStreams;
   readonly metrics: ApiMetrics;
+}
+
+export function editorOf({ temporal, store, clients }: ApiContext, by: string): Editor {
+  return { client: temporal, store, identity: by, keyDir: clients(by).keyDir };
 }
 
 export type ApiApp = FastifyInstance<

@@ -48,6 +48,11 @@ export const conditionalHeaders = keyHeader.extend({
   'if-match': z.string().max(200).exactOptional().describe('ETag of the version to replace'),
 });
 
+/** The tags of an `If-Match` header; null if the header is absent. */
+export function tagsIn(header: string | undefined): string[] | null {
+  return header === undefined ? null : (header.match(/(?:W\/)?"[^"]*"|\*/g) ?? []);
+}
+
 export const eventHeader = z.looseObject({
   'last-event-id': z.string().max(200).exactOptional().describe('Id of the last event received'),
 });

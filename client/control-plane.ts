@@ -3,6 +3,7 @@
  * Temporal, so each command is written once.
  */
 import type { DeclaredInventory } from '../control/inventory/inventory-file.ts';
+import type { Selection } from '../control/rollouts/rollout-input.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { FleetSchedule } from '../schemas/fleet-schedule.ts';
 import type { Migrations } from './migrations.ts';
@@ -53,10 +54,26 @@ export type Fleets = Pick<
 export type Schedules = Pick<
   ScheduleClient,
   'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'delete'
->;
+> &
+  Partial<Pick<ScheduleClient, 'runNow'>>;
 
 /** The settings of a schedule, apart from its clusters and their policy. */
 export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'requestedBy' | 'signed'>;
+
+/** How a schedule's clusters were chosen. */
+export interface ScheduleSource {
+  readonly selection: Selection;
+  /** From an inventory file instead of the stored inventory. */
+  readonly isFromFile: boolean;
+}
+
+/** An absent setting stays as it is. */
+export interface ScheduleChange extends Partial<Omit<ScheduleGiven, 'schedule'>> {
+  readonly policy?: FleetSchedule['policy'];
+  readonly selection?: Selection;
+  /** Added to the policy's overrides. */
+  readonly allow?: NonNullable<FleetSchedule['policy']['allow']>;
+}
 
 export interface ControlPlane {
   readonly migrations: Migrations;
@@ -81,5 +98,9 @@ export interface ControlPlane {
    */
   checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<void>;
   /** @throws as {@link ScheduleClient.create} */
-  createSchedule(given: ScheduleGiven, rollouts: readonly ClusterRollout[]): Promise<void>;
+  createSchedule(
+    given: ScheduleGiven,
+    rollouts: readonly ClusterRollout[],
+    source?: ScheduleSource,
+  ): Promise<void>;
 }

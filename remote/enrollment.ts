@@ -69,6 +69,8 @@ export interface KnownReplica {
   readonly uris: InstanceUris;
   /** Null unless a migration is open. */
   readonly phase: string | null;
+  /** The copies that its migrations have left on the disk. */
+  readonly kept?: readonly string[];
 }
 
 /** What a machine has of Quorumshift. Null means that it lacks that part. */
@@ -78,6 +80,8 @@ export interface Survey {
   readonly files: Readonly<Record<string, string>>;
   /** The certificates of each CA's file in which an earlier release has installed a private key. */
   readonly withoutKeys?: Readonly<Record<string, string>>;
+  /** The clusters' credentials that the agent's user cannot read. */
+  readonly unreadable?: readonly string[];
   readonly config: AgentConfig | null;
   readonly receipts: readonly (Receipt & { readonly cluster: string })[];
   readonly agent: Service | null;
@@ -143,6 +147,8 @@ export interface EnrollmentCalls {
   /** If it fails, it has undone itself. */
   applyChange(change: MachineChange): Promise<void>;
   agentState(): Promise<{ isRunning: boolean; log: string }>;
+  /** What the checks of the cluster's generated hooks say when they fail for the agent's user. */
+  hookProblems(cluster: string): Promise<string[]>;
   undoChange(): Promise<void>;
   /** Does what cannot be undone, once the agent has answered. */
   settleChange(change: MachineChange): Promise<void>;

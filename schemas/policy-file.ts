@@ -100,3 +100,8 @@ export const describedPolicySchema = z.strictObject({
     })
     .prefault({}),
 });
+
+/** The same for the API, whose document shows every form. */
+export const requestPolicySchema = describedPolicySchema
+  .transform((policy) => policy as z.input<typeof rolloutPolicySchema>)
+  .pipe(rolloutPolicySchema);

@@ -1,8 +1,11 @@
 /** Validates the inventory in a request and fills in its defaults. A large one takes seconds. */
-import { checkInventory } from '../../control/inventory/inventory-file.ts';
+import { checkInventory, type CheckedInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
+import { writtenInventory } from '../../control/inventory/written-inventory.ts';
 import { messageOf } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { declaredInventorySchema, storedInventorySchema } from '../../schemas/http/inventory.ts';
+import { checkYaml } from '../../schemas/parsing/yaml-file.ts';
 import type { FieldProblem } from '../../schemas/http/problem.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { pointerOf } from '../problems.ts';
@@ -22,14 +25,19 @@ export type InventoryReading =
 
 export function readInventory(bytes: Buffer): InventoryReading {
   let text: string;
+  let body: { inventory?: unknown; clusters?: unknown } | null;
   try {
     text = bodyText(bytes);
     // An inventory may be YAML, a body may not.
-    JSON.parse(text.replace(/^\ufeff/, ''));
+    body = JSON.parse(text.replace(/^\ufeff/, '')) as typeof body;
   } catch (error) {
     return { ok: false, errors: [{ in: 'body', pointer: '', detail: messageOf(error) }] };
   }
-  const checked = checkInventory(controlPlaneFamilies, text);
+  const isWrapped = body?.inventory !== undefined;
+  const checked =
+    isWrapped || Array.isArray(body?.clusters)
+      ? checkReturned(text, isWrapped)
+      : checkInventory(controlPlaneFamilies, text);
   if (checked.ok) {
     const content = canonicalJson(checked.inventory);
     return { ok: true, given: { content, digest: inventoryDigest(content) } };
@@ -40,4 +48,41 @@ export function readInventory(bytes: Buffer): InventoryReading {
     detail: path.length > 0 ? message : `${message} (line ${line}, column ${column})`,
   }));
   return { ok: false, errors };
+}
+
+const declared = declaredInventorySchema.strict();
+const wrapped = storedInventorySchema
+  .partial()
+  .extend({ inventory: declared })
+  .strict()
+  .transform(({ inventory }) => inventory);
+
+/** Checks what GET returns, or its `inventory`, by the rules of a file. Its order is kept. */
+function checkReturned(text: string, isWrapped: boolean): CheckedInventory {
+  const read = isWrapped ? checkYaml(text, wrapped) : checkYaml(text, declared);
+  if (!read.ok) return read;
+  const checked = checkInventory(
+    controlPlaneFamilies,
+    JSON.stringify(writtenInventory(read.value)),
+  );
+  if (!checked.ok) return checked;
+  const unused = new Map(checked.inventory.clusters.map((one) => [one.cluster, one]));
+  const clusters = [];
+  for (const [i, { cluster, members: given }] of read.value.clusters.entries()) {
+    const found = unused.get(cluster);
+    unused.delete(cluster);
+    const members = given.flatMap(
+      ({ member, agentId }) =>
+        found?.members.find(
+          (one) => one.member === member && one.agentId === (agentId ?? one.agentId),
+        ) ?? [],
+    );
+    if (found?.members.length !== given.length || members.length !== given.length) {
+      const path = [...(isWrapped ? ['inventory'] : []), 'clusters', String(i)];
+      const message = 'repeats a cluster or a member, or gives a machine a second agentId';
+      return { ok: false, problems: [read.file.problem(path, message)] };
+    }
+    clusters.push({ ...found, members });
+  }
+  return { ...checked, inventory: { version: 1, clusters } };
 }

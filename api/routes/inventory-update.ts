@@ -1,5 +1,6 @@
 /** Writes the members' current locations into the current inventory. */
 import { presentSources } from '../../client/current-sources.ts';
+import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { inventoryDigest, revisionTag } from '../../control/inventory/inventory-table.ts';
 import { selectClusters, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
@@ -10,7 +11,7 @@ import {
 } from '../../schemas/http/inventory.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
-import type { ApiApp, ApiContext } from '../context.ts';
+import { editorOf, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 
 export function addInventoryUpdate(app: ApiApp, context: ApiContext): void {
@@ -44,9 +45,10 @@ export function addInventoryUpdate(app: ApiApp, context: ApiContext): void {
 
 /** @throws `inventory.changed` if it was replaced while the machines were asked */
 async function update(
-  { store, clients }: ApiContext,
+  context: ApiContext,
   given: { readonly selection: Selection; readonly by: string; readonly dryRun: boolean },
 ) {
+  const { store, clients } = context;
   const { selection, by, dryRun } = given;
   const before = await store.inventories.current();
   if (before === null) throw fail('request.not-found', { path: 'the current inventory' });
@@ -69,5 +71,6 @@ async function update(
   const replacement = { content, digest: inventoryDigest(content), by, dryRun };
   const expected = [revisionTag(before)];
   const { revision } = await store.inventories.replace({ ...replacement, expected });
-  return { revision, ...present };
+  const schedules = await followInventory(editorOf(context, by));
+  return { revision, ...present, ...(schedules.length > 0 && { schedules }) };
 }

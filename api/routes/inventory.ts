@@ -3,7 +3,8 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 
 import { contradicts, inventoryDifferences } from '../../client/inventory-difference.ts';
-
+import { followInventory, planFollowing } from '../../client/schedules/follow-inventory.ts';
+import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryChanges } from '../../control/inventory/inventory-changes.ts';
 import {
   revisionTag,
@@ -14,6 +15,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { assert, fail } from '../../core/errors.ts';
 import {
   compareInventoryOperationSchema,
+  declaredInventorySchema,
   inventoryDifferenceSchema,
   putInventoryOperationSchema,
   revisionDifferenceFilterSchema,
@@ -25,13 +27,13 @@ import {
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inventorySchema } from '../../schemas/inventory.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
-import { answer, type ApiApp, type ApiContext } from '../context.ts';
+import { answer, editorOf, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import { cursorOf, placeOf } from '../requests/cursor.ts';
 import { readInventoryBody } from '../requests/inventory-body.ts';
 import { ReadBody } from '../requests/json-body.ts';
 import type { GivenInventory } from '../requests/read-inventory.ts';
-import { conditionalHeaders, problemAnswer } from '../route-schemas.ts';
+import { conditionalHeaders, problemAnswer, tagsIn } from '../route-schemas.ts';
 import { addInventoryUpdate } from './inventory-update.ts';
 
 const tags = ['inventory'];
@@ -43,7 +45,8 @@ export function addInventory(app: ApiApp, context: ApiContext): void {
   addPut(app, context);
 }
 
-function addPut(app: ApiApp, { store, changes }: ApiContext): void {
+function addPut(app: ApiApp, context: ApiContext): void {
+  const { store, changes } = context;
   app.put(
     '/v1/inventory',
     {
@@ -59,7 +62,7 @@ function addPut(app: ApiApp, { store, changes }: ApiContext): void {
         operationId: 'putInventory',
         querystring: dryRunSchema,
         headers: conditionalHeaders,
-        body: inventorySchema,
+        body: z.union([inventorySchema, storedInventorySchema, declaredInventorySchema]),
         response: { 202: putInventoryOperationSchema, 412: problemAnswer(412) },
       },
       preSerialization: async (_request, reply, sent) => {
@@ -78,7 +81,16 @@ function addPut(app: ApiApp, { store, changes }: ApiContext): void {
         audited: !dryRun,
         does: {
           digests: [digest],
-          run: () => store.inventories.replace({ content, digest, by, expected, dryRun }),
+          run: async () => {
+            const done = await store.inventories.replace({ content, digest, by, expected, dryRun });
+            // A large inventory takes seconds to parse.
+            if ((await store.schedules.following()).length === 0) return done;
+            const editor = editorOf(context, by);
+            const schedules = dryRun
+              ? await planFollowing(editor, JSON.parse(content) as DeclaredInventory)
+              : await followInventory(editor);
+            return { ...done, ...(schedules.length > 0 && { schedules }) };
+          },
         },
       }));
     },
@@ -90,11 +102,6 @@ type PutInventoryOperation = z.infer<typeof putInventoryOperationSchema>;
 function givenInventory(body: unknown): GivenInventory {
   assert(body instanceof ReadBody, 'the route reads its body itself');
   return body.value as GivenInventory;
-}
-
-/** The tags of an `If-Match` header; null if the header is absent. */
-function tagsIn(header: string | undefined): string[] | null {
-  return header === undefined ? null : (header.match(/(?:W\/)?"[^"]*"|\*/g) ?? []);
 }
 
 /** The maximum number of differences in one response. */

@@ -1,29 +1,39 @@
 /** Schedules of fleets' rollouts. */
+import {
+  createSchedule,
+  updateSchedule,
+  withDeclarations,
+} from '../../client/schedules/edit-schedule.ts';
 import type { ScheduleClient } from '../../client/temporal/schedule-client.ts';
-import { assert, hasCode } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
-import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { mayReasonSchema } from '../../schemas/http/operation.ts';
 import {
   createScheduleSchema,
+  putScheduleSchema,
+  scheduleEditOperationSchema,
   scheduleFilterSchema,
   scheduleListSchema,
   scheduleOperationSchema,
   scheduleParamsSchema,
   scheduleSchema,
+  updateScheduleSchema,
   type CreateSchedule,
 } from '../../schemas/http/schedule.ts';
 import { copySchedule } from '../../worker/control/keep-schedules.ts';
-import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
+import { answer, editorOf, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
+import { conditionalHeaders, problemAnswer, tagsIn } from '../route-schemas.ts';
 
 const tags = ['schedules'];
 
 export function addSchedules(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addCreation(app, context);
+  addPut(app, context);
+  addUpdate(app, context);
   addSteering(app, context);
 }
 
@@ -42,7 +52,8 @@ function addReads(app: ApiApp, context: ApiContext): void {
         response: { 200: scheduleListSchema },
       },
     },
-    async (request) => answer({ items: await schedules.list(request.query) }),
+    async (request) =>
+      answer({ items: await withDeclarations(context.store, await schedules.list(request.query)) }),
   );
   app.get(
     '/v1/schedules/:schedule',
@@ -56,12 +67,17 @@ function addReads(app: ApiApp, context: ApiContext): void {
         response: { 200: scheduleSchema },
       },
     },
-    async (request) => answer(await schedules.describe(request.params.schedule)),
+    async (request, reply) => {
+      const found = await schedules.describe(request.params.schedule);
+      const [report = found] = await withDeclarations(context.store, [found]);
+      void reply.header('etag', `"${report.revision}"`);
+      return answer(report);
+    },
   );
 }
 
 function addCreation(app: ApiApp, context: ApiContext): void {
-  const { changes, clients, store } = context;
+  const { changes, store } = context;
   app.post(
     '/v1/schedules',
     {
@@ -79,28 +95,23 @@ function addCreation(app: ApiApp, context: ApiContext): void {
   );
 
   function creation(given: CreateSchedule, as: Asker): Change {
-    const { reason, selection, ...rest } = given;
+    const { reason, selection, policy, ...rest } = given;
     const { schedule } = given;
     return {
       action: 'schedule.create',
       subject: scheduleId(schedule),
       reason,
       does: async () => {
-        const rollouts = await rolloutsOf(context, { policy: given.policy, selection }, as);
-        const [first] = rollouts;
-        assert(first !== undefined, 'a selection that is not refused has a cluster');
-        const { policy, requestedBy, rolloutId: pinnedId } = first;
+        const rollouts = await rolloutsOf(context, { policy, selection }, as);
         const snapshot = await store.snapshots.put(rollouts);
         return {
           digests: [snapshot],
           run: async () => {
-            const { schedules, fleets } = clients(as.by);
-            const signed = await fleets.signSchedule(given.fleet, rollouts);
-            await createOnce(
-              schedules,
-              { ...rest, policy, snapshot, requestedBy, ...signed },
-              pinnedId,
-            );
+            await createSchedule(editorOf(context, as.by), rest, {
+              rollouts,
+              selection,
+              isFromFile: false,
+            });
             await keep(context, schedule);
             return { schedule };
           },
@@ -110,19 +121,100 @@ function addCreation(app: ApiApp, context: ApiContext): void {
   }
 }
 
-/** A repeated call recognises the schedule that it created by its unique pinned configuration. */
-async function createOnce(
-  schedules: ScheduleClient,
-  given: FleetSchedule,
-  pinnedId: string,
-): Promise<void> {
-  try {
-    await schedules.create(given, { pinnedId });
-  } catch (error) {
-    if (!hasCode(error, 'schedule.exists')) throw error;
-    const { snapshot } = await schedules.describe(given.schedule);
-    if (snapshot !== given.snapshot) throw error;
-  }
+const editing = { config: { role: 'admin' }, bodyLimit: limits.selectionBytes } as const;
+
+const editSchema = {
+  tags,
+  params: scheduleParamsSchema,
+  headers: conditionalHeaders,
+  response: { 202: scheduleEditOperationSchema, 412: problemAnswer(412) },
+};
+
+/** `If-Match` takes precedence over the body's revision. */
+function expectedOf(header?: string, revision?: string): string[] | undefined {
+  const revisions = tagsIn(header)?.map((tag) => tag.replaceAll('"', ''));
+  return revisions ?? (revision === undefined ? undefined : [revision]);
+}
+
+function addPut(app: ApiApp, context: ApiContext): void {
+  const summary = 'Create or replace a schedule; the same request again changes nothing';
+  app.put(
+    '/v1/schedules/:schedule',
+    {
+      ...editing,
+      schema: { ...editSchema, summary, operationId: 'putSchedule', body: putScheduleSchema },
+    },
+    async (request, reply) => {
+      const { body, headers } = request;
+      const { schedule } = request.params;
+      if ((body.schedule ?? schedule) !== schedule)
+        throw fail('request.invalid', { reason: 'the body names another schedule than the path' });
+      const { fleet, when, timeZone, overlap, paused, note, policy, selection, reason } = body;
+      const { followInventory = false } = body;
+      const state = {
+        ...(paused !== undefined && { paused }),
+        ...(note !== undefined && { note }),
+      };
+      const given = { schedule, fleet, when, timeZone, overlap, followInventory, ...state };
+      const expected = expectedOf(headers['if-match'], body.revision);
+      const put = async (as: Asker) => {
+        const editor = editorOf(context, as.by);
+        try {
+          return await updateSchedule(
+            editor,
+            { ...given, policy, selection },
+            { expected, isWhole: true },
+          );
+        } catch (error) {
+          if (!hasCode(error, 'schedule.not-found')) throw error;
+        }
+        if (expected !== undefined)
+          throw fail('schedule.changed', {
+            schedule,
+            expected: expected.join(', '),
+            actual: 'none',
+          });
+        const rollouts = await rolloutsOf(context, { policy, selection }, as);
+        await createSchedule(
+          editor,
+          { paused: false, note: '', ...given },
+          { rollouts, selection, isFromFile: false },
+        );
+        const { revision } = await context.clients(as.by).schedules.describe(schedule);
+        return { schedule, revision, changed: true };
+      };
+      return context.changes.take(request, reply, (as) => ({
+        action: 'schedule.put',
+        subject: scheduleId(schedule),
+        reason,
+        does: { digests: [], run: () => put(as).finally(() => keep(context, schedule)) },
+      }));
+    },
+  );
+}
+
+function addUpdate(app: ApiApp, context: ApiContext): void {
+  const summary = 'Change only the given settings; without any, pin the current inventory';
+  app.post(
+    '/v1/schedules/:schedule/update',
+    {
+      ...editing,
+      schema: { ...editSchema, summary, operationId: 'updateSchedule', body: updateScheduleSchema },
+    },
+    async (request, reply) => {
+      const { schedule } = request.params;
+      const { reason, revision, ...change } = request.body;
+      const expected = expectedOf(request.headers['if-match'], revision);
+      const update = (by: string) =>
+        updateSchedule(editorOf(context, by), { ...change, schedule }, { expected });
+      return context.changes.take(request, reply, ({ by }) => ({
+        action: 'schedule.update',
+        subject: scheduleId(schedule),
+        reason,
+        does: { digests: [], run: () => update(by).finally(() => keep(context, schedule)) },
+      }));
+    },
+  );
 }
 
 /** The change has been made in any case, and the store worker copies it a little later. */
@@ -145,7 +237,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
   act('POST', 'trigger', {
     summary: 'Start a run now, subject to the overlap policy',
     body: mayReasonSchema,
-    run: (schedules, schedule) => schedules.trigger(schedule),
+    run: (schedules, schedule) => schedules.runNow(schedule),
   });
   act('DELETE', 'delete', {
     summary: 'Delete the schedule; rollouts that it has started continue',
@@ -158,7 +250,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     does: {
       readonly summary: string;
       readonly body?: typeof mayReasonSchema;
-      readonly run: (client: ScheduleClient, schedule: string, reason: string) => Promise<void>;
+      readonly run: (client: ScheduleClient, schedule: string, reason: string) => Promise<unknown>;
     },
   ): void {
     app.route({
@@ -183,9 +275,9 @@ function addSteering(app: ApiApp, context: ApiContext): void {
           does: {
             digests: [],
             run: async () => {
-              await does.run(clients(by).schedules, schedule, reason ?? by);
+              const run = await does.run(clients(by).schedules, schedule, reason ?? by);
               await keep(context, schedule);
-              return { schedule };
+              return { schedule, run };
             },
           },
         }));

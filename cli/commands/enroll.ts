@@ -8,7 +8,7 @@ import { clientSettings } from '../../core/raft/client-settings.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
 import { packUpload } from '../../remote/upload.ts';
-import { carryOut, checkEnrolled } from '../enroll/carry-out.ts';
+import { carryOut, checkEnrolled, checkHooks } from '../enroll/carry-out.ts';
 import { withControl } from '../enroll/control-side.ts';
 import { planEnrollment } from '../enroll/plan-enrollment.ts';
 import { planRemoval } from '../enroll/plan-removal.ts';
@@ -26,7 +26,8 @@ export async function enroll(
   given: EnrollOptions,
 ): Promise<void> {
   const options = { ...given, program };
-  const policy = program && clientSettings[program].policy;
+  const policy =
+    program && (clientSettings[program].lastingPolicy ?? clientSettings[program].policy);
   if (options.printPolicy === true) {
     if (policy === undefined) throw usage('name a program, as in "enroll vault --print-policy"');
     return print(options.output, { t: 'policy', program, policy }, () => policy);
@@ -82,7 +83,7 @@ async function planAndRun(run: Run, display: Display): Promise<Result> {
   return resultOf(
     plan,
     hasWork(plan) ? done : 'unchanged',
-    remove ? [] : await checkEnrolled(run, plan),
+    remove ? [] : [...(await checkEnrolled(run, plan)), ...(await checkHooks(plan))],
   );
 }
 

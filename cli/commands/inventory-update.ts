@@ -14,6 +14,7 @@ import { selectionOf, type SelectionOptions } from '../options/cluster-selection
 import { shareWithDev } from '../options/dev-inventory.ts';
 import { withTemporal } from '../options/temporal-options.ts';
 import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
+import { followedText } from '../text/followed-text.ts';
 import { print } from '../text/output.ts';
 
 interface UpdateOptions extends SelectionOptions, ConnectionOptions {
@@ -56,7 +57,10 @@ async function updateStored(options: UpdateOptions): Promise<void> {
   const answer = await plane.updateInventory(selectionOf(options), { dryRun });
   const written = answer.revision !== null;
   print(output.format, { t: 'inventory-update', written, ...answer }, () =>
-    resultText(answer, { file: 'the current inventory', written }),
+    [
+      resultText(answer, { file: 'the current inventory', written }),
+      ...(answer.schedules ?? []).map(followedText),
+    ].join('\n'),
   );
   setExitCode(answer);
 }

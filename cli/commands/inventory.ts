@@ -12,7 +12,6 @@ import {
 } from '../../client/inventory-difference.ts';
 import {
   checkInventory,
-  readChecked,
   readInventory,
   readInventoryText,
   type DeclaredInventory,
@@ -43,32 +42,7 @@ export async function get(
   print(options.output, written, () => stringify(written, { blockQuote: false }).trimEnd());
 }
 
-export async function put(
-  file: string,
-  options: ConnectionOptions & { readonly dryRun?: boolean; readonly output: OutputFormat },
-): Promise<void> {
-  const plane = byApi(options);
-  if (plane === null) {
-    const reason = 'only the API stores an inventory: use --api, or set QUORUMSHIFT_API';
-    throw fail('usage.invalid', { reason });
-  }
-  const { dryRun = false } = options;
-  const { given } = await readChecked(families, file);
-  const answer = await plane.putInventory(given, { dryRun });
-  print(options.output, { t: 'inventory-put', file, ...answer }, () => {
-    const { revision, difference } = answer;
-    const changes = Object.entries(difference).flatMap(([how, clusters]) =>
-      clusters.length === 0 ? [] : [`${how.padEnd(8)} ${clusters.join(', ')}`],
-    );
-    const head =
-      revision === null
-        ? 'nothing was changed; it would be'
-        : `${pc.green('ok')}  revision ${revision.revision} is the current inventory`;
-    return [head, ...(changes.length === 0 ? ['the same as the previous one'] : changes)].join(
-      '\n',
-    );
-  });
-}
+export { put } from './inventory-put.ts';
 
 export async function validate(
   file: string,

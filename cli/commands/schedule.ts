@@ -1,18 +1,25 @@
 /** `quorumshift schedule`: fleet rollouts that start automatically. */
 
-import type { ScheduleGiven, Schedules } from '../../client/control-plane.ts';
+import type { ScheduleChange, ScheduleGiven, Schedules } from '../../client/control-plane.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
-import { fail } from '../../core/errors.ts';
+import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { fail, QuorumshiftError } from '../../core/errors.ts';
+import { isStanding } from '../../core/migration/overrides.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
-import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { byApi, withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { identity } from '../connection/identity.ts';
+import { audited } from '../options/audited.ts';
+import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
 import { scheduleNotes, scheduleText, whenText } from '../text/fleet-text.ts';
 import { print, toJson, type OutputFormat } from '../text/output.ts';
 
-interface ScheduleOptions extends ConnectionOptions {
+interface ScheduleOptions extends ConnectionOptions, ControlStoreOptions {
   readonly output: OutputFormat;
   readonly note: string;
 }
@@ -27,6 +34,46 @@ interface CreateOptions extends ScheduleOptions, RolloutInputOptions, SelectionO
   readonly paused?: boolean;
 }
 
+interface UpdateOptions extends Partial<CreateOptions> {
+  readonly output: OutputFormat;
+  readonly allClusters?: boolean;
+  readonly revision?: string;
+}
+
+/** Null if the API is used, or if this user or machine has no control store. */
+async function withLocalStore<T>(
+  options: Partial<ScheduleOptions>,
+  work: (store: ControlStore) => Promise<T>,
+): Promise<T | null> {
+  if (byApi(options) !== null) return null;
+  const { withControlStore } = await import('../options/control-store-options.ts');
+  return withControlStore(options, { create: false }, work).catch((error: unknown) => {
+    if (!(error instanceof QuorumshiftError)) throw error;
+    if ((options.controlDir ?? options.controlConfig) !== undefined)
+      process.stderr.write(`warning: continuing without the control store: ${error.message}\n`);
+    return null;
+  });
+}
+
+async function completed(
+  options: Partial<ScheduleOptions>,
+  reports: ScheduleReport[],
+): Promise<ScheduleReport[]> {
+  const complete = await withLocalStore(options, async (store) => {
+    const { withDeclarations } = await import('../../client/schedules/edit-schedule.ts');
+    return withDeclarations(store, reports);
+  });
+  return complete ?? reports;
+}
+
+async function described(
+  schedule: string,
+  options: Partial<ScheduleOptions>,
+): Promise<ScheduleReport> {
+  const report = await withSchedules(options, (client) => client.describe(schedule));
+  return (await completed(options, [report]))[0] ?? report;
+}
+
 function withSchedules<T>(
   options: ConnectionOptions,
   work: (client: Schedules) => Promise<T>,
@@ -36,24 +83,91 @@ function withSchedules<T>(
 
 export async function create(schedule: string, options: CreateOptions): Promise<void> {
   const given = scheduleOf(schedule, options);
+  const source = { selection: selectionOf(options), isFromFile: options.inventory !== undefined };
+  if (given.followInventory === true && source.isFromFile) {
+    const reason =
+      '--follow-inventory follows the stored inventory: store the file with "quorumshift inventory put", and omit --inventory';
+    throw fail('usage.invalid', { reason });
+  }
   const report = await withRollouts(
     { ...options, isStart: true },
-    selectionOf(options),
+    source.selection,
     async (plane, rollouts) => {
-      await plane.createSchedule(given, rollouts);
+      await plane.createSchedule(given, rollouts, source);
       return plane.schedules.describe(schedule);
     },
   );
   print(options.output, { t: 'created', ...report }, () => scheduleText(report));
 }
 
+export async function update(schedule: string, options: UpdateOptions): Promise<void> {
+  const { inventory: file, revision } = options;
+  const api = byApi(options);
+  if (api !== null && file !== undefined)
+    throw fail('usage.invalid', { reason: 'the API pins its own inventory, so omit --inventory' });
+  const change = await changeOf(options);
+  const { changed } =
+    (await api?.schedules.update(schedule, {
+      ...change,
+      ...(revision !== undefined && { revision }),
+    })) ?? (await updateHere(schedule, change, options));
+  const report = await described(schedule, options);
+  const t = changed ? 'updated' : 'unchanged';
+  print(options.output, { t, ...report }, () => `${t} schedule ${scheduleText(report)}`);
+}
+
+async function changeOf(options: UpdateOptions): Promise<ScheduleChange> {
+  const { fleet, timeZone, overlap, note, followInventory, policy, allow } = options;
+  const { cron, every, at, clusters, label, allClusters } = options;
+  const settings = Object.entries({ fleet, timeZone, overlap, note, followInventory });
+  return {
+    ...Object.fromEntries(settings.filter(([, value]) => value !== undefined)),
+    ...((cron ?? every ?? at) !== undefined && { when: timesOf(options) }),
+    ...((clusters ?? label ?? allClusters) !== undefined && { selection: selectionOf(options) }),
+    ...(policy !== undefined && { policy: await readPolicy(families, policy) }),
+    ...(allow && { allow: allow.filter(isStanding) }),
+  };
+}
+
+async function updateHere(schedule: string, change: ScheduleChange, options: UpdateOptions) {
+  const { inventory: file, revision } = options;
+  const terms = {
+    inventory: file === undefined ? undefined : await readInventory(families, file),
+    expected: revision === undefined ? undefined : [revision],
+  };
+  const { withTemporal } = await import('../options/temporal-options.ts');
+  const { withControlStore } = await import('../options/control-store-options.ts');
+  const { updateSchedule } = await import('../../client/schedules/edit-schedule.ts');
+  const line = {
+    action: 'schedule.update',
+    name: schedule,
+    reason: Object.keys(change).join(', '),
+  };
+  return withTemporal(options, (given) =>
+    withControlStore(options, { create: false }, (store) =>
+      audited(store, line, () =>
+        updateSchedule({ ...given, store, identity: identity() }, { ...change, schedule }, terms),
+      ),
+    ),
+  );
+}
+
 const givenSchema = fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true });
 
 /** @throws `usage.invalid` */
 function scheduleOf(schedule: string, options: CreateOptions): ScheduleGiven {
-  const { fleet, timeZone, overlap, note, paused = false } = options;
+  const { fleet, timeZone, overlap, note, paused = false, followInventory } = options;
   const when = timesOf(options);
-  const given = { schedule, fleet, timeZone, overlap, note, paused, when };
+  const given = {
+    schedule,
+    fleet,
+    timeZone,
+    overlap,
+    note,
+    paused,
+    when,
+    ...(followInventory && { followInventory }),
+  };
   const parsed = givenSchema.safeParse(given, inPlainWords);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
@@ -61,7 +175,7 @@ function scheduleOf(schedule: string, options: CreateOptions): ScheduleGiven {
   throw fail('usage.invalid', { reason });
 }
 
-function timesOf({ cron, every, at }: CreateOptions): FleetSchedule['when'] {
+function timesOf({ cron, every, at }: Partial<CreateOptions>): FleetSchedule['when'] {
   if (cron !== undefined) return { cron: [...cron] };
   if (every !== undefined) return { everySeconds: every, offsetSeconds: 0 };
   if (at !== undefined) return { at };
@@ -69,7 +183,10 @@ function timesOf({ cron, every, at }: CreateOptions): FleetSchedule['when'] {
 }
 
 export async function list(options: ScheduleOptions & { readonly limit: number }): Promise<void> {
-  const found = await withSchedules(options, (client) => client.list({ limit: options.limit }));
+  const found = await completed(
+    options,
+    await withSchedules(options, (client) => client.list({ limit: options.limit })),
+  );
   if (options.output === 'jsonl') {
     for (const one of found) process.stdout.write(`${toJson(one)}\n`);
     return;
@@ -89,7 +206,7 @@ function lineOf(report: ScheduleReport): string {
 }
 
 export async function show(schedule: string, options: ScheduleOptions): Promise<void> {
-  const report = await withSchedules(options, (client) => client.describe(schedule));
+  const report = await described(schedule, options);
   print(options.output, report, () => scheduleText(report));
 }
 
@@ -107,5 +224,19 @@ export const pause = steer('paused', (client, name, options) => client.pause(nam
 export const resume = steer('resumed', (client, name, options) =>
   client.resume(name, options.note),
 );
-export const trigger = steer('triggered', (client, name) => client.trigger(name));
-export const remove = steer('deleted', (client, name) => client.delete(name));
+export const remove = steer('deleted', async (client, name, options) => {
+  await client.delete(name);
+  // Otherwise the store worker does this a little later.
+  await withLocalStore(options, (store) => store.schedules.declare(name, null));
+});
+
+export async function trigger(schedule: string, options: ScheduleOptions): Promise<void> {
+  const t =
+    (await withSchedules(options, async (client) => client.runNow?.(schedule))) ?? 'triggered';
+  const texts = {
+    triggered: `triggered schedule ${schedule}`,
+    skipped: `skipped this run of schedule ${schedule}, because a rollout of its fleet is in progress`,
+    waiting: `this run of schedule ${schedule} waits, because a rollout of its fleet is in progress`,
+  };
+  print(options.output, { t, schedule }, () => texts[t]);
+}

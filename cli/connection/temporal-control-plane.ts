@@ -10,6 +10,7 @@ import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
+import { identity } from './identity.ts';
 
 /** @throws `temporal.unavailable` */
 export function withTemporalControlPlane<T>(
@@ -26,14 +27,13 @@ export function withTemporalControlPlane<T>(
 function byTemporal(given: ClientOptions, options: ControlStoreOptions): ControlPlane {
   const fleets = new FleetClient(given);
   const schedules = new ScheduleClient(given);
-  /** @param fleet whose rollout is being started; absent for a schedule */
-  const stored = async (rollouts: readonly ClusterRollout[], fleet?: string) => {
+  const stored = async (rollouts: readonly ClusterRollout[], fleet: string) => {
     const [first] = rollouts;
     assert(first !== undefined, 'a rollout is of one cluster or more');
     const { withControlStore } = await import('../options/control-store-options.ts');
     const { pinForStart } = await import('../../control/rollouts/pin-for-start.ts');
     const snapshot = await withControlStore(options, { create: false }, (store) =>
-      fleet === undefined ? store.snapshots.put(rollouts) : pinForStart(store, { fleet, rollouts }),
+      pinForStart(store, { fleet, rollouts }),
     );
     const { rolloutId, policy, requestedBy } = first;
     return { rolloutId, policy, requestedBy, snapshot };
@@ -54,10 +54,14 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
         hostsOf(rollouts),
         `plan the rollout of fleet ${fleet}`,
       ),
-    createSchedule: async (schedule, rollouts) => {
-      const { rolloutId: pinnedId, ...rest } = await stored(rollouts);
-      const signed = await fleets.signSchedule(schedule.fleet, rollouts);
-      await schedules.create({ ...schedule, ...rest, ...signed }, { pinnedId });
+    createSchedule: async (schedule, rollouts, source) => {
+      const { withControlStore } = await import('../options/control-store-options.ts');
+      const { createSchedule } = await import('../../client/schedules/edit-schedule.ts');
+      const selection = { clusters: rollouts.map(({ cluster }) => cluster) };
+      const chosen = { rollouts, selection, isFromFile: true, ...source };
+      await withControlStore(options, { create: false }, (store) =>
+        createSchedule({ ...given, store, identity: identity() }, schedule, chosen),
+      );
     },
   };
 }

@@ -24,7 +24,7 @@ export function weeklyCommand(run: Run, { canTransfer }: WantedCluster): string 
   const { cluster } = run;
   return [
     ...lackingVariables(run),
-    `quorumshift schedule create ${`weekly-${cluster}`.slice(0, 64)} --fleet ${cluster} --clusters ${cluster}`,
+    `quorumshift schedule create ${`weekly-${cluster}`.slice(0, 64)} --fleet ${cluster} --clusters ${cluster} --follow-inventory`,
     `--cron '0 3 * * sun' --policy ${quoted(inPackage('examples/rollout/compaction.yaml'))}`,
     ...(canTransfer ? [] : ['--allow stop-leader']),
   ].join(' ');
@@ -62,7 +62,7 @@ or, if the machine is gone,
   quorumshift key revoke ${host}`;
 }
 
-/** A schedule keeps the members that it was created with. @param cluster null if it is removed */
+/** For schedules that do not follow the inventory. @param cluster null if it is removed */
 export function staleNotes(
   schedules: ReadonlyMap<string, ClusterRollout>,
   cluster: DeclaredCluster | null,
@@ -75,6 +75,6 @@ export function staleNotes(
     .filter(([, rollout]) => cluster === null || !isSame(placesOf(rollout), placesOf(cluster)))
     .map(
       ([name]) =>
-        `Warning: the schedule ${name} still has ${cluster === null ? 'this cluster' : 'the previous members'}. Afterwards, run "quorumshift schedule delete ${name}", and create it again.`,
+        `Warning: the schedule ${name} still has ${cluster === null ? 'this cluster' : 'the previous members'}. Afterwards, run "quorumshift schedule update ${name} --follow-inventory"${cluster === null ? ', or delete it if it has no other cluster' : ''}.`,
     );
 }

@@ -21,7 +21,9 @@ export function agentUser(wanted: WantedMachine, asked: string | undefined): Age
   const whyRoot =
     owner.whyRoot ??
     (isShared ? `one agent must serve the storage of both ${present} and ${owner.user}` : null) ??
-    (lacksPolkit ? 'only polkit 0.106 or later could let another user stop the server' : null);
+    (lacksPolkit
+      ? 'only polkit 0.106 or later could let another user stop the server, and it is missing or masked'
+      : null);
   const user = asked ?? (whyRoot === null ? owner.user : 'root');
   if (user === present) return { user, whyRoot: null };
   if (user !== 'root' && present !== undefined)

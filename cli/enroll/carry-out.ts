@@ -1,4 +1,5 @@
 /** Carries out a confirmed plan, one machine at a time. It ends at the first that fails. */
+import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { HealthChecks, type HealthCheck } from '../../client/temporal/health-checks.ts';
 import { MachineClient } from '../../client/temporal/machine-client.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
@@ -25,15 +26,23 @@ const agentStartMs = 120_000;
 /** The inventory has a cluster only while its machines have their agents (ENROLL-1). */
 export function carryOut(
   run: Run,
-  { cluster: name, machines, before, after }: Plan,
+  { cluster: name, machines, before, after, schedules = [] }: Plan,
 ): Promise<void> {
   const { store } = run.control;
   const { remove = false } = run.options;
   const changed = new Set<string>();
   const storeCluster = async (): Promise<void> => {
-    if (isSame(before, after)) return;
-    await store.inventories.replaceCluster({ name, before, after, by: identity() });
-    changed.add('the inventory');
+    if (!isSame(before, after)) {
+      await store.inventories.replaceCluster({ name, before, after, by: identity() });
+      changed.add('the inventory');
+    } else if (schedules.length === 0) return;
+    const followed = await followInventory({ ...run.control, identity: identity() });
+    for (const { schedule, problem } of followed) {
+      if (problem === null) changed.add(`the schedule ${schedule}`);
+      // The operator has confirmed the problems that the plan showed.
+      else if (!schedules.some((one) => one.schedule === schedule && one.problem !== null))
+        throw refused(`the schedule ${schedule}`, problem);
+    }
   };
   const reason = machines.map((one) => `${one.host}: ${actionsText(one)}`).join('; ');
   return audited(
@@ -141,4 +150,18 @@ export async function checkEnrolled(
     ...one,
     ok: one.ok || one.check === 'search attributes',
   }));
+}
+
+/** A failed check for each agent that could not stop or probe its server. */
+export async function checkHooks({ cluster, machines }: Plan): Promise<HealthCheck[]> {
+  const checks = machines.map(async ({ link, host }) =>
+    (await link.call('hookProblems', cluster)).map((measured) => ({
+      check: `hooks of ${host}`,
+      ok: false,
+      measured: oneLine(measured),
+      remedy:
+        'Correct that on the machine. If the agent lacks a permission, enroll again with --user root.',
+    })),
+  );
+  return (await Promise.all(checks)).flat();
 }

@@ -8,16 +8,11 @@ import { launcher } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { sshHostOf } from '../migrate/options.ts';
 import { packageVersion } from '../package-version.ts';
-import {
-  credentialsNote,
-  insteadOfMigrate,
-  leftNote,
-  staleNotes,
-  weeklyCommand,
-} from './advice.ts';
+import { credentialsNote, insteadOfMigrate, leftNote, weeklyCommand } from './advice.ts';
 import { agentTemporal, requireReach } from './agent-temporal.ts';
-import { controlWorkers, runningRollout, schedulesWith, whyAhead } from './control-side.ts';
+import { controlWorkers, runningRollout, whyAhead } from './control-side.ts';
 import { planMachine } from './plan-machine.ts';
+import { planSchedules } from './plan-schedules.ts';
 import { refused, storedCluster, type Plan, type Run, type WantedCluster } from './plan.ts';
 import { wantedByDiscovery } from './wanted-by-discovery.ts';
 import { wantedByInventory } from './wanted-by-inventory.ts';
@@ -67,21 +62,24 @@ export async function planEnrollment(run: Run): Promise<Plan> {
   if (ahead !== null) throw refused(cluster, ahead);
   await requireReach(run, connected);
 
-  const schedules = await schedulesWith(run);
-  const isCompacted = [...schedules.values()].some(({ policy }) => policy.compact === true);
+  const {
+    schedules,
+    isCompacted,
+    notes: ofSchedules,
+  } = await planSchedules(run, after, wanted.canTransfer);
   const isLive = wanted.machines.some(({ storageHost }) => storageHost !== null);
   const notes = [
     ...credentialsNote(options),
     ...wanted.notes,
     ...left.map((one) => leftNote(cluster, one, isMigrating)),
-    ...staleNotes(schedules, after),
+    ...ofSchedules,
     ...(members.length < 3
       ? ['Warning: a rollout needs three voters, or "smallGroup: true" in its policy.']
       : []),
     ...(machines.some(({ keys }) => keys.length > 0) ? [insteadOfMigrate(run)] : []),
   ];
   const next = isCompacted || isLive || members.length < 3 ? null : weeklyCommand(run, wanted);
-  return { cluster, machines, before, after, notes, next };
+  return { cluster, machines, before, after, notes, schedules, next };
 }
 
 function wantedCluster(run: Run): Promise<WantedCluster> {

@@ -207,7 +207,8 @@ class Planning {
     const file = { path, before, text, mode, owner: this.#user };
     if ((before === null && this.#receipt === undefined) || this.#changesUser)
       this.#files.push(file);
-    else if (!isSameText(path, before, text)) this.#renewed.push(file);
+    else if (!isSameText(path, before, text) || this.#survey.unreadable?.includes(path))
+      this.#renewed.push(file);
   }
 
   /** @returns false if it keeps a program that may be too old for the hooks */

@@ -17,10 +17,10 @@ import {
   type Survey,
 } from '../../remote/enrollment.ts';
 import { destinationsOf, firstDestination, sshHostOf } from '../migrate/options.ts';
-import { staleNotes } from './advice.ts';
-import { runningRollout, schedulesWith } from './control-side.ts';
+import { runningRollout } from './control-side.ts';
 import { settingsIn, within, withSettings } from '../../install/kept-edits.ts';
 import { commandText } from './plan-machine.ts';
+import { planSchedules } from './plan-schedules.ts';
 import {
   refused,
   secretPath,
@@ -79,10 +79,11 @@ export async function planRemoval(run: Run): Promise<Plan> {
     link,
   }));
   const missed = departed ? [] : hosts.filter((host) => !planned.some((one) => one.host === host));
+  const following = departed ? null : await planSchedules(run, null);
   const notes = [
     missed.length > 0 &&
       `Warning: no agent of ${missed.join(', ')} was found. If such a machine is gone, run "quorumshift key revoke" for it.`,
-    ...(departed ? [] : staleNotes(await schedulesWith(run), null)),
+    ...(following?.notes ?? []),
     receipt !== undefined &&
       `The records stay in the state directories, so give a later "migrate" the option --cluster ${cluster}.\nRevoke the agents’ credentials when no machine uses them.`,
   ].filter((note) => note !== false);
@@ -93,6 +94,7 @@ export async function planRemoval(run: Run): Promise<Plan> {
     before,
     after: departed ? before : null,
     notes,
+    schedules: following?.schedules ?? [],
     next: null,
   };
 }
@@ -156,6 +158,9 @@ export function removalOf(survey: Survey, cluster: string, fleet: Fleet): Machin
     ...secretNames.map((name) => secretPath(cluster, name)),
     receiptPath(cluster),
   );
+  const copies = survey.records
+    .flatMap(({ replica, kept = [] }) => (replica.cluster === cluster ? kept : []))
+    .map((path) => `the kept copy ${path} stays (docs/operate/cleanup.md)`);
   const whyKept = whyAgentStays(survey, cluster, fleet);
   if (whyKept !== null) {
     const edited =
@@ -175,7 +180,7 @@ export function removalOf(survey: Survey, cluster: string, fleet: Fleet): Machin
         agent: restarts ? 'restart' : 'keep',
       },
       actions: [`remove ${cluster} from the agent`],
-      notes: [`the agent stays, because ${whyKept}`],
+      notes: [`the agent stays, because ${whyKept}`, ...copies],
     };
   }
   const removesHost = storageHost !== null && storageHost.isOurs && storageHost.isEmpty;
@@ -209,8 +214,9 @@ export function removalOf(survey: Survey, cluster: string, fleet: Fleet): Machin
     notes: keepsHost
       ? [
           `the storage host stays, because it ${storageHost.isOurs ? 'has replicas or does not answer' : 'was installed by hand'}`,
+          ...copies,
         ]
-      : [],
+      : copies,
   };
 }
 

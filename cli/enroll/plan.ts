@@ -22,6 +22,7 @@ import {
 } from '../../remote/enrollment.ts';
 import type { Link } from '../../remote/link.ts';
 import type { Machines } from '../../remote/machines.ts';
+import type { FollowedSchedule } from '../../schemas/http/inventory.ts';
 import type { MigrateOptions } from '../migrate/options.ts';
 import type { TemporalOptions } from '../options/temporal-options.ts';
 
@@ -114,6 +115,8 @@ export interface Plan {
   readonly before: DeclaredCluster | null;
   readonly after: DeclaredCluster | null;
   readonly notes: readonly string[];
+  /** Those that follow the inventory, and change with it. */
+  readonly schedules?: readonly FollowedSchedule[];
   /** The command for a weekly compaction; null if there is no use for it. */
   readonly next: string | null;
 }
@@ -145,8 +148,9 @@ export function changesMachine({ files, agent, storageHost, former }: MachineCha
   return files.length + former.length > 0 || agent !== 'keep' || storageHost !== 'keep';
 }
 
-export function hasWork({ before, after, machines }: Plan): boolean {
+export function hasWork({ before, after, machines, schedules = [] }: Plan): boolean {
   return (
+    schedules.some(({ problem }) => problem === null) ||
     !isSame(before, after) ||
     machines.some(
       ({ renewed, keys, change }) => renewed.length + keys.length > 0 || changesMachine(change),

@@ -26,6 +26,7 @@ export interface RolloutInputOptions extends ConnectionOptions, ControlStoreOpti
   readonly policy: string;
   readonly allow?: readonly Override[];
   readonly id?: string;
+  readonly followInventory?: boolean;
   /** The work starts or schedules the rollouts, so a local `dev` is to show their inventory. */
   readonly isStart?: boolean;
 }
@@ -70,7 +71,8 @@ async function givenInventory(options: RolloutInputOptions): Promise<DeclaredInv
   if (options.inventory !== undefined) return readInventory(families, options.inventory);
   if (byApi(options) !== null) return null;
   const { storedInventory } = await import('./control-store-options.ts');
-  if (options.controlConfig !== undefined) return storedInventory(options);
+  if (options.controlConfig !== undefined || options.followInventory === true)
+    return storedInventory(options);
   throw fail('usage.invalid', {
     reason: '--inventory is required without --api or --control-config',
   });

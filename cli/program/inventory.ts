@@ -57,8 +57,8 @@ export function addCommands(program: Command): void {
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift inventory get')
     .action(run(({ get }) => get));
-  addApiOption(inventory.command('put'))
-    .description('replace the inventory that the API uses for rollouts')
+  addControlStoreOptions(addConnectionOptions(inventory.command('put')))
+    .description('replace the stored inventory, and update the schedules that follow it')
     .argument('<file>', 'inventory file in YAML or JSON')
     .option('--dry-run', 'only show what would differ')
     .addOption(outputOption())

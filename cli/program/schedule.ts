@@ -8,6 +8,7 @@ import {
   addControlStoreOptions,
   addRolloutInput,
   addSelection,
+  allowOption,
 } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/schedule.ts'));
@@ -27,8 +28,54 @@ export function addCommands(program: Command): void {
     'schedule rollouts with the current inventory and policy',
     '--fleet prod --cron "0 22 * * sat" --inventory inventory.yaml --policy policy.yaml',
   );
-  addControlStoreOptions(addSelection(addRolloutInput(creation)))
+  addTimes(addControlStoreOptions(addSelection(addRolloutInput(creation))))
     .requiredOption('--fleet <name>', 'the fleet to migrate')
+    .option('--time-zone <name>', 'time zone of the cron expression', 'UTC')
+    .addOption(overlapOption().default('skip'))
+    .addOption(followOption())
+    .option('--paused', 'create the schedule paused')
+    .addOption(note)
+    .action(run(({ create }) => create));
+  const change = onSchedule(
+    'update',
+    'change the given settings; without any, pin and sign the current inventory',
+    '--cron "0 23 * * sun"',
+  );
+  addTimes(addControlStoreOptions(addSelection(change)))
+    .addOption(
+      new Option('--all-clusters', 'select every cluster').conflicts(['clusters', 'label']),
+    )
+    .option('--inventory <file>', 'pin this file instead of the stored inventory')
+    .option('--policy <file>', 'replace the policy, including its overrides')
+    .addOption(allowOption())
+    .option('--fleet <name>', 'the fleet to migrate')
+    .option('--time-zone <name>', 'time zone of the cron expression')
+    .addOption(overlapOption())
+    .addOption(followOption())
+    .option('--no-follow-inventory', 'keep the clusters that are pinned now')
+    .option('--note <text>', 'a note that is shown with the schedule')
+    .option('--revision <revision>', 'refuse the change if the schedule has another revision')
+    .action(run(({ update }) => update));
+  addControlStoreOptions(command('list', 'list schedules with their next and missed runs'))
+    .option('--limit <n>', 'maximum number of results', parseListLimit, 100)
+    .action(run(({ list }) => list));
+  addControlStoreOptions(
+    onSchedule('show', 'show a schedule’s next, recent and missed runs'),
+  ).action(run(({ show }) => show));
+  onSchedule('pause', 'start no further run; a run in progress continues', '--note "freeze"')
+    .addOption(note)
+    .action(run(({ pause }) => pause));
+  onSchedule('resume', 'start scheduled runs again')
+    .addOption(note)
+    .action(run(({ resume }) => resume));
+  onSchedule('trigger', 'start a run now').action(run(({ trigger }) => trigger));
+  addControlStoreOptions(
+    onSchedule('delete', 'delete a schedule; rollouts that it has started continue'),
+  ).action(run(({ remove }) => remove));
+}
+
+function addTimes(command: Command): Command {
+  return command
     .addOption(
       new Option('--cron <expressions...>', 'run at these times, such as "0 22 * * sat"').conflicts(
         ['every', 'at'],
@@ -39,31 +86,20 @@ export function addCommands(program: Command): void {
         .argParser(parseInterval)
         .conflicts('at'),
     )
-    .option('--at <time>', 'run once, such as at 2030-01-31T22:00:00Z')
-    .option('--time-zone <name>', 'time zone of the cron expression', 'UTC')
-    .addOption(
-      new Option('--overlap <policy>', 'what a run does if the previous one is still in progress')
-        .choices(['skip', 'buffer-one'])
-        .default('skip'),
-    )
-    .option('--paused', 'create the schedule paused')
-    .addOption(note)
-    .action(run(({ create }) => create));
-  command('list', 'list schedules with their next and missed runs')
-    .option('--limit <n>', 'maximum number of results', parseListLimit, 100)
-    .action(run(({ list }) => list));
-  onSchedule('show', 'show a schedule’s next, recent and missed runs').action(
-    run(({ show }) => show),
-  );
-  onSchedule('pause', 'start no further run; a run in progress continues', '--note "freeze"')
-    .addOption(note)
-    .action(run(({ pause }) => pause));
-  onSchedule('resume', 'start scheduled runs again')
-    .addOption(note)
-    .action(run(({ resume }) => resume));
-  onSchedule('trigger', 'start a run now').action(run(({ trigger }) => trigger));
-  onSchedule('delete', 'delete a schedule; rollouts that it has started continue').action(
-    run(({ remove }) => remove),
+    .option('--at <time>', 'run once, such as at 2030-01-31T22:00:00Z');
+}
+
+function overlapOption(): Option {
+  return new Option(
+    '--overlap <policy>',
+    'what a run does if the previous one is still in progress',
+  ).choices(['skip', 'buffer-one']);
+}
+
+function followOption(): Option {
+  return new Option(
+    '--follow-inventory',
+    'also cover clusters that are enrolled, changed or removed later',
   );
 }
 

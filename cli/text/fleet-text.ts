@@ -148,6 +148,8 @@ export function scheduleText(report: ScheduleReport): string {
     `when     ${whenText(report.when, report.timeZone)}; overlap ${overlap}`,
     `next     ${next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
   ];
+  if (report.revision !== undefined)
+    lines.push(`clusters ${selectionText(report)}`, `revision ${report.revision}`);
   if (report.goal) lines.push(...aimLines({ ...report.goal, from: null, outcome: null }));
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
@@ -160,6 +162,15 @@ export function scheduleText(report: ScheduleReport): string {
   if (missed > 0)
     lines.push(`${pc.red('missed')}   ${missed}, because Temporal was down when they were due`);
   return lines.join('\n');
+}
+
+function selectionText({ selection, followInventory }: ScheduleReport): string {
+  const how = followInventory === true ? 'following the stored inventory' : 'as they were pinned';
+  if (selection === undefined) return how;
+  const { clusters = [], labels = {} } = selection;
+  const names = clusters.length > 10 ? [`${clusters.length} by name`] : clusters;
+  const parts = [...names, ...Object.entries(labels).map((label) => label.join('='))];
+  return `${parts.join(', ') || 'all'}; ${how}`;
 }
 
 /** Notes on where the schedule deviates from its cron expressions. */

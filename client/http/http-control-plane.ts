@@ -10,7 +10,7 @@ import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
-import type { ControlPlane, ScheduleGiven } from '../control-plane.ts';
+import type { ControlPlane, ScheduleGiven, ScheduleSource } from '../control-plane.ts';
 import { inParallel } from '../in-parallel.ts';
 import type { StartedFleet } from '../temporal/fleet-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
@@ -120,9 +120,16 @@ export class HttpControlPlane implements ControlPlane {
     await this.#api.done(this.#api.calls.POST('/v1/fleets', { params, body }));
   }
 
-  async createSchedule(given: ScheduleGiven, rollouts: readonly ClusterRollout[]): Promise<void> {
+  async createSchedule(
+    given: ScheduleGiven,
+    rollouts: readonly ClusterRollout[],
+    source?: ScheduleSource,
+  ): Promise<void> {
     const { policy } = firstOf(rollouts);
-    const body = { ...given, policy, selection: selectionOf(rollouts) };
+    const selection = (source?.isFromFile === false ? source.selection : selectionOf(rollouts)) as {
+      clusters?: string[];
+    };
+    const body = { ...given, policy, selection };
     const params = { header: keyHeader() };
     await this.#api.done(this.#api.calls.POST('/v1/schedules', { params, body }));
   }

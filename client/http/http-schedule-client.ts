@@ -1,7 +1,8 @@
 /** Shows and steers schedules through the HTTP API. */
-import type { Schedules } from '../control-plane.ts';
-import type { ScheduleReport } from '../temporal/schedule-client.ts';
+import type { ScheduleChange, Schedules } from '../control-plane.ts';
+import type { ScheduleReport, TriggeredRun } from '../temporal/schedule-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import type { components } from './gen/paths.ts';
 
 /** The maximum number of schedules in one response. */
 const mostSchedules = 1000;
@@ -35,8 +36,23 @@ export class HttpScheduleClient implements Schedules {
   }
 
   async trigger(schedule: string): Promise<void> {
+    await this.runNow(schedule);
+  }
+
+  async runNow(schedule: string): Promise<TriggeredRun> {
     const given = { params: paramsOf(schedule), body: {} };
-    await this.#api.done(this.#api.calls.POST('/v1/schedules/{schedule}/trigger', given));
+    const asked = this.#api.calls.POST('/v1/schedules/{schedule}/trigger', given);
+    return (await this.#api.done(asked)).run ?? 'triggered';
+  }
+
+  /** @throws `schedule.changed` if a revision is given, and the schedule has another */
+  async update(
+    schedule: string,
+    change: ScheduleChange & { readonly revision?: string },
+  ): Promise<{ readonly revision: string; readonly changed: boolean }> {
+    const body = change as components['schemas']['UpdateScheduleInput'];
+    const given = { params: paramsOf(schedule), body };
+    return this.#api.done(this.#api.calls.POST('/v1/schedules/{schedule}/update', given));
   }
 
   async delete(schedule: string): Promise<void> {

@@ -2,11 +2,12 @@
  * The digest of a pinned configuration covers the rollout's id and its requester, besides the
  * files. This reads both from the runs and schedules that follow one.
  */
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { ScheduleNotFoundError, WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import { z } from 'zod';
 
 import { fleetWorkflowId, scheduleId } from '../../core/ids.ts';
+import { settingsOf } from './schedule-settings.ts';
 
 export interface PinnedName {
   /** Who follows it, for messages. */
@@ -23,10 +24,18 @@ export async function pinnedNames(client: Client, fleet: string): Promise<Pinned
   const run = await requestOf(client, fleet);
   const names = run === null ? [] : [{ ...run, of: `rollout ${run.rolloutId}` }];
   for await (const { scheduleId: id, memo } of client.schedule.list()) {
-    const { data } = named.safeParse(memo);
+    if (!named.safeParse(memo).success) continue;
+    const described = await client.schedule
+      .getHandle(id)
+      .describe()
+      .catch((error: unknown) => {
+        // The list lags behind a deletion.
+        if (error instanceof ScheduleNotFoundError) return null;
+        throw error;
+      });
+    const { data } = named.safeParse(described && settingsOf(described));
     if (data?.fleet !== fleet) continue;
-    const { action } = await client.schedule.getHandle(id).describe();
-    const rolloutId = action.memo?.['pinnedId'];
+    const rolloutId = described?.action.memo?.['pinnedId'];
     if (typeof rolloutId !== 'string') continue;
     const of = `schedule ${id.slice(scheduleId('').length)}`;
     names.push({ ...data, rolloutId, of });

@@ -2,6 +2,10 @@
  * Schedules of fleets' rollouts, once or recurring. The Temporal server keeps them. A rollout that
  * a schedule has started continues independently, even if the schedule is deleted.
  */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { status } from '@grpc/grpc-js';
 import {
   ScheduleAlreadyRunning,
   ScheduleNotFoundError,
@@ -9,13 +13,14 @@ import {
   type Client,
   type ScheduleDescription,
   type ScheduleHandle,
-  type ScheduleSpec,
 } from '@temporalio/client';
 import { z } from 'zod';
 
-import { fail, hasCode } from '../../core/errors.ts';
+import type { Selection } from '../../control/rollouts/rollout-input.ts';
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import {
   controlTaskQueue,
+  fleetWorkflowId,
   scheduledRolloutId,
   scheduledRunWorkflowId,
   scheduleId,
@@ -26,26 +31,23 @@ import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts'
 import { plannedGoal } from '../../core/view/rollout-policy.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { hasStatus } from '../../worker/temporal/grpc-status.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
+import { memoOf, revisionOf, settingsOf, type ScheduleSettings } from './schedule-settings.ts';
+import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
-/**
- * A run that cannot begin within this time is missed, and reported. Temporal's default is a year.
- */
-const catchupWindow = '1 minute';
-
-/**
- * Temporal's new scheduler also drops a run that has waited for another for longer than the window.
- * Such a schedule's runs therefore decide for themselves whether they were missed.
- */
-const bufferedWindow = '365 days';
+export { specOf };
 
 /** How many upcoming run times are shown. */
 const shownTimes = 5;
+
+/** The server applies an update or a trigger a moment after it has accepted it. */
+const [looks, lookMs] = [25, 200];
 
 const idPrefix = scheduleId('');
 
@@ -82,7 +84,17 @@ export interface ScheduleReport {
   readonly notes?: readonly string[];
   /** The target and the policy of its runs. The API of an earlier release omits this. */
   readonly goal?: ReturnType<typeof plannedGoal>;
+  /** Changes with its settings, its pause and its pinned configuration. */
+  readonly revision?: string;
+  readonly followInventory?: boolean;
+  /** These three come from the control store, and are absent without it. */
+  readonly policy?: FleetSchedule['policy'];
+  readonly selection?: Selection;
+  readonly outdated?: boolean;
 }
+
+/** During another rollout of the fleet, the overlap policy skips the run or lets it wait. */
+export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
 
 /** A {@link FleetSchedule} is a request with every field filled in. */
 export interface FleetScheduleRequest extends Omit<
@@ -113,18 +125,9 @@ export class ScheduleClient {
     { pinnedId }: { readonly pinnedId?: string } = {},
   ): Promise<void> {
     const given = this.#scheduleOf(request);
-    const { schedule, fleet, snapshot, policy, overlap, when } = given;
+    const { schedule, when, followInventory } = given;
     const spec = specOf(given);
-    const searchAttributes = await this.#searchAttributes.ours();
-    const run: ScheduledFleetRequest = {
-      schedule,
-      fleet,
-      snapshot,
-      policy,
-      overlap,
-      searchAttributes,
-      ...(given.signed && { signed: given.signed }),
-    };
+    const run = await this.#runOf(given);
     try {
       await this.#client.schedule.create({
         scheduleId: scheduleId(schedule),
@@ -135,13 +138,12 @@ export class ScheduleClient {
           workflowId: scheduledRunWorkflowId(schedule),
           taskQueue: controlTaskQueue,
           args: [run],
-          // Earlier releases refuse another field in the schedule's own memo.
-          ...(pinnedId !== undefined && { memo: { pinnedId } }),
+          memo: {
+            ...(pinnedId !== undefined && { pinnedId }),
+            ...(followInventory && { settings: { ...memoOf(given), followInventory } }),
+          },
         },
-        policies:
-          overlap === 'skip'
-            ? { catchupWindow, overlap: 'SKIP' }
-            : { catchupWindow: bufferedWindow, overlap: 'BUFFER_ONE' },
+        policies: policiesOf(given),
         memo: memoOf(given),
         state: {
           paused: given.paused,
@@ -162,6 +164,69 @@ export class ScheduleClient {
       // A watcher left by an earlier schedule of this name would count that schedule's missed runs.
       workflowIdConflictPolicy: 'TERMINATE_EXISTING',
     });
+  }
+
+  async #runOf(given: FleetSchedule): Promise<ScheduledFleetRequest> {
+    const { schedule, fleet, snapshot, policy, overlap, signed } = given;
+    const searchAttributes = await this.#searchAttributes.ours();
+    return {
+      schedule,
+      fleet,
+      snapshot,
+      policy,
+      overlap,
+      searchAttributes,
+      ...(signed && { signed }),
+    };
+  }
+
+  /** As Temporal has it, so it may be forged. @throws `schedule.not-found` */
+  async definition(schedule: string): Promise<FleetSchedule> {
+    const described = await this.#found(schedule, (handle) => handle.describe());
+    const settings = settingsOf(described);
+    const run = runSchema.safeParse(described.action.args?.[0]).data;
+    if (settings === undefined || run === undefined) throw fail('schedule.not-found', { schedule });
+    const { asCron: _asCron, ...rest } = settings;
+    const { paused, note = '' } = described.state;
+    return { schedule, ...rest, ...run, paused, note };
+  }
+
+  /**
+   * Replaces the schedule if it still has this revision. Its counts and a running rollout stay.
+   * @throws `schedule.not-found`, `schedule.changed`, `usage.invalid`
+   */
+  async replace(
+    request: FleetScheduleRequest,
+    { revision, pinnedId }: { readonly revision: string; readonly pinnedId?: string | undefined },
+  ): Promise<void> {
+    const given = this.#scheduleOf(request);
+    const { schedule } = given;
+    const { namespace, identity } = this.#client.options;
+    const run = await this.#runOf(given);
+    // Some servers ignore a conflicting update and others refuse it, so read again in both cases.
+    for (let look = 0; look < looks; look += 1) {
+      const described = await this.#found(schedule, (handle) => handle.describe());
+      const { revision: actual = '' } = reportOf(described);
+      if (actual === revisionOf(given)) return;
+      if (actual !== revision)
+        throw fail('schedule.changed', { schedule, expected: revision, actual });
+      if (look > 0) await delay(lookMs);
+      await this.#client.workflowService
+        .updateSchedule({
+          namespace,
+          identity,
+          scheduleId: scheduleId(schedule),
+          requestId: randomUUID(),
+          conflictToken: described.raw.conflictToken ?? null,
+          schedule: replacementOf(described, given, { run, pinnedId }),
+        })
+        .catch((error: unknown) => {
+          if (hasStatus(error, status.INVALID_ARGUMENT))
+            throw refusedTimes(schedule, messageOf(error), error);
+          if (!hasStatus(error, status.FAILED_PRECONDITION)) throw error;
+        });
+    }
+    throw fail('schedule.not-updated', { schedule, reason: 'Temporal does not apply the change' });
   }
 
   #scheduleOf(request: FleetScheduleRequest): FleetSchedule {
@@ -221,11 +286,41 @@ export class ScheduleClient {
 
   /** Starts a run now, subject to the overlap policy. @throws `schedule.not-found` */
   async trigger(schedule: string): Promise<void> {
-    await this.#found(schedule, async (handle) => {
-      const { policies } = await handle.describe();
+    await this.runNow(schedule);
+  }
+
+  /** As {@link trigger}, and says what became of the run. */
+  runNow(schedule: string): Promise<TriggeredRun> {
+    return this.#found(schedule, async (handle) => {
+      const before = await handle.describe();
+      const { fleet, overlap, running, skipped } = reportOf(before);
+      const isBusy = await this.#isRunning(fleetWorkflowId(fleet));
+      const displaced = overlap === 'skip' ? 'skipped' : 'waiting';
       // Otherwise the run would start alongside a run in progress.
-      await handle.trigger(policies.overlap);
+      await handle.trigger(before.policies.overlap);
+      if (!isBusy && running === 0) return 'triggered';
+      for (let look = 0; look < looks; look += 1) {
+        // An error here would make the caller trigger it again.
+        const info = (await handle.describe().catch(() => null))?.info;
+        if (info === undefined) break;
+        if (info.numActionsSkippedOverlap > skipped) return 'skipped';
+        if (info.numActionsTaken > before.info.numActionsTaken)
+          return running === 0 ? displaced : 'triggered';
+        if (overlap !== 'skip') break;
+        await delay(lookMs);
+      }
+      return displaced;
     });
+  }
+
+  async #isRunning(workflowId: string): Promise<boolean> {
+    try {
+      const run = await this.#client.workflow.getHandle(workflowId).describe();
+      return run.status.name === 'RUNNING';
+    } catch (error) {
+      if (error instanceof WorkflowNotFoundError) return false;
+      throw error;
+    }
   }
 
   /** Rollouts that the schedule has started continue. @throws `schedule.not-found` */
@@ -246,80 +341,9 @@ export class ScheduleClient {
   }
 }
 
-function refusedTimes(schedule: string, why: string, cause?: unknown): Error {
-  const reason = `the times of schedule ${schedule} are refused: ${why}`;
-  return fail('usage.invalid', { reason }, { cause });
-}
+const runSchema = z.object(fleetScheduleSchema.pick({ policy: true, signed: true }).shape);
 
-/** @throws `usage.invalid` */
-export function specOf(given: Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>): ScheduleSpec {
-  const { schedule, when, timeZone } = given;
-  if ('cron' in when) {
-    const cronExpressions = when.cron.flatMap((expression) => {
-      const cron = parseCron(expression);
-      if (typeof cron !== 'string') return cron.forServer;
-      throw refusedTimes(schedule, `"${expression}": ${cron}`);
-    });
-    return { cronExpressions, timezone: timeZone };
-  }
-  if ('everySeconds' in when) {
-    const { everySeconds, offsetSeconds } = when;
-    return { intervals: [{ every: everySeconds * 1000, offset: offsetSeconds * 1000 }] };
-  }
-  const at = new Date(when.at);
-  if (at.getTime() <= Date.now()) throw refusedTimes(schedule, `${when.at} is in the past`);
-  return {
-    calendars: [
-      {
-        year: at.getUTCFullYear(),
-        month: monthNames[at.getUTCMonth()] ?? 'JANUARY',
-        dayOfMonth: at.getUTCDate(),
-        hour: at.getUTCHours(),
-        minute: at.getUTCMinutes(),
-        second: at.getUTCSeconds(),
-      },
-    ],
-  };
-}
-
-const monthNames = [
-  'JANUARY',
-  'FEBRUARY',
-  'MARCH',
-  'APRIL',
-  'MAY',
-  'JUNE',
-  'JULY',
-  'AUGUST',
-  'SEPTEMBER',
-  'OCTOBER',
-  'NOVEMBER',
-  'DECEMBER',
-] as const;
-
-/** The server returns the times in its own form, so the memo stores the original form. */
-const memoSchema = fleetScheduleSchema
-  .pick({
-    fleet: true,
-    snapshot: true,
-    when: true,
-    timeZone: true,
-    overlap: true,
-    requestedBy: true,
-  })
-  .extend({
-    /** Whether the server runs when cron would. Earlier releases gave it only the expressions. */
-    asCron: z.boolean().default(false),
-  });
-
-const runSchema = z.object({ policy: fleetScheduleSchema.shape.policy });
-
-function memoOf(given: FleetSchedule): Record<string, unknown> {
-  const { fleet, snapshot, when, timeZone, overlap, requestedBy } = given;
-  return { fleet, snapshot, when, timeZone, overlap, requestedBy, asCron: true };
-}
-
-function notesOf({ when, timeZone, asCron }: z.infer<typeof memoSchema>): string[] {
+function notesOf({ when, timeZone, asCron }: ScheduleSettings): string[] {
   if (!('cron' in when)) return [];
   const differences = asCron
     ? []
@@ -333,11 +357,11 @@ function notesOf({ when, timeZone, asCron }: z.infer<typeof memoSchema>): string
 
 /** @throws `schedule.not-found` for a foreign schedule that has Quorumshift's prefix */
 function reportOf(described: ScheduleDescription): ScheduleReport {
-  const { scheduleId: id, memo, state, info, action } = described;
+  const { scheduleId: id, state, info, action } = described;
   const schedule = id.slice(idPrefix.length);
-  const parsed = memoSchema.safeParse(memo ?? {});
-  if (!parsed.success) throw fail('schedule.not-found', { schedule }, { cause: parsed.error });
-  const { fleet, snapshot, when, timeZone, overlap, requestedBy } = parsed.data;
+  const settings = settingsOf(described);
+  if (settings === undefined) throw fail('schedule.not-found', { schedule });
+  const { fleet, snapshot, when, timeZone, overlap, requestedBy, followInventory } = settings;
   const { paused, note = '', remainingActions } = state;
   const isOver = remainingActions === 0;
   const run = runSchema.safeParse(action.args?.[0]).data;
@@ -360,7 +384,9 @@ function reportOf(described: ScheduleDescription): ScheduleReport {
     running: info.runningActions.length,
     missed: info.numActionsMissedCatchupWindow,
     skipped: info.numActionsSkippedOverlap,
-    notes: notesOf(parsed.data),
+    notes: notesOf(settings),
+    revision: revisionOf({ ...settings, paused, note }),
+    followInventory,
     ...(run && { goal: plannedGoal(run.policy) }),
   };
 }

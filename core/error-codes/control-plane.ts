@@ -215,6 +215,18 @@ export const controlPlaneErrors = {
       'Cannot replace the inventory: the request expects {expected}, but the current inventory is {actual}',
     remedy: 'Read the current inventory, apply your change to it, and send its ETag in If-Match.',
   },
+  'schedule.changed': {
+    ...refused,
+    httpStatus: 412,
+    message:
+      'Cannot update schedule {schedule}: the request expects revision {expected}, but it has {actual}',
+    remedy: 'Read the schedule again, and repeat your change with its current revision.',
+  },
+  'schedule.not-updated': {
+    ...refused,
+    message: 'Cannot update schedule {schedule}: {reason}',
+    remedy: 'The schedule is unchanged. Correct that, and run "quorumshift schedule update".',
+  },
   'inventory.not-written': {
     ...refused,
     message: 'Cannot write inventory {file}: {reason}',

@@ -202,8 +202,7 @@ export const migrationErrors = {
   'schedule.exists': {
     ...refused,
     message: 'Schedule {schedule} already exists',
-    remedy:
-      'Choose another name, or delete the schedule first. Rollouts that it has started continue.',
+    remedy: 'Choose another name, or change the schedule with "quorumshift schedule update".',
   },
   'migration.illegal-action': {
     ...refused,

@@ -13,6 +13,8 @@ interface ClientSettings {
   readonly serverName: string;
   /** The least that a token needs, in the program's own syntax. */
   readonly policy: string;
+  /** The same for an installed agent, if it differs. */
+  readonly lastingPolicy?: string;
 }
 
 function tlsOf(prefix: string): Omit<ClientSettings, 'tokenFile' | 'policy'> {
@@ -34,6 +36,8 @@ export const clientSettings: Readonly<Record<ProgramName, ClientSettings>> = {
     ...tlsOf('NOMAD'),
     tokenFile: ['NOMAD_TOKEN'],
     policy: '# No policy suffices. Use "nomad acl token create -type=management -ttl=24h".',
+    lastingPolicy:
+      '# No policy suffices. Use "nomad acl token create -type=management -name=quorumshift".',
   },
   vault: {
     ...tlsOf('VAULT'),

@@ -69,6 +69,9 @@ process.env['TEMPORAL_GRPC_META_SECRET'] = secret;
 // There is no such file, so root's own profile is not read.
 process.env['TEMPORAL_CONFIG_FILE'] = `${home}/temporal.toml`;
 const target = { address, namespace: await session.call('namespace') };
-await runAgent({ config, target, log, wait: true }, () => void session.call('ready'));
+await runAgent(
+  { config, target, log, wait: true, borrowsToken: true },
+  () => void session.call('ready'),
+);
 // The workers have ended on a signal.
 process.exit();

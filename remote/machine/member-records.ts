@@ -1,6 +1,4 @@
 /** Reads what a rollout has done on this machine from its journals, which outlive workflows. */
-import { readdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 
 import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
@@ -18,6 +16,7 @@ import { readingContext } from '../../worker/agent/configured-agent.ts';
 import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import { agentConfigFile, type MemberRecord, type Period } from '../contract.ts';
 import { requireCurrentRecords } from './current-records.ts';
+import { keptBeside } from './kept-copies.ts';
 import { readOutages } from './outages.ts';
 import { conditionOf } from './server-condition.ts';
 
@@ -126,10 +125,4 @@ function sizesAtCutover(lines: readonly JournalLine[]): MemberRecord['sizes'] {
   const admitted = lines.find(({ event, step }) => event === 'finish' && step === 'admit');
   const { bytesBefore, bytesAfter } = (admitted?.['info'] ?? {}) as Record<string, number>;
   return bytesBefore === undefined || bytesAfter === undefined ? null : { bytesBefore, bytesAfter };
-}
-
-async function keptBeside(path: string): Promise<string[]> {
-  const names = await readdir(dirname(path)).catch(() => []);
-  const kept = names.filter((name) => name.startsWith(`${basename(path)}.quorumshift-`));
-  return kept.map((name) => join(dirname(path), name));
 }

@@ -11,12 +11,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { unitName } from '../../core/installed-paths.ts';
 import { openJobText } from '../machine-obstacles.ts';
+import { hookProblems } from './enrollment/agent-access.ts';
 import { applyChange, changePlanned, settleChange, undoChange } from './enrollment/change.ts';
 import { discoverAgain } from './enrollment/discover-again.ts';
 import { probeTemporal } from './enrollment/probe-temporal.ts';
 import { stateOf } from './enrollment/services.ts';
 import { storageOwner } from './enrollment/storage-owner.ts';
-import { survey } from './enrollment/survey.ts';
+import { installedConfig, survey } from './enrollment/survey.ts';
 import { processes, procText } from '../../activities/server/processes.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { PathLock } from '../../storage/files/file-layer.ts';
@@ -147,6 +148,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   replaceFiles: inTurn(changePlanned),
   applyChange: inTurn(applyChange),
   agentState: () => stateOf('agent'),
+  hookProblems: async (cluster) => hookProblems(await installedConfig(), cluster),
   undoChange: inTurn(undoChange),
   settleChange: inTurn(settleChange),
 } satisfies MachineCalls);

@@ -55,6 +55,20 @@ export const inventoryDifferenceSchema = z
   })
   .meta({ id: 'InventoryDifference' });
 
+const followedScheduleSchema = z
+  .object({
+    schedule: z.string(),
+    change: z.string().nullable().describe('such as "adds a; removes b"'),
+    overrides: z.array(z.string()).describe('what its policy allows for each of its clusters'),
+    problem: z.string().nullable().describe('why it stays outdated'),
+  })
+  .meta({ id: 'FollowedSchedule' });
+
+export type FollowedSchedule = z.infer<typeof followedScheduleSchema>;
+
+/** Those that follow the inventory and are affected. Absent if there are none. */
+const schedules = z.array(followedScheduleSchema).exactOptional();
+
 export const putInventoryOperationSchema = operationOf(
   'PutInventoryOperation',
   z.object({
@@ -62,6 +76,7 @@ export const putInventoryOperationSchema = operationOf(
     revision: revisionSchema.nullable(),
     /** The difference from the previous revision. */
     difference: inventoryDifferenceSchema,
+    schedules,
   }),
 );
 
@@ -106,6 +121,7 @@ export const updateInventoryOperationSchema = operationOf(
   z.object({
     /** Null for a dry run, and if no member has moved. */
     revision: revisionSchema.nullable(),
+    schedules,
     moved: z.array(z.object({ ...memberFields, from: instanceUrisSchema, to: instanceUrisSchema })),
     /** Members whose location is uncertain. They are left unchanged. */
     unsettled: z.array(

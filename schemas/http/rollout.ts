@@ -5,6 +5,7 @@ import { phaseNames } from '../../core/phases.ts';
 import { clusterRolloutSchema } from '../cluster-rollout.ts';
 import { migrationModeSchema } from '../migration.ts';
 import { nameSchema } from '../names.ts';
+import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import {
   findingSchema,
@@ -41,7 +42,7 @@ export const startClusterSchema = z
     cluster: nameSchema,
     /** By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
-    policy: rolloutPolicySchema,
+    policy: requestPolicySchema,
     reason: reasonSchema.exactOptional(),
   })
   .meta({ id: 'StartCluster' });
@@ -59,7 +60,7 @@ export const startFleetSchema = z
     fleet: nameSchema,
     /** By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
-    policy: rolloutPolicySchema,
+    policy: requestPolicySchema,
     selection: selectionSchema.prefault({}),
     reason: reasonSchema.exactOptional(),
   })

@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 import { fleetScheduleSchema, scheduleTimesSchema } from '../fleet-schedule.ts';
 import { nameSchema } from '../names.ts';
+import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { fleetPlanSchema, selectionSchema } from './rollout.ts';
@@ -13,8 +14,8 @@ export const createScheduleSchema = z
   .strictObject({
     ...fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true, signed: true })
       .shape,
-    policy: rolloutPolicySchema,
-    /** Selects from the inventory that is current when the schedule is created. */
+    policy: requestPolicySchema,
+    /** Selects from the current inventory, and with `followInventory` from each later one. */
     selection: selectionSchema.prefault({}),
     reason: reasonSchema.exactOptional(),
   })
@@ -48,8 +49,55 @@ export const scheduleSchema = z
       })
       .describe('the target and the policy of its runs')
       .exactOptional(),
+    revision: z.string().describe('changes with its settings and its clusters').exactOptional(),
+    followInventory: z.boolean().exactOptional(),
+    policy: rolloutPolicySchema.exactOptional(),
+    selection: selectionSchema.exactOptional(),
+    outdated: z.boolean().describe('the inventory differs, as its notes say').exactOptional(),
   })
   .meta({ id: 'Schedule' });
+
+const settings = createScheduleSchema.shape;
+
+const keptIfAbsent = {
+  paused: settings.paused.unwrap().exactOptional(),
+  note: settings.note.unwrap().exactOptional(),
+  revision: z.string().max(200).describe('the revision to replace').exactOptional(),
+};
+
+const ignored = z.unknown().describe('ignored').exactOptional();
+
+/** Also accepts what GET returns. */
+export const putScheduleSchema = z
+  .strictObject({
+    ...(Object.fromEntries(
+      Object.keys(scheduleSchema.shape).map((name) => [name, ignored]),
+    ) as object),
+    ...settings,
+    ...keptIfAbsent,
+    schedule: nameSchema.exactOptional(),
+  })
+  .meta({ id: 'PutSchedule' });
+
+export const updateScheduleSchema = z
+  .strictObject({
+    ...keptIfAbsent,
+    fleet: nameSchema.exactOptional(),
+    when: scheduleTimesSchema.exactOptional(),
+    timeZone: settings.timeZone.unwrap().exactOptional(),
+    overlap: settings.overlap.unwrap().exactOptional(),
+    followInventory: settings.followInventory,
+    policy: requestPolicySchema.exactOptional(),
+    allow: rolloutPolicySchema.shape.allow,
+    selection: selectionSchema.exactOptional(),
+    reason: settings.reason,
+  })
+  .meta({ id: 'UpdateSchedule' });
+
+export const scheduleEditOperationSchema = operationOf(
+  'ScheduleEditOperation',
+  z.object({ schedule: z.string(), revision: z.string(), changed: z.boolean() }),
+);
 
 export const scheduleListSchema = z
   .object({ items: z.array(scheduleSchema) })
@@ -61,7 +109,10 @@ export const scheduleFilterSchema = z.strictObject({
 
 export const scheduleOperationSchema = operationOf(
   'ScheduleOperation',
-  z.object({ schedule: z.string() }),
+  z.object({
+    schedule: z.string(),
+    run: z.enum(['triggered', 'skipped', 'waiting']).describe('of a trigger').exactOptional(),
+  }),
 );
 
 export const schedulePlanOperationSchema = operationOf(

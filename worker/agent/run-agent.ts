@@ -12,6 +12,7 @@ import { createAgentWorkers } from './agent-worker.ts';
 import { agentContext } from './configured-agent.ts';
 import { beginRun, endRun, endsText, manyEnds } from './crash-counter.ts';
 import { machineSigning } from './orders/guarded-activities.ts';
+import { renewTokens } from './renew-tokens.ts';
 
 export interface AgentRun {
   readonly config: AgentConfig;
@@ -25,6 +26,8 @@ export interface AgentRun {
   readonly wait?: boolean | undefined;
   /** Why the previous agent exited, if their common parent knows. */
   readonly endedBefore?: string;
+  /** Its token is the operator's own, as with `migrate`, and must not be renewed. */
+  readonly borrowsToken?: boolean;
 }
 
 /**
@@ -39,6 +42,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   const context = await agentContext(config, log);
   // Before the connection, because Temporal may be the part that is gone.
   void watchForSilence(context);
+  const endRenewal = run.borrowsToken === true ? null : renewTokens(config, log);
   const health = await serveHealth(run);
   const connection = await untilAvailable(run, () => connectWorker(target, log, health?.sdkPort));
   const ends = await beginRun(stateDir);
@@ -54,6 +58,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   log(`agent ${context.agentId} of machine ${host}${markers.ready}`);
   onReady(() => workers.shutdown());
   await workers.run();
+  endRenewal?.();
   health?.close();
   await connection.close();
   await endRun(stateDir);

@@ -95,7 +95,8 @@ export async function copySchedule(
   kept?: KeptSchedule,
 ): Promise<boolean> {
   const { namespace } = client.options;
-  // In this order, because a creation starts the watcher last.
+  // In this order, because a creation ends with the watcher and then the declaration.
+  const declared = await store.schedules.declared(name);
   const hasWatcher = await knowsWatcher(client, name);
   const described = await client.workflowService
     .describeSchedule({ namespace, scheduleId: scheduleId(name) })
@@ -104,6 +105,7 @@ export async function copySchedule(
       throw error;
     });
   if (described === null) {
+    if (hasWatcher && declared !== null) await store.schedules.forget(name, declared);
     if (hasWatcher) await store.schedules.remove({ namespace, name });
     return !hasWatcher;
   }
@@ -148,8 +150,12 @@ async function recreate(
 ): Promise<void> {
   const subject = scheduleId(name);
   const { schedule, memo } = CreateScheduleRequest.fromObject(JSON.parse(definition) as object);
-  const when = memo?.fields?.['when'];
-  const { at } = when ? defaultPayloadConverter.fromPayload<{ at?: string }>(when) : {};
+  const edited = schedule?.action?.startWorkflow?.memo?.fields?.['settings'];
+  const first = memo?.fields?.['when'];
+  const when = edited
+    ? defaultPayloadConverter.fromPayload<{ when?: { at?: string } }>(edited).when
+    : first && defaultPayloadConverter.fromPayload<{ at?: string }>(first);
+  const at = when?.at;
   const isPast = at !== undefined && Date.parse(at) <= Date.now();
   const text = isPast
     ? `Temporal has lost schedule ${name}, and its only run, at ${at}, may have been missed`

@@ -6,7 +6,8 @@ import { keyId, orderKeys, type TrustedKey } from '../../control/signing/key-dir
 import type { Signed } from '../../core/signed-orders.ts';
 import { readOrders } from '../agent/orders/grants.ts';
 
-export const scheduleKeyRemedy = 'Delete the schedule, and create it again with the present key.';
+export const scheduleKeyRemedy =
+  'Sign it with the present key: run "quorumshift schedule update" with its fleet, policy and selection.';
 
 /** Null if the schedule is not signed, or its key is trusted. */
 export function scheduleKeyProblem(

@@ -73,5 +73,6 @@ export async function startStorageHost(): Promise<void> {
 /** Versions up to 0.105 ignore rules in JavaScript. Those after 0.120 have no leading zero. */
 export async function hasPolkit(): Promise<boolean> {
   const version = await run('pkaction', '--version').catch(() => '');
-  return Number(/\d+$/.exec(version)?.[0]) > 105;
+  const [unit] = await readUnits(['polkit.service']);
+  return unit?.value('LoadState') !== 'masked' && Number(/\d+$/.exec(version)?.[0]) > 105;
 }

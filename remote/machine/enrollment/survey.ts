@@ -39,6 +39,8 @@ import {
   type Survey,
 } from '../../enrollment.ts';
 import { pathsIn, textAt } from '../../../install/change-files.ts';
+import { keptCopies } from '../kept-copies.ts';
+import { unreadableByAgent } from './agent-access.ts';
 import { hasPolkit, hostedReplicas, serviceOf } from './services.ts';
 
 export async function survey(): Promise<Survey> {
@@ -55,6 +57,9 @@ export async function survey(): Promise<Survey> {
   return {
     hostname: hostname(),
     ...surveyedFiles(files),
+    unreadable: await unreadableByAgent(
+      Object.keys(files).filter((path) => path.startsWith(clustersDirectory)),
+    ),
     config,
     receipts: await receipts(),
     agent: await serviceOf('agent'),
@@ -104,7 +109,9 @@ async function records(): Promise<KnownReplica[]> {
     const record = await store.read();
     if (record === null) continue;
     const { replica, primary, migration } = record;
-    known.push({ replica, uris: primary.uris, phase: migration?.phase ?? null });
+    const vaultDb = (await installedConfig())?.replicas[replicaText(replica)]?.vaultDb;
+    const kept = await keptCopies(record, vaultDb);
+    known.push({ replica, kept, uris: primary.uris, phase: migration?.phase ?? null });
   }
   return known;
 }

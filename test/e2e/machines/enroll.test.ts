@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { isLong } from '../../setup/long.ts';
 import { releaseArchive } from '../../setup/release-archive.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import { TestBrowser } from '../../web/browser.ts';
@@ -17,6 +18,7 @@ import {
   shown,
   startTemporal,
 } from './control-machine.ts';
+import { laterEvents, periodicToken } from './enroll-year.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 import { underWrites } from './migrate-journey.ts';
@@ -38,7 +40,10 @@ async function startSite() {
     '/srv/release': release,
     '/usr/bin/consul': process.env[toolchains.consul] ?? '',
   };
-  const vault = await InstalledCluster.start('vault', { others: ['consul-1', 'control'], shared });
+  const vault = await InstalledCluster.start('vault', {
+    others: ['consul-1', 'control', ...(isLong ? ['vault-4'] : [])],
+    shared,
+  });
   const { network } = vault;
   onTestFinished(() => network.close());
   const shell = await ControlShell.open(network, network.machines[4] as Machine);
@@ -89,18 +94,19 @@ async function expectFreedOnPage(shell: ControlShell): Promise<void> {
 
 test.skipIf(isMissing)(
   'two clusters are enrolled, and one schedule compacts both under writes [ENROLL-1] [ENROLL-3] [ENROLL-6]',
-  { timeout: 1_800_000 },
+  { timeout: isLong ? 3_600_000 : 1_800_000 },
   async () => {
     const { vault, consul, shell, servers } = await startSite();
     await shell.run(await guideBlock('--first'));
+    vault.token = await periodicToken(vault);
+    await shell.run(`echo ${vault.token} >vault-token`);
     const pids = () =>
       Promise.all(['vault', 'consul'].map((unit) => shown(servers, unit, 'MainPID')));
     const before = await pids();
 
     const [payments = '', catalog] = await enrollAsGuided(shell);
-    expect(payments).toMatch(
-      /cluster plan\|start payments.*payments token of vault-1 and 2 more: it expires/s,
-    );
+    expect(payments).toMatch(/cluster plan\|start payments.*--follow-inventory/s);
+    expect(payments).not.toContain('it expires');
     expect(catalog).toMatch(
       /On vault-2, vault-3:.*needs root, because .* both vault and consul.*--allow stop-leader/s,
     );
@@ -132,12 +138,13 @@ test.skipIf(isMissing)(
     await shell.run(`${/quorumshift schedule create .*/.exec(payments)?.[0]} --paused`);
 
     const quickly =
-      's/^minReclaimable.*/waves: [{ clusters: 2 }]\\nconcurrency: { perMachine: 2 }/; s/1h/1s/';
+      's/^minReclaimable.*/waves: [{ clusters: 2 }]\\nconcurrency: { perMachine: 2 }/; s/1h/1s/; s/: 5m/: 90s/';
     await shell.run(`sed -i '${quickly}' /opt/quorumshift/examples/rollout/compaction.yaml`);
     await shell.run(`${await guideBlock('schedule create')} --allow stop-leader`);
     const writers = [vault, consul].map(underWrites);
     await shell.run('quorumshift schedule trigger weekly');
     await shell.machine.until('temporal workflow describe -w cluster/catalog');
+    expect(await shell.run('quorumshift schedule trigger weekly')).toContain('skipped this run');
     const removal = '--remove --cluster catalog --ssh admin@consul-1';
     expect(await shell.refusal(removal)).toContain('its rollout is running');
     expect(await shell.run('quorumshift fleet status prod --timeout 15m')).toContain(
@@ -147,7 +154,7 @@ test.skipIf(isMissing)(
     await expectFreedOnPage(shell);
 
     expect((await shell.enroll(removal)).notes.join()).toContain(
-      'the schedule weekly still has this cluster',
+      'The schedule weekly follows the inventory: it removes catalog.',
     );
     expect(await installedOn(last)).toBe('');
     await last.run('test -s /var/lib/quorumshift/replicas/catalog/consul-1/binding.json');
@@ -160,5 +167,6 @@ test.skipIf(isMissing)(
     const audit = await shell.run('quorumshift audit list --subject cluster/catalog');
     for (const action of ['enroll', 'remove'])
       expect(audit).toMatch(new RegExp(`cluster.${action}.*done`));
+    if (isLong) await laterEvents(shell, vault, consul);
   },
 );

@@ -1,0 +1,73 @@
+/** `quorumshift inventory put`, through the API or on the control machine. */
+import { randomUUID } from 'node:crypto';
+
+import pc from 'picocolors';
+
+import { readControlConfig } from '../../control/control-config-file.ts';
+import { readChecked, type DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import { exitCodes } from '../../core/error-registry.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { byApi, type ConnectionOptions } from '../connection/connection.ts';
+import { identity } from '../connection/identity.ts';
+import type { ControlStoreOptions } from '../options/control-store-options.ts';
+import { followedText } from '../text/followed-text.ts';
+import { print, type OutputFormat } from '../text/output.ts';
+
+interface PutOptions extends ConnectionOptions, ControlStoreOptions {
+  readonly dryRun?: boolean;
+  readonly output: OutputFormat;
+}
+
+export async function put(file: string, options: PutOptions): Promise<void> {
+  const { dryRun = false } = options;
+  const { given, inventory } = await readChecked(families, file);
+  const answer =
+    (await byApi(options)?.putInventory(given, { dryRun })) ?? (await putHere(inventory, options));
+  const { revision, difference, schedules = [] } = answer;
+  print(options.output, { t: 'inventory-put', file, ...answer }, () => {
+    const changes = (['added', 'removed', 'changed'] as const).flatMap((how) =>
+      difference[how].length === 0 ? [] : [`${how.padEnd(8)} ${difference[how].join(', ')}`],
+    );
+    return [
+      revision === null
+        ? 'nothing was changed; it would be'
+        : `${pc.green('ok')}  revision ${revision.revision} is the current inventory`,
+      ...(changes.length === 0 ? ['the same as the previous one'] : changes),
+      ...schedules.map(followedText),
+    ].join('\n');
+  });
+  if (schedules.some(({ problem }) => problem !== null)) process.exitCode = exitCodes.needsOperator;
+}
+
+/** Needs Temporal only if a schedule follows the inventory, and then connects before it stores. */
+async function putHere(inventory: DeclaredInventory, options: PutOptions) {
+  const { withControlStore } = await import('../options/control-store-options.ts');
+  const { inventoryDigest } = await import('../../control/inventory/inventory-table.ts');
+  const { dryRun = false, controlConfig } = options;
+  const content = canonicalJson(inventory);
+  const [digest, by] = [inventoryDigest(content), identity()];
+  return withControlStore(options, { create: false }, async (store) => {
+    const replace = async () => {
+      const line = { by, action: 'inventory.put', subject: 'inventory', digests: [digest] };
+      const audit = async (more: { outcome?: string }): Promise<unknown> =>
+        dryRun || store.audit.append({ id: randomUUID(), reason: '', ...line, ...more });
+      await audit({});
+      const done = await store.inventories.replace({ content, digest, by, expected: null, dryRun });
+      await audit({ outcome: 'done' });
+      return done;
+    };
+    if ((await store.schedules.following()).length === 0)
+      return { ...(await replace()), schedules: [] };
+    const { withTemporal } = await import('../options/temporal-options.ts');
+    const { followInventory, planFollowing } =
+      await import('../../client/schedules/follow-inventory.ts');
+    const config = controlConfig === undefined ? null : await readControlConfig(controlConfig);
+    return withTemporal(options, async ({ client, keyDir = config?.keyDir }) => {
+      const editor = { client, store, keyDir, identity: by };
+      const done = await replace();
+      const following = dryRun ? planFollowing(editor, inventory) : followInventory(editor);
+      return { ...done, schedules: await following };
+    });
+  });
+}
