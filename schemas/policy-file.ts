@@ -103,5 +103,6 @@ export const describedPolicySchema = z.strictObject({
 
 /** The same for the API, whose document shows every form. */
 export const requestPolicySchema = describedPolicySchema
+  .meta({ id: 'RequestedPolicy' })
   .transform((policy) => policy as z.input<typeof rolloutPolicySchema>)
   .pipe(rolloutPolicySchema);

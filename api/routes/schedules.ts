@@ -112,8 +112,7 @@ function addCreation(app: ApiApp, context: ApiContext): void {
               selection,
               isFromFile: false,
             });
-            await keep(context, schedule);
-            return { schedule };
+            return kept(context, { schedule });
           },
         };
       },
@@ -187,7 +186,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
         action: 'schedule.put',
         subject: scheduleId(schedule),
         reason,
-        does: { digests: [], run: () => put(as).finally(() => keep(context, schedule)) },
+        does: { digests: [], run: async () => kept(context, await put(as)) },
       }));
     },
   );
@@ -211,15 +210,19 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
         action: 'schedule.update',
         subject: scheduleId(schedule),
         reason,
-        does: { digests: [], run: () => update(by).finally(() => keep(context, schedule)) },
+        does: { digests: [], run: async () => kept(context, await update(by)) },
       }));
     },
   );
 }
 
 /** The change has been made in any case, and the store worker copies it a little later. */
-async function keep({ temporal: client, store }: ApiContext, schedule: string): Promise<void> {
-  await copySchedule({ client, store }, schedule).catch(() => {});
+async function kept<Result extends { schedule: string }>(
+  { temporal: client, store }: ApiContext,
+  result: Result,
+): Promise<Result> {
+  await copySchedule({ client, store }, result.schedule).catch(() => {});
+  return result;
 }
 
 function addSteering(app: ApiApp, context: ApiContext): void {
@@ -276,8 +279,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
             digests: [],
             run: async () => {
               const run = await does.run(clients(by).schedules, schedule, reason ?? by);
-              await keep(context, schedule);
-              return { schedule, run };
+              return kept(context, { schedule, run });
             },
           },
         }));

@@ -78,7 +78,7 @@ export async function updateSchedule(
     if (!expected.includes('*') && !expected.includes(before))
       throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual: before });
     await schedules.replace(after, { revision: before, pinnedId });
-    if (source !== null)
+    if (source !== null && (pinned !== undefined || followInventory !== basis?.followInventory))
       await declare(editor, pinned ? after : { ...after, ...basis, followInventory }, source);
   }
   return { schedule, revision, changed: revision !== before };

@@ -50,6 +50,16 @@ describe.skipIf(missing('temporal'))('an inventory that two people edit', () => 
     });
   });
 
+  test('is accepted as GET returns it, unless it repeats a cluster', async () => {
+    const { body } = await api.get(path);
+    const inventory = body['inventory'] as { clusters: object[] };
+    for (const same of [body, inventory])
+      expect((await api.problem('PUT', path, { body: same })).status).toBe(202);
+    const twice = { ...inventory, clusters: [...inventory.clusters, ...inventory.clusters] };
+    expect((await api.problem('PUT', path, { body: twice })).status).toBe(400);
+    expect((await api.get(path)).body).toEqual(body);
+  });
+
   test('HEAD answers as GET does, without a body; of a stream, too', async () => {
     const [got, headed] = await Promise.all([api.get(path), api.call('HEAD', path)]);
     expect(headed).toMatchObject({ status: 200, text: '' });

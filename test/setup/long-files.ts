@@ -109,6 +109,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/replica/validation-failure.test.ts',
   'e2e/replica/watched-end.test.ts',
   'e2e/signing/changed-rollouts.test.ts',
+  'e2e/signing/followed-inventory.test.ts',
   'e2e/signing/second-agent.test.ts',
   'e2e/signing/signed-migrations.test.ts',
   'e2e/signing/signed-recovery.test.ts',

@@ -138,8 +138,10 @@ test.skipIf(isMissing)(
     await shell.run(`${/quorumshift schedule create .*/.exec(payments)?.[0]} --paused`);
 
     const quickly =
-      's/^minReclaimable.*/waves: [{ clusters: 2 }]\\nconcurrency: { perMachine: 2 }/; s/1h/1s/; s/: 5m/: 90s/';
-    await shell.run(`sed -i '${quickly}' /opt/quorumshift/examples/rollout/compaction.yaml`);
+      's/^minReclaimable.*/waves: [{ clusters: 2 }]\\nconcurrency: { perMachine: 2 }/; s/1h/1s/';
+    await shell.run(
+      `sed -i '${quickly}${isLong ? '; s/: 5m/: 90s/' : ''}' /opt/quorumshift/examples/rollout/compaction.yaml`,
+    );
     await shell.run(`${await guideBlock('schedule create')} --allow stop-leader`);
     const writers = [vault, consul].map(underWrites);
     await shell.run('quorumshift schedule trigger weekly');

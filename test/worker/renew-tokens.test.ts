@@ -1,0 +1,39 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { expect, onTestFinished, test } from 'vitest';
+
+import { renewToken, tokenExpiryMs } from '../../activities/members/adapters/token-expiry.ts';
+import { standIn, type Answers } from '../activities/members/stand-in-server.ts';
+
+const expiry = '2030-01-01T00:00:00Z';
+const expiryMs = Date.parse(expiry);
+const granted = { auth: { lease_duration: 60 } };
+
+test.each<[string, object, Answers[string], number, number | null]>([
+  ['a periodic token lasts', { period: 60 }, granted, 1, null],
+  ['another token is not renewed', {}, granted, 0, expiryMs],
+  [
+    'a maximum still ends it',
+    { period: 60, creation_time: 5, explicit_max_ttl: 95 },
+    granted,
+    1,
+    100_000,
+  ],
+  ['a refused renewal leaves its expiry', { period: 60 }, [403, ''], 1, expiryMs],
+])('in an agent that renews tokens, %s', async (...[, data, answer, renewals, endMs]) => {
+  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-token-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const tokenFile = join(directory, 'token');
+  await writeFile(tokenFile, 'secret');
+  const { url, requests } = await standIn({
+    'auth/token/lookup-self': { data: { expire_time: expiry, renewable: true, ...data } },
+    'auth/token/renew-self': answer,
+  });
+  const access = { kind: 'vault', url, tokenFile, timeoutSeconds: 30 } as const;
+  expect(await tokenExpiryMs(access)).toBe(expiryMs);
+  await renewToken(access).catch(() => null);
+  expect(requests.filter((line) => line.includes('renew-self'))).toHaveLength(renewals);
+  expect(await tokenExpiryMs(access)).toBe(endMs);
+});
