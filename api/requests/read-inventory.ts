@@ -52,7 +52,7 @@ export function readInventory(bytes: Buffer): InventoryReading {
 
 const declared = declaredInventorySchema.strict();
 const wrapped = storedInventorySchema
-  .partial()
+
   .extend({ inventory: declared })
   .strict()
   .transform(({ inventory }) => inventory);

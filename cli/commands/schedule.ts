@@ -5,6 +5,7 @@ import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
+import { scheduleId } from '../../core/ids.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
@@ -141,6 +142,7 @@ async function updateHere(schedule: string, change: ScheduleChange, options: Upd
   const line = {
     action: 'schedule.update',
     name: schedule,
+    subject: scheduleId(schedule),
     reason: Object.keys(change).join(', '),
   };
   return withTemporal(options, (given) =>

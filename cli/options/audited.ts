@@ -11,13 +11,19 @@ import { identity } from '../connection/identity.ts';
  */
 export async function audited<T>(
   store: ControlStore,
-  change: { readonly action: string; readonly name: string; readonly reason: string },
+  change: {
+    readonly action: string;
+    readonly name: string;
+    readonly reason: string;
+    readonly subject?: string;
+  },
   work: () => Promise<T>,
 ): Promise<T> {
   const { action, name, reason } = change;
   const [kind] = action.split('.');
+  const { subject = `${kind}/${name}` } = change;
   const id = `${kind}/${randomUUID()}`;
-  const fact = { by: identity(), action, subject: `${kind}/${name}`, reason, digests: [] };
+  const fact = { by: identity(), action, subject, reason, digests: [] };
   await store.audit.append({ id, ...fact });
   const ended = (outcome: string) => store.audit.append({ id: `${id}/outcome`, ...fact, outcome });
   try {

@@ -241,7 +241,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     trigger: {
       label: 'Run now',
       role: 'admin',
-      says: 'Starts a run, subject to the overlap policy.',
+      says: 'Starts a run. During another rollout of the fleet, the run is skipped or waits.',
     },
     delete: {
       label: 'Delete',

@@ -83,6 +83,8 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, 
 
   test('is put idempotently, and only over the revision that was read', async () => {
     const put = (body: object) => change('PUT', 'schedules/fixed', body);
+    const vague = await put({ ...fixed, policy: { compact: true, soakSeconds: 'long' } });
+    expect(JSON.stringify(vague)).toContain('must be a number');
     expect(await put(fixed)).toMatchObject({ changed: true });
     const read = await show('fixed');
     expect(read.policy).toMatchObject({ soakSeconds: 3600, finalize: 'per-cluster' });
@@ -120,7 +122,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, 
     expect(await cli(`inventory put ${fleet.path('later.json')}`)).toContain(
       'it adds b; removes a. Its clusters inherit the overrides stop-leader',
     );
-    expect(await auditLines(fleet.controlDir, 'schedule/s')).toContainEqual(
+    expect(await auditLines(fleet.controlDir, 'quorumshift/s')).toContainEqual(
       expect.objectContaining({ action: 'schedule.follow', outcome: 'done' }),
     );
     expect(await change('PUT', 'schedules/s', await show('s'))).toMatchObject({ changed: false });
