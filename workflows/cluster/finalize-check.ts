@@ -2,7 +2,7 @@
  * A rollout asks every member's agent before it finalizes the first member (CUT-19). If one would
  * refuse, the decision is withdrawn, so that the whole cluster can still roll back.
  */
-import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
+import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { allowingOnce } from '../../core/migration/overrides.ts';
@@ -16,6 +16,8 @@ import { membersAt, rolloutOf, sendOrder, siteTermsOf, type ClusterState } from 
 /** A decision that nobody is there to repeat is tried again, at growing intervals. */
 const firstAgainMs = 15_000;
 const longestAgainMs = 30 * 60_000;
+/** How long a refusal waits for the reasons of the other members. */
+const othersMs = 10_000;
 
 interface Obstacle extends Failure {
   readonly member: Member;
@@ -35,8 +37,9 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   const isAutomatic = due.some(({ final }) => final?.isAutomatic);
   const isExcused = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
   const asked = [...due, ...failed].map((one) => obstacleOf(state, one, isExcused));
-  const obstacles = (await Promise.all(asked)).flat();
-  const [first] = obstacles;
+  const obstacles = await promptly(asked);
+  // The remedy for an unhealthy node would mislead if another member is damaged.
+  const first = obstacles.find(({ code }) => code !== 'finalize.node-unhealthy') ?? obstacles[0];
   // A member has failed, or an operator has decided otherwise, while the agents were asked.
   const isOutdated =
     state.rollback !== rollback ||
@@ -68,6 +71,17 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     repeatsFor: isAutomatic ? by : null,
   };
   return false;
+}
+
+/** One obstacle decides, and without a quorum the other members' probes would wait for minutes. */
+async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle[]> {
+  const answers = asked.map((): Obstacle[] | null => null);
+  for (const [n, one] of asked.entries()) void one.then((answer) => (answers[n] = answer));
+  const found = () => answers.flatMap((answer) => answer ?? []);
+  const haveAnswered = () => !answers.includes(null);
+  await condition(() => haveAnswered() || found().length > 0);
+  if (!haveAnswered()) await condition(haveAnswered, othersMs);
+  return found();
 }
 
 function dueMembers(state: ClusterState): Member[] {
