@@ -73,6 +73,9 @@ async function machine() {
 
   const clock = { ms: Date.now() };
   const nothing = { exec: ['true'] };
+  const indexes = { commitIndex: '1', appliedIndex: '1', lastIndex: '1' };
+  const raft = { role: 'follower', term: '1', leader: null, members: [], changePending: false };
+  const status = { exec: ['echo', JSON.stringify({ ...raft, ...indexes })] };
   const config = agentConfigSchema.parse({
     host: 'm1',
     stateDir: join(root, 'state'),
@@ -81,7 +84,7 @@ async function machine() {
     reserveBytes: 0,
     mayNotLook: 'pass-over',
     hooks: { probe: { exec: ['test', '!', '-e', join(root, 'broken')] } },
-    clusters: { kv: { adapter: { kind: 'exec', status: nothing, transferLeadership: nothing } } },
+    clusters: { kv: { adapter: { kind: 'exec', status, transferLeadership: nothing } } },
     signing: { keyDir, enforce: true },
   });
   const context = { ...(await agentContext(config, quiet)), now: () => new Date(clock.ms) };
@@ -402,7 +405,7 @@ test('a health answer counts only for its machine, replica and challenge [OPS-9]
     { host: 'm3' },
     { challenge: 'later' },
     { replica: { cluster: 'kv', member: 'n2' } },
-    { answer: { ...answer, problem: null } },
+    { answer: { ...answer, raft: null } },
   ]) {
     expect(await verifyAnswer({ ...given, ...other })).toContain('invalid signature');
   }
