@@ -18,7 +18,10 @@ if(NOT TARGET quorumshift::quorumshift)
   add_subdirectory(${CMAKE_CURRENT_SOURCE_DIR}/../cpp cpp)
 endif()
 
-set(BRAFT_ROOT "" CACHE PATH "Where braft and brpc are installed")
+# A new cache entry would replace the variable of the project that includes this one.
+if(NOT DEFINED BRAFT_ROOT)
+  set(BRAFT_ROOT "" CACHE PATH "Where braft and brpc are installed")
+endif()
 find_package(OpenSSL REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(Threads REQUIRED)

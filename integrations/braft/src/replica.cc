@@ -103,13 +103,14 @@ Status Replica::open() {
   }
   if (uri_.keeps_storage && make_directory(uri_.snapshots) == 0) {
     const OwnStorage::Means means = {
-        uri_.snapshots + "/replica", {"local"}, RocksDbStore::formats(), true};
+        uri_.snapshots + "/replica", {"local"}, RocksDbStore::formats(), true, uri_.retry_for};
     const Status status = OwnStorage::begin(uri_.options, means, &own_);
     if (!status.ok()) return status;
   }
   bool is_own = own_ != nullptr && own_->is_locked();
   if (is_own) {
-    const Status opened = open_database(nullptr);
+    const Status opened = own_->open_own([this] { return open_database(nullptr); });
+    if (!opened.ok() && own_->is_locked()) return opened;
     is_own = opened.ok();
     LOG_IF(WARNING, !is_own) << name()
                              << " leaves its storage to the storage host: " << opened.text();

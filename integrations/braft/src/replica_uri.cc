@@ -136,7 +136,8 @@ bool parse_replica_uri(const std::string& parameter, ReplicaUri* uri, std::strin
   const std::string name = parameter.substr(0, query);
   const size_t slash = name.find('/');
   std::map<std::string, std::string> values;
-  for (const char* known : {"data", "log", "meta", "snapshot", "snapshots", "socket", "storage"}) {
+  for (const char* known :
+       {"data", "log", "meta", "snapshot", "snapshots", "socket", "storage", "retry_seconds"}) {
     values[known] = "";
   }
   const bool is_named = slash != std::string::npos && slash > 0 && slash + 1 < name.size() &&
@@ -147,9 +148,15 @@ bool parse_replica_uri(const std::string& parameter, ReplicaUri* uri, std::strin
   if (!is_named || !is_read || (!values["storage"].empty() && values["storage"] != "host")) {
     *problem = refused +
                "it must be quorumshift://<cluster>/<member> with the optional parameters data, "
-               "log, meta, snapshot, snapshots, socket and storage=host";
+               "log, meta, snapshot, snapshots, socket, retry_seconds and storage=host";
     return false;
   }
+  const std::string& seconds = values["retry_seconds"];
+  if (seconds.size() > 6 || seconds.find_first_not_of("0123456789") != std::string::npos) {
+    *problem = refused + "retry_seconds must be a number from 0 to 999999";
+    return false;
+  }
+  if (!seconds.empty()) uri->retry_for = std::chrono::seconds(std::stoi(seconds));
   Options& options = uri->options;
   options.cluster = name.substr(0, slash);
   options.member = name.substr(slash + 1);

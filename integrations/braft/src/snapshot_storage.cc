@@ -32,6 +32,9 @@ class SnapshotStorage::Copier : public braft::SnapshotCopier {
     files_->join();
     if (!files_->ok()) {
       set_error(files_->error_code(), "%s", files_->error_cstr());
+    } else if (storage_->file_system_->has_unsaved_meta()) {
+      // braft would load the previous snapshot in place of this one.
+      set_error(EIO, "the meta file of the snapshot could not be written");
     } else if (const int failed = storage_->persist()) {
       set_error(failed, "the snapshot could not be stored");
     }
@@ -97,7 +100,16 @@ braft::SnapshotWriter* SnapshotStorage::create() {
 
 int SnapshotStorage::close(braft::SnapshotWriter* writer) {
   const bool is_whole = writer->ok();
+  // 0 unless braft takes the snapshot for a success.
+  const int64_t index = static_cast<braft::LocalSnapshotWriter*>(writer)->snapshot_index();
   int failed = LocalSnapshotStorage::close(writer);
+  // braft reports no failure to write the meta file, and would then truncate the log.
+  const std::string path = snapshot_link(uri_.snapshots) + "/" + snapshot_name(index);
+  if (!failed && index != 0 && !file_system_->directory_exists(path)) {
+    LOG(ERROR) << "The snapshot " << path << " was not stored, so the log is kept. Check the disk "
+               << "and its free space, and restart the node";
+    failed = EIO;
+  }
   if (!failed && is_whole && persist() == EIO) failed = EIO;
   replica_->gate()->unpin();
   return failed;

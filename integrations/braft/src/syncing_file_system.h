@@ -22,8 +22,14 @@ class SyncingFileSystem : public braft::FileSystemAdaptor {
   void wrap(braft::FileSystemAdaptor* inner) { inner_ = inner; }
   /// `local` keeps braft's own behavior, and a cache needs no sync.
   void set_syncs(bool syncs) { syncs_ = syncs; }
+  /// Whether the last write of a snapshot's meta file has failed.
+  bool has_unsaved_meta() const { return has_unsaved_meta_; }
 
   bool rename(const std::string& from, const std::string& to) override {
+    if (is_meta_draft(from)) {
+      has_unsaved_meta_ = !inner_->rename(from, to);
+      return !has_unsaved_meta_;
+    }
     if (!syncs_ || !inner_->directory_exists(from)) return inner_->rename(from, to);
     const std::string parent = to.substr(0, to.rfind('/'));
     return result_of(wait_yielding, [&] { return sync_files(from); }) == 0 &&
@@ -34,6 +40,7 @@ class SyncingFileSystem : public braft::FileSystemAdaptor {
   braft::FileAdaptor* open(const std::string& path, int flags,
                            const google::protobuf::Message* meta,
                            butil::File::Error* error) override {
+    if (is_meta_draft(path)) has_unsaved_meta_ = true;
     return inner_->open(path, flags, meta, error);
   }
   bool delete_file(const std::string& path, bool recursive) override {
@@ -55,8 +62,13 @@ class SyncingFileSystem : public braft::FileSystemAdaptor {
   void close_snapshot(const std::string& path) override { inner_->close_snapshot(path); }
 
  private:
+  static bool is_meta_draft(const std::string& path) {
+    return path.substr(path.rfind('/') + 1) == "__raft_snapshot_meta.tmp";
+  }
+
   scoped_refptr<braft::FileSystemAdaptor> inner_{braft::default_file_system()};
   std::atomic<bool> syncs_{false};
+  std::atomic<bool> has_unsaved_meta_{false};
 };
 
 }  // namespace quorumshift

@@ -68,6 +68,11 @@ bool has_files(const std::string& path) {
   return is_found;
 }
 
+bool lacks_descriptors() {
+  const FileDescriptor probe(open("/", O_PATH | O_CLOEXEC));
+  return !probe.is_open() && (errno == EMFILE || errno == ENFILE);
+}
+
 Status needs_host(const std::string& actual) {
   return failed(kNeedsHost, "Cannot open the storage without the storage host, because " + actual,
                 "Mount the disk, or start the storage host, which decides whether the node may "
@@ -140,10 +145,12 @@ class OwnStorage::Impl {
   // Ok with are_held(): this process has the replica; without: the host.
   Status begin() {
     const WaitLimit limit = session_.limit(options_.open_timeout);
+    const WaitLimit own_limit = session_.limit(means_.retry_for);
     for (Pauses pauses;;) {
       bool is_with_host = false;
       const bool was_ours = holder().by == By::kProcess;
-      const WaitLimit patience = was_ours ? session_.limit(kHostPatience) : limit;
+      const WaitLimit patience =
+          was_ours || lacks_descriptors() ? session_.limit(kHostPatience) : limit;
       // Keep may give it back to the process: not to a second one.
       Answer asked = session_.meet(patience);
       if (asked.ok()) asked = ask(patience, &is_with_host);
@@ -159,9 +166,28 @@ class OwnStorage::Impl {
                      "leaves its storage to the storage host: " + locked.text());
         return Status();
       }
+      const Status cause = lacks_descriptors() ? io_failed("open", means_.link, EMFILE) : locked;
+      if (cause.is("io.failed") && (was_ours || lacks_descriptors())) {
+        if (!pause_after(cause, own_limit)) return cause;
+        continue;
+      }
       const Answer waited =
           wait(&pauses, asked.ok() || locked.is(kNeedsHost) ? locked : asked.status, limit);
       if (!waited.ok()) return waited.status;
+    }
+  }
+
+  Status open_own(const std::function<Status()>& open) {
+    const WaitLimit limit = session_.limit(means_.retry_for);
+    for (;;) {
+      const Status status = open();
+      if (status.ok()) return status;
+      bool is_with_host = false;
+      if (status.is(kNeedsHost) || ask(session_.limit(kHostPatience), &is_with_host).ok()) {
+        locks_.release();
+        return status;
+      }
+      if (!pause_after(status, limit)) return status;
     }
   }
 
@@ -358,11 +384,11 @@ class OwnStorage::Impl {
       // A storage host that was killed may not have synced the file, and a power loss would then
       // bring back its ownership with an outdated watermark.
       const FileDescriptor directory(open(means_.link.c_str(), O_RDONLY | O_CLOEXEC));
-      if (directory.is_open()) fsync(directory.get());
-    } else {
-      locks_.release();
+      if (!directory.is_open() || fsync(directory.get()) == 0) return Status();
+      status = io_failed("sync", means_.link, errno);
     }
-    return Status();
+    locks_.release();
+    return status;
   }
 
   // Without the host, a process starts only where it had state, and with the registration that the
@@ -431,6 +457,12 @@ class OwnStorage::Impl {
     return session_.client().streamed("Keep", request, read, limit);
   }
 
+  // False once the time is over.
+  bool pause_after(const Status& cause, const WaitLimit& limit) {
+    notices_.repeat("cannot open its storage, and no storage host answers: " + cause.text());
+    return limit.pause(kFirstPause) == Waited::kReady;
+  }
+
   Answer wait(Pauses* pauses, const Status& reason, const WaitLimit& limit) {
     const bool is_locked = reason.is(kLocked);
     notices_.repeat((is_locked ? "waits for another process: " : "waits for the storage host: ") +
@@ -482,6 +514,10 @@ Status OwnStorage::begin(const Options& options, const Means& means,
 const Registration& OwnStorage::places() const {
   return impl_->places();
 }
+Status OwnStorage::open_own(const std::function<Status()>& open) {
+  return impl_->open_own(open);
+}
+
 void OwnStorage::watch(const std::function<void()>& asked) {
   impl_->watch(asked);
 }

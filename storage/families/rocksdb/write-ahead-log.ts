@@ -1,6 +1,7 @@
 /** Searches RocksDB's own logs for damage before RocksDB opens them and drops what follows. */
 import { join } from 'node:path';
 
+import { fail } from '../../../core/errors.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { namedManifest } from './lost-manifest.ts';
 import { damagedLog, walkLog } from './record-log.ts';
@@ -24,6 +25,11 @@ export async function requireIntactLogs(directory: string): Promise<void> {
     firstLog = logNumberOf(edit) ?? firstLog;
   });
   const logs = names.filter((name) => logName.test(name));
+  // RocksDB creates a log before it deletes the previous one, and would not miss it.
+  if (firstLog > 0n && logs.length === 0) {
+    const reason = 'its write-ahead log (*.log) is missing';
+    throw fail('data.corrupt', { file: directory, offset: 0, reason });
+  }
   let torn: (() => Error) | null = null;
   for (const name of logs.toSorted((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))) {
     // A crash may have left a log whose data is already in tables, with a torn tail.

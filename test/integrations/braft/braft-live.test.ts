@@ -1,5 +1,6 @@
 /** The plug-in of integrations/braft in a cluster of real braft. */
-import { mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, readdir, readFile, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -101,6 +102,52 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     for (const name of braft.names) braft.startNode(name, 'plain');
     await expectAll();
   }, 600_000);
+
+  test.skipIf(process.getuid?.() !== 0).for(['local', 'rocksdb'])(
+    'a full disk fails a snapshot on %s and keeps the log, and a start names the cause [I1]',
+    { timeout: 240_000 },
+    async (family) => {
+      const flags = ['--socket={dir}/host.sock&retry_seconds=1'];
+      const braft = await BraftCluster.create(programs, { flags });
+      cluster = braft;
+      const disk = join(braft.directory('n1'), 'disk');
+      await mkdir(disk, { recursive: true });
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=256m', 'tmpfs', disk]);
+      const leavePages = async (pages: number) => {
+        const { blocks, bfree, bsize } = await statfs(disk);
+        execFileSync('mount', ['-o', `remount,size=${(blocks - bfree + pages) * bsize}`, disk]);
+      };
+      try {
+        braft.startAll();
+        await braft.until('a write', async () => braft.put(await braft.leader(), 'kv'));
+        await braft.until(
+          'n1 has it',
+          async () => Number((await braft.status('n1')).get('known_applied_index')) > 1,
+        );
+        await braft.migrate('n1', `${family}://${disk}/moved`);
+        await braft.handedBack('n1');
+        await braft.end('n1 host', 'SIGKILL');
+        // The service's file fits, and braft's meta file does not.
+        await leavePages(1);
+        await expect(braft.snapshot('n1')).rejects.toThrow('took no snapshot');
+        expect(await readFile(join(disk, '../node.log'), 'utf8')).toContain('so the log is kept');
+        await braft.end('n1 node', 'SIGKILL');
+        if (family === 'rocksdb') {
+          await leavePages(0);
+          braft.startNode('n1');
+          expect(await braft.ended('n1 node')).toBe(1);
+          expect(await braft.logs()).toMatch(/Cannot open the replica.*No space left/);
+        }
+        await leavePages(50_000);
+        braft.startNode('n1');
+        await braft.until('n1 has its log', async () =>
+          /^\[1, [2-9]/.test((await braft.status('n1')).get('storage') ?? ''),
+        );
+      } finally {
+        execFileSync('umount', ['--lazy', disk]);
+      }
+    },
+  );
 
   test('plain braft meets a fence while the host has the replica, and the process has it again when it starts next [CUT-7]', async () => {
     const braft = await BraftCluster.create(programs);

@@ -230,6 +230,36 @@ describe.skipIf(missing('cpp'))('the C++ store on RocksDB [FAM-13]', { timeout: 
     expect(await readByFamily(path)).toBe('400 1: 1:100000');
   });
 
+  test('keeps neither truncated entries nor the traces of a thousand truncations', async () => {
+    const [path, driver] = [await converted(), await StoreDriver.start()];
+    const storedBytes = async () => {
+      const paths = [...(await filesOf(path, '.sst')), ...(await filesOf(path, '.log'))];
+      const all = await Promise.all(paths.map((file) => stat(file)));
+      return all.reduce((sum, { size }) => sum + size, 0);
+    };
+    for (const words of [`open ${path}`, 'append 1 60 1 100000', 'truncate-prefix 61'])
+      await driver.ok('database', words);
+    await expect.poll(storedBytes, { timeout: 60_000 }).toBeLessThan(50_000);
+    for (let index = 61; index <= 1060; index += 1) {
+      await driver.ok('database append', index, 1, 1, 8);
+      await driver.ok('database truncate-prefix', index);
+    }
+    await expect.poll(storedBytes, { timeout: 60_000 }).toBeLessThan(50_000);
+    for (const words of ['reset 5', 'append 5 1 1 8', 'append 6 1 1 8', 'reset 2', 'close'])
+      await driver.ok('database', words);
+    expect(await readByCpp(driver, path)).toBe('2 1:');
+  });
+
+  test('both sides refuse a database that has lost its write-ahead log [FAM-11]', async () => {
+    const [path, writer] = [await converted(), await StoreDriver.start()];
+    for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'append 51 100 1 8'])
+      await writer.ok('database', words);
+    await writer.kill();
+    for (const log of await filesOf(path, '.log')) await rm(log, { force: true });
+    expect(await readByCpp(await StoreDriver.start(), path)).toBe('data.corrupt');
+    expect(await readByFamily(path)).toBe('data.corrupt');
+  });
+
   test('keeps to its key prefix', async () => {
     const [path, driver] = [await converted(), await StoreDriver.start()];
     const store = await openRocksDbStore({ path: `${path}/db`, mode: 'read-only', bulk: false });

@@ -35,6 +35,8 @@ namespace quorumshift {
 ///   snapshot while the storage host has the replica. Default: `data` with `.snapshots` appended,
 ///   or else the snapshot directory (without one, the log directory) with `.cache` appended.
 /// - `socket`: the host's socket. Default: `/run/quorumshift/host.sock`.
+/// - `retry_seconds`: how long a start retries its own storage and the storage host, if it can use
+///   neither. The default is 30, and 0 is for ever.
 /// - `storage=host`: the host has the replica always, and every write goes through it. So it is
 ///   without `data`, too.
 ///
@@ -47,7 +49,7 @@ void register_braft_storage();
 ///
 ///     quorumshift::wrap_braft_storage("quorumshift://counter/n1", &node_options);
 ///
-/// The URI may have the parameters `snapshots`, `socket` and `storage`. This function also calls
+/// The URI may have `snapshots`, `socket`, `retry_seconds` and `storage`. This function also calls
 /// register_braft_storage. braft::Node::init reports any problem with the URIs.
 void wrap_braft_storage(const std::string& uri, braft::NodeOptions* options);
 

@@ -60,6 +60,8 @@ class OwnStorage {
     /// Whether it takes its storage back while it runs. begin() then always returns an object, and
     /// the process calls use_host() unless that is_locked().
     bool takes_back = false;
+    /// How long a start retries storage that the process owns and cannot open. 0: for ever.
+    std::chrono::milliseconds retry_for{0};
   };
 
   /// Learns who has the replica, and waits for the host if it must answer that. `own` is then
@@ -71,6 +73,10 @@ class OwnStorage {
   ~OwnStorage();
 
   const Registration& places() const;
+
+  /// Calls `open` until that succeeds, the storage host answers, or Means::retry_for is over, and
+  /// returns its last result. After a failure, the process calls use_host() unless is_locked().
+  Status open_own(const std::function<Status()>& open);
 
   /// Blocks, and calls `asked` whenever the host asks for the replica: then the process ends what
   /// it does with the storage, closes it, and calls give(). Returns once the host has the replica,

@@ -1,6 +1,10 @@
 #include "database.h"
 
+#include <sys/statvfs.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 
 #include "errors.h"
 #include "files.h"
@@ -23,6 +27,18 @@ const char kOptions[] =
 
 // As in storage/families/rocksdb/reclaim-space.ts.
 constexpr uint64_t kMinReclaimedBytes = 1 << 20, kMaxRewriteFactor = 4;
+// A removal frees neither the memtable nor the write-ahead log, and each one in the memtable slows
+// reads down. A flush ends both.
+constexpr uint64_t kMinFlushedBytes = 512 << 10;
+constexpr int kMaxUnflushedRemovals = 64;
+// On a full disk, a RocksDB with assertions aborts the process while it opens.
+constexpr uint64_t kMinFreeBytes = 64 << 10;
+
+bool is_full(const std::string& path) {
+  struct statvfs disk;
+  if (statvfs(path.c_str(), &disk) != 0 || disk.f_blocks == 0) return false;
+  return disk.f_frsize * (geteuid() == 0 ? disk.f_bfree : disk.f_bavail) < kMinFreeBytes;
+}
 
 Owned<rocksdb_readoptions_t> read_options() {
   return {rocksdb_readoptions_create(), rocksdb_readoptions_destroy};
@@ -41,6 +57,7 @@ void DatabaseWrite::remove(const KeyRange& keys) {
 }
 
 Status Database::open() {
+  if (is_full(path_)) return io_failed("open", path_, ENOSPC);
   const Status intact = require_intact_logs(path_);
   if (!intact.ok()) return intact;
   const Owned<rocksdb_options_t> defaults(rocksdb_options_create(), rocksdb_options_destroy),
@@ -113,9 +130,10 @@ Status Database::write(const DatabaseWrite& write) {
   return make_durable(path_);
 }
 
-Status Database::flush() {
+Status Database::flush(bool waits) {
   const Owned<rocksdb_flushoptions_t> options(rocksdb_flushoptions_create(),
                                               rocksdb_flushoptions_destroy);
+  rocksdb_flushoptions_set_wait(options.get(), waits);
   char* error = nullptr;
   rocksdb_flush(db_.get(), options.get(), &error);
   return status_of("flush", error);
@@ -131,6 +149,12 @@ uint64_t Database::table_bytes(const KeyRange& keys) const {
 }
 
 void Database::reclaim(const KeyRange& removed, const KeyRange& kept) {
+  uint64_t unflushed = 0;
+  rocksdb_property_int(db_.get(), "rocksdb.cur-size-active-mem-table", &unflushed);
+  if (++unflushed_removals_ >= kMaxUnflushedRemovals || unflushed >= kMinFlushedBytes) {
+    // After a failure, the next removal tries again.
+    if (flush(false).ok()) unflushed_removals_ = 0;
+  }
   const uint64_t worthwhile = std::max(kMinReclaimedBytes, table_bytes(kept) / kMaxRewriteFactor);
   if (table_bytes(removed) < worthwhile) return;
   const std::lock_guard<std::mutex> lock(mutex_);

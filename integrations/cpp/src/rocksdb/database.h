@@ -53,7 +53,7 @@ class Database {
   Status scan(const KeyRange& keys, Order order, const Visitor& visit) const;
   // Durable if ok.
   Status write(const DatabaseWrite& write);
-  Status flush();
+  Status flush(bool waits = true);
   // Frees the space of removed keys in the background, if that is worth rewriting the kept ones.
   void reclaim(const KeyRange& removed, const KeyRange& kept);
 
@@ -68,6 +68,7 @@ class Database {
                                         rocksdb_writeoptions_destroy};
   // RocksDB's super version when the directory was last synced.
   uint64_t named_version_ = 0;
+  int unflushed_removals_ = 0;
   std::future<void> compaction_;
   // Guards the two members below.
   std::mutex mutex_;

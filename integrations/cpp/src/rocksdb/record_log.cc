@@ -179,6 +179,9 @@ Status list_logs(const std::string& database, std::map<uint64_t, std::string>* l
 Status walk_logs(const std::string& database, uint64_t first_log) {
   std::map<uint64_t, std::string> logs;
   Status status = list_logs(database, &logs), torn;
+  if (status.ok() && first_log > 0 && logs.empty()) {
+    return damaged(database, "its write-ahead log (*.log) is missing");
+  }
   for (auto log = logs.lower_bound(first_log); status.ok() && log != logs.end(); ++log) {
     LogWalk walk(log->second, nullptr);
     status = walk.run();

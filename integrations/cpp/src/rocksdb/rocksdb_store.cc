@@ -346,9 +346,12 @@ class OpenedStore final : public RocksDbStore {
   // Removes the chunks that begin before `end`, which leaves the entries first..last.
   Status remove_before(int64_t end, int64_t first, int64_t last) {
     DatabaseWrite write;
-    write.remove(chunks_.keys(0, end));
+    write.remove(chunks_.keys(removed_before_, end));
     const Status status = shrink(&write, first, last);
-    if (status.ok()) database_.reclaim(chunks_.keys(0, end), chunks_.keys(end, kEndOfIndexes));
+    if (!status.ok()) return status;
+    // A reset may go back.
+    removed_before_ = std::min(end, first);
+    database_.reclaim(chunks_.keys(0, end), chunks_.keys(end, kEndOfIndexes));
     return status;
   }
 
@@ -401,6 +404,8 @@ class OpenedStore final : public RocksDbStore {
   const Chunks chunks_;
   // The three locks are taken in this order. The first serializes changes.
   std::mutex changing_;
+  // No chunk begins before this index. Removals that overlap make RocksDB's reads quadratic.
+  int64_t removed_before_ = 0;
   // What the vote file states.
   uint64_t acknowledged_ = 0;
   // Keeps reads apart from removals and from closing.
