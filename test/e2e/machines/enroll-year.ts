@@ -41,12 +41,12 @@ export async function laterEvents(
   const spare = vault.network.machines[5] as Machine;
   await vault.add(spare);
   await third.run('systemctl disable --now vault');
-  await vault.put('sys/storage/raft/remove-peer', { server_id: third.name });
+  await vault.put('sys/storage/raft/remove-peer', { server_id: 'raft_c' });
   vault.servers.splice(2, 1);
   await vault.untilHealthy();
   await spare.run('systemctl mask --now polkit');
   const replaced = await shell.enroll(`${payments} --token-file vault-token`);
-  expect(replaced).toMatchObject({ added: [spare.name], removed: [third.name] });
+  expect(replaced).toMatchObject({ added: ['raft_d'], removed: ['raft_c'] });
   expect(replaced.notes.join()).toContain('weekly follows the inventory: it changes payments');
   expect(replaced.machines.find(({ host }) => host === spare.name)?.user).toBe('root');
   await shell.enroll(`--remove --departed --cluster payments --ssh admin@${third.name}`);

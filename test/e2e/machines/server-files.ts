@@ -87,7 +87,7 @@ listener "tcp" {
 
 storage "raft" {
   path = "/opt/vault/data"
-  node_id = "${isPlain ? name : `raft_${'abc'[names.indexOf(name)]}`}"
+  node_id = "${isPlain ? name : `raft_${'abc'[names.indexOf(name)] ?? 'd'}`}"
   performance_multiplier = 2
   autopilot_reconcile_interval = "3s"
   retry_join {
