@@ -10,6 +10,7 @@ import {
 
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
 import { withTimeLimit } from '../core/time/time-limit.ts';
+import type { ClusterHealth } from '../schemas/http/cluster-health.ts';
 
 const msPerSecond = 1000;
 /** Prometheus gives up a scrape after 10 s by default. */
@@ -87,11 +88,88 @@ export class ApiMetrics {
         for (const { kind, waits } of seen?.waiting ?? []) this.inc({ kind, waits });
       },
     });
+    addGauge({
+      name: 'quorumshift_run_waits',
+      help: '1 for each migration or rollout that waits, for any reason',
+      labelNames: ['kind', 'name', 'waits'],
+      registers,
+      async collect() {
+        const seen = await overview();
+        this.reset();
+        for (const { kind, name, state } of seen?.runs ?? []) {
+          const waits = /^waiting-(.+)/.exec(state ?? '')?.[1];
+          if (waits !== undefined) this.set({ kind, name, waits }, 1);
+        }
+        for (const { kind, name, waits } of seen?.waiting ?? []) this.set({ kind, name, waits }, 1);
+      },
+    });
   }
 
-  /** Reports the runs that each schedule has missed. */
-  showSchedules(read: () => Promise<readonly { schedule: string; missed: number }[]>): void {
+  /** Reports what is stored about each cluster. A value that is unknown has no series. */
+  showClusters(read: () => Promise<readonly ClusterHealth[]>): void {
+    const clusters = inTime(read);
+    const gauge = (
+      name: string,
+      help: string,
+      valueOf: (row: ClusterHealth) => number | null | undefined,
+    ) =>
+      addGauge({
+        name: `quorumshift_cluster_${name}`,
+        help,
+        labelNames: ['cluster'],
+        registers: [this.#registry],
+        async collect() {
+          const seen = await clusters();
+          this.reset();
+          for (const row of seen ?? []) {
+            const value = valueOf(row);
+            if (value != null) this.set({ cluster: row.cluster }, value);
+          }
+        },
+      });
+    const time = (name: string, help: string, msOf: (row: ClusterHealth) => number | null) =>
+      gauge(`${name}_timestamp_seconds`, help, (row) => {
+        const ms = msOf(row);
+        return ms && ms / msPerSecond;
+      });
+    gauge('problems', 'Problems of its last check; 1 before the first', (row) =>
+      row.checkedMs === null ? 1 : row.problems.length,
+    );
+    gauge('size_bytes', 'Size of all members', (row) => row.usage?.bytes);
+    gauge(
+      'reclaimable_bytes',
+      'What a compaction would free',
+      (row) => row.usage?.reclaimableBytes,
+    );
+    time(
+      'last_success',
+      'When a fleet rollout last finalized it; 0 if none has',
+      (row) => row.lastSuccessMs ?? 0,
+    );
+    time('last_due', 'When one of its schedules last started a run', (row) => row.lastDueMs);
+    time(
+      'credential_expiry',
+      'When its first token or certificate expires',
+      (row) => row.expiresMs,
+    );
+  }
+
+  /** Reports the runs that each schedule has missed or skipped. */
+  showSchedules(
+    read: () => Promise<readonly { schedule: string; missed: number; skipped?: number }[]>,
+  ): void {
     const schedules = inTime(read);
+    addGauge({
+      name: 'quorumshift_schedule_skipped_runs',
+      help: 'Runs that were skipped because the previous one was still in progress',
+      labelNames: ['schedule'],
+      registers: [this.#registry],
+      async collect() {
+        const seen = await schedules();
+        this.reset();
+        for (const { schedule, skipped = 0 } of seen ?? []) this.set({ schedule }, skipped);
+      },
+    });
     addGauge({
       name: 'quorumshift_schedule_missed_runs',
       help: 'Runs that the schedule has missed since it was created',

@@ -42,6 +42,53 @@ groups:
         annotations:
           summary: 'The schedule {{ $labels.schedule }} has missed a run'
           description: '"quorumshift schedule trigger {{ $labels.schedule }}" starts one now.'
+      - alert: QuorumshiftScheduleSkipped
+        expr: max without (instance) (delta(quorumshift_schedule_skipped_runs[6h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The schedule {{ $labels.schedule }} has skipped a run'
+          description: 'Its previous run was still in progress.'
+      - alert: QuorumshiftClusterNotReady
+        expr: max without (instance) (quorumshift_cluster_problems) > 0
+        for: 90m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster {{ $labels.cluster }} does not pass its check'
+          description: '"quorumshift fleet health" shows why.'
+      - alert: QuorumshiftClusterNotServed
+        expr: max without (instance) (quorumshift_cluster_last_due_timestamp_seconds - quorumshift_cluster_last_success_timestamp_seconds) > 0
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The last scheduled run has not succeeded for {{ $labels.cluster }}'
+          description: '"quorumshift fleet health" shows why.'
+      - alert: QuorumshiftCredentialExpires
+        expr: max without (instance) (quorumshift_cluster_credential_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A token or certificate of {{ $labels.cluster }} expires within 14 days'
+          description: '"quorumshift doctor --stored" names it.'
+      - alert: QuorumshiftWaitsTooLong
+        expr: max without (instance, waits) (quorumshift_run_waits{waits!~"window|soak|finalize"})
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.name }} has waited for six hours'
+          description: 'The Quorumshift web page shows the reason.'
+      - alert: QuorumshiftWaitsForDays
+        expr: max without (instance, waits) (quorumshift_run_waits)
+        for: 8d
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.name }} has waited for eight days'
+          description: 'The Quorumshift web page shows the reason.'
       - alert: QuorumshiftApiDown
         expr: up{job="quorumshift-api"} == 0
         for: 2m

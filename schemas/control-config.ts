@@ -127,6 +127,8 @@ export function postgresPlace({ url }: PostgresConfig): string {
 }
 
 export const controlConfigSchema = z.strictObject({
+  /** How often each cluster is checked; by default once a day. */
+  fleetCheckSeconds: z.number().int().min(5).max(604_800).exactOptional(),
   controlDir: z
     .string()
     .startsWith('/')

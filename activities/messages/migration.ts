@@ -45,6 +45,8 @@ export interface Finding {
   readonly code?: string;
   /** The override that turns, or has turned, its refusal into a warning (SITE-1). */
   readonly override?: string;
+  /** When the token or certificate that it is about expires. */
+  readonly expiresMs?: number;
 }
 
 /** What else a preflight checks. Agents of earlier releases ignore it. */
@@ -53,9 +55,22 @@ export interface PreflightScope extends Signed, WithSiteTerms {
   readonly rollout?: { readonly stopLeader: boolean };
   /** For a plan: the public key with which its client would sign the start; null without one. */
   readonly orderKey?: string | null;
+  /** For the daily check, which reads no data. `usage` leaves out the checks of a migration. */
+  readonly survey?: 'usage' | 'checks';
+}
+
+/** The storage that a replica runs on now. */
+export interface Usage {
+  readonly family: string;
+  readonly bytes: number;
+  readonly reclaimableBytes: number | null;
+  readonly diskPercent: number;
 }
 
 export interface PreflightAnswer {
+  /** Set if the agent has made the survey that it was asked for. */
+  readonly isSurveyed?: true;
+  readonly usage?: Usage;
   readonly findings: readonly Finding[];
   readonly entries: string;
   readonly bytes: number;

@@ -42,12 +42,22 @@ import { checkAndMeasure, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 import { checkInPlace, usedBytes } from './in-place-checks.ts';
+import { survey } from './survey.ts';
 
 export async function preflight(
   context: AgentContext,
   request: PreflightRequest & PreflightScope,
 ): Promise<PreflightAnswer> {
   checkAddressee(context, request);
+  const plan = () => checkMigration(context, request);
+  if (request.survey === undefined) return plan();
+  return survey(context, request.input, request.survey === 'checks' ? plan : null);
+}
+
+async function checkMigration(
+  context: AgentContext,
+  request: PreflightRequest & PreflightScope,
+): Promise<PreflightAnswer> {
   const { input } = request;
   const { files, families } = context;
   const mode = await modeOf(context, input);
@@ -162,7 +172,7 @@ export async function preflight(
   );
   await checkExternalSnapshot(context, input, check);
   await checkLogEnd(context, input, check);
-  const size = await checkSource(context, input, check);
+  const size = await (request.survey ? checkRunning : checkSource)(context, input, check);
   if (size === null) return { findings, ...nothing };
   const vaultDb = await checkVaultDb(context, input, check);
   const bytes = size.bytes + vaultDb.used;

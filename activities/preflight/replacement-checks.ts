@@ -6,7 +6,7 @@ import { hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
 import { checkRoots, recordStore, type AgentContext } from '../agent-context.ts';
-import type { PreflightAnswer } from '../contract.ts';
+import type { PreflightAnswer, PreflightScope } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import type { Check } from './findings.ts';
 import { hooksOfMode } from './hook-checks.ts';
@@ -21,7 +21,7 @@ type Size = Pick<PreflightAnswer, 'entries' | 'bytes'>;
 /** Reports 0 bytes, because none are moved. */
 export async function checkReplacement(
   context: AgentContext,
-  request: PreflightRequest,
+  request: PreflightRequest & PreflightScope,
   check: Check,
 ): Promise<Size> {
   const { input } = request;
@@ -38,6 +38,7 @@ export async function checkReplacement(
   await checkRecord(context, request, check);
   const { files, directory } = recordStore(context, request);
   const isServed = (await files.stat(directory.lock)) !== null;
+  if (request.survey && !isServed) return { entries: '0', bytes: 0 };
   const entries = isServed
     ? await checkServed(context, request, check)
     : await checkPresent(context, request, check);

@@ -1,5 +1,10 @@
-/** Finds the adapters' tokens that will expire or are refused, before a scheduled run does. */
+/** Finds the adapters' credentials that will expire or are refused, before a scheduled run does. */
+import { X509Certificate } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+
+import { messageOf } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
+import { uncheckedPrefix } from '../../core/migration/warnings.ts';
 import type { AgentConfig, ServerAccess } from '../../schemas/agent-config.ts';
 import type { Finding } from '../contract.ts';
 import { refusalOf } from '../members/adapters/http-call.ts';
@@ -10,7 +15,12 @@ import { tokenExpiryMs } from '../members/adapters/token-expiry.ts';
 /** The agent has 5 s for its whole answer, also while a server hangs. */
 const timeoutSeconds = 2;
 
-/** Has no finding for a token that lasts, or whose server does not answer. */
+/** A later expiry is only stated. The check of a schedule compares it with the next run. */
+const warnsMs = 14 * 86_400_000;
+
+const limit = 'valid for every run';
+
+/** Has no finding for a token that lasts. */
 export async function checkTokens(config: AgentConfig): Promise<Finding[]> {
   const replicas = [
     ...Object.keys(config.clusters).map((cluster) => ({ cluster, member: '' })),
@@ -18,24 +28,83 @@ export async function checkTokens(config: AgentConfig): Promise<Finding[]> {
   ];
   const accesses = new Map(replicas.map((one) => [serverAccessOf(config, one), one.cluster]));
   const findings = [...accesses].map(async ([access, cluster]) =>
-    access?.tokenFile === undefined ? [] : checkToken({ ...access, timeoutSeconds }, cluster),
+    access === null ? [] : checkCredentials({ ...access, timeoutSeconds }, cluster),
   );
   return (await Promise.all(findings)).flat();
 }
 
-async function checkToken(access: ServerAccess, cluster: string): Promise<Finding[]> {
-  const [expiryMs, refusal] = await Promise.all([
-    tokenExpiryMs(access),
-    serverPrograms[access.kind].cluster(new ServerApi(access)).then(() => null, refusalOf),
+export async function checkCredentials(access: ServerAccess, cluster: string): Promise<Finding[]> {
+  const found = await Promise.all([
+    checkCertificate(`${cluster} client certificate`, access.certFile, (all) => all[0] ?? 0),
+    // A bundle may still hold the authority that was rotated out.
+    checkCertificate(`${cluster} CA certificate`, access.caFile, (all) => Math.max(...all)),
+    checkAccess(access, cluster),
   ]);
-  const finding = {
-    check: `${cluster} token`,
-    limit: 'valid for every run',
-    remedy: `Nothing renews it. Put a new token into ${access.tokenFile}, which "quorumshift enroll" with --token-file does on all servers.`,
-  };
-  if (refusal === 'token')
-    return [{ ...finding, ok: false, measured: 'it has expired, or lacks a permission' }];
-  if (expiryMs === null) return [];
-  const at = new Date(expiryMs).toISOString().replace(/\.\d+/, '');
-  return [{ ...finding, ok: true, measured: `it expires at ${at}` }];
+  return found.flat();
+}
+
+async function checkAccess(access: ServerAccess, cluster: string): Promise<Finding[]> {
+  const { tokenFile, kind } = access;
+  const check = `${cluster} token`;
+  try {
+    if (tokenFile !== undefined) await readFile(tokenFile);
+  } catch (error) {
+    return [unreadable(check, error)];
+  }
+  const lasting = kind === 'vault' ? 'a token that has a -period' : 'a token that does not expire';
+  const remedy = `Put ${lasting} into ${tokenFile ?? 'the adapter’s "tokenFile"'}, which "quorumshift enroll" with --token-file does on all servers.`;
+  try {
+    const [expiresMs] = await Promise.all([
+      tokenExpiryMs(access),
+      serverPrograms[kind].cluster(new ServerApi(access)),
+    ]);
+    return expiresMs === null ? [] : [expiring(check, expiresMs, remedy)];
+  } catch (error) {
+    if (refusalOf(error) !== 'token') return [unanswered(cluster, error)];
+    const measured = tokenFile ? 'it has expired, or lacks a permission' : 'the server needs one';
+    return [{ check, ok: false, measured, limit, remedy }];
+  }
+}
+
+function unanswered(cluster: string, error: unknown): Finding {
+  const finding = { check: `${cluster} server`, limit: 'it accepts the agent' };
+  const reason = messageOf(error).slice(0, 300);
+  if (refusalOf(error) !== null) {
+    const remedy = 'Renew or correct the certificates of the server and of its adapter.';
+    return { ...finding, ok: false, measured: reason, remedy };
+  }
+  const measured = `${uncheckedPrefix}whether it accepts the agent: ${reason}`;
+  return { ...finding, ok: true, measured, remedy: 'Start or unseal it, and check again.' };
+}
+
+async function checkCertificate(
+  check: string,
+  file: string | undefined,
+  choose: (expiriesMs: readonly number[]) => number,
+): Promise<Finding[]> {
+  if (file === undefined) return [];
+  try {
+    const bytes = await readFile(file);
+    const blocks = bytes.toString().match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g);
+    const all = (blocks ?? [bytes]).map((one) => Date.parse(new X509Certificate(one).validTo));
+    return [expiring(check, choose(all), `Put a renewed certificate into ${file}.`)];
+  } catch (error) {
+    return [unreadable(check, error)];
+  }
+}
+
+function unreadable(check: string, error: unknown): Finding {
+  const measured = `the agent cannot read it: ${messageOf(error)}`;
+  const remedy = 'Restore the file, and let the agent’s user read it.';
+  return { check, ok: false, measured, limit, remedy };
+}
+
+function expiring(check: string, expiresMs: number, remedy: string): Finding {
+  const leftMs = expiresMs - Date.now();
+  const at = new Date(expiresMs).toISOString().replace(/\.\d+/, '');
+  const ok = leftMs > 0;
+  const measured = ok
+    ? `it ${check.endsWith('token') ? 'expires at' : 'is valid until'} ${at}`
+    : `it expired at ${at}`;
+  return { check, ok, measured, limit, remedy: leftMs < warnsMs ? remedy : '', expiresMs };
 }

@@ -14,6 +14,7 @@ import { addReplicas } from './replicas.ts';
 import { addSchedulePlans } from './schedule-plans.ts';
 import { addSchedules } from './schedules.ts';
 import { addWebPage } from './web-page.ts';
+import { addClusterHealth } from './cluster-health.ts';
 
 export function addRoutes(app: ApiApp, context: ApiContext): void {
   addWebPage(app);
@@ -28,6 +29,7 @@ export function addRoutes(app: ApiApp, context: ApiContext): void {
   addSchedulePlans(app, context);
   addOperations(app, context);
   addInventory(app, context);
+  addClusterHealth(app, context);
   addHosts(app, context);
   addAudit(app, context);
 }

@@ -1,5 +1,9 @@
 /** `quorumshift doctor`: checks the prerequisites of a rollout, and suggests remedies. */
-import { storedInventory, type ControlStoreOptions } from '../options/control-store-options.ts';
+import {
+  storedInventory,
+  withControlStore,
+  type ControlStoreOptions,
+} from '../options/control-store-options.ts';
 import { HealthChecks, type ExpectedMachine } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
@@ -15,6 +19,8 @@ import { packageVersion } from '../package-version.ts';
 import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
+import { fleetChecks } from '../../client/health/fleet-doctor.ts';
+import { isUnchecked } from '../../core/migration/warnings.ts';
 
 interface DoctorOptions extends TemporalOptions, ControlStoreOptions {
   readonly stored?: boolean;
@@ -28,9 +34,17 @@ interface DoctorOptions extends TemporalOptions, ControlStoreOptions {
 export async function doctor(options: DoctorOptions): Promise<void> {
   const machines = await machinesOf(options);
   const keys = options.keyDir ? await readTrustedKeys(options.keyDir) : null;
-  const checks = await withTemporal(options, ({ client }) =>
-    new HealthChecks({ client, version: packageVersion(), keys }).run(machines),
-  );
+  const checks = await withTemporal(options, async ({ client }) => {
+    const found = await new HealthChecks({ client, version: packageVersion(), keys }).run(machines);
+    const made = found.map((one) => ({ ...one, ok: one.ok && !isUnchecked(one) }));
+    const workers = made.filter(({ check }) => check.startsWith('control workers'));
+    if (options.stored !== true || workers.length === 0 || workers.some(({ ok }) => !ok))
+      return made;
+    const ofFleet = await withControlStore(options, { create: false }, (store) =>
+      fleetChecks(client, store),
+    );
+    return [...made, ...ofFleet];
+  });
   const ok = checks.every((check) => check.ok);
   const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };
   print(options.output, answer, () =>

@@ -47,6 +47,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
   // Not imported at the top, because every agent would then load the API into memory.
   const { apiText, overridden, serveApi } = await import('./api.ts');
   const { devControlConfig, startDev } = await import('../../worker/dev/dev.ts');
+  const { keepChecking } = await import('../../client/health/keep-checking.ts');
   const config = await readAgentConfig(options.config);
   const controlConfig =
     options.controlConfig === undefined
@@ -55,6 +56,8 @@ export async function dev(options: ProcessOptions): Promise<void> {
   const { port, uiPort, logFormat } = options;
   const given = { config, control: controlConfig, log, logFormat, port, uiPort };
   const environment = await startDev(given);
+  const checking = new AbortController();
+  void keepChecking({ target: environment, config: controlConfig, log, signal: checking.signal });
   try {
     const listen = `127.0.0.1:${options.apiPort}`;
     const api = overridden(controlConfig.api, listen, options.tokens);
@@ -82,6 +85,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
     await page?.revoke();
     await served.close();
   } finally {
+    checking.abort();
     await environment.stop();
   }
 }
@@ -105,6 +109,7 @@ export async function control(options: ControlOptions): Promise<void> {
   const log = processLog('control', options.logFormat);
   const target = targetOf(options);
   const config = options.config === undefined ? null : await readControlConfig(options.config);
+  const { keepChecking } = await import('../../client/health/keep-checking.ts');
   const health = await serveHealth(options);
   const patience = { wait: options.wait, log };
   const connection = await untilAvailable(patience, () =>
@@ -125,7 +130,10 @@ export async function control(options: ControlOptions): Promise<void> {
         );
   health?.watch({ connection, namespace: target.namespace });
   log(`control worker${markers.ready}${config === null ? '' : ', with the store'}`);
+  const stopped = new AbortController();
+  if (config !== null) void keepChecking({ target, config, log, signal: stopped.signal });
   onStop(() => {
+    stopped.abort();
     worker.shutdown();
     store?.shutdown();
   });

@@ -77,7 +77,7 @@ export class DemoSystem {
     void server.exited.then(() => this.#fail(fail('demo.failed', { reason })));
     await this.#useOnly(server);
     const listen = `127.0.0.1:${apiPort}`;
-    const control = { controlDir: this.#path('control'), api: { listen } };
+    const control = { controlDir: this.#path('control'), api: { listen }, fleetCheckSeconds: 20 };
     await this.#configure({ command: 'control' }, control);
     const { url, store } = await serveApi(server, controlConfigSchema.parse(control));
     const { secret } = await processToken(store, {

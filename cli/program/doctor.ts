@@ -13,9 +13,10 @@ export function addCommands(program: Command): void {
     .description('check server, namespace, search attributes, workers, and agents; changes nothing')
     .option('--inventory <file>', 'check the agents of its machines')
     .addOption(
-      new Option('--stored', 'check the agents of the control store’s inventory').conflicts(
-        'inventory',
-      ),
+      new Option(
+        '--stored',
+        'check the stored inventory’s agents and clusters, and each schedule’s next run',
+      ).conflicts('inventory'),
     )
     .option(
       '--policy <file>',

@@ -12,6 +12,7 @@ import {
   addWatchOptions,
   allowOption,
 } from './shared-options.ts';
+import { addFleetHealth } from './fleet-health.ts';
 
 const run = onDemand(() => import('../commands/fleet.ts'));
 
@@ -98,4 +99,5 @@ export function addCommands(program: Command): void {
   addControlStoreOptions(addSelection(addRolloutInput(pinning))).action(
     onDemand(() => import('../commands/fleet-pin.ts'))(({ pin }) => pin),
   );
+  addFleetHealth(fleet);
 }

@@ -42,6 +42,11 @@ export class HttpControlPlane implements ControlPlane {
     return (await this.presentInventory()).inventory;
   }
 
+  /** Each cluster as it was last checked. Those with problems come first. */
+  async fleetHealth(): Promise<components['schemas']['ClusterHealth'][]> {
+    return (await this.#api.answered(this.#api.calls.GET('/v1/cluster-health'))).clusters;
+  }
+
   /** With its ETag, for {@link putInventory}. */
   async presentInventory(): Promise<{
     readonly inventory: DeclaredInventory;

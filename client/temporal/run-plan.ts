@@ -13,6 +13,8 @@ import { controlTimeoutMs, controlUnreachable, type Subject } from './workflow-c
 /** A preflight reads the whole log once, which may take as long as a copy. */
 const planTimeoutMs = 24 * 60 * 60_000;
 
+const surveyTimeoutMs = 10 * 60_000;
+
 /** The events of a workflow that has only been started and had its first task scheduled. */
 const untakenEvents = 2;
 
@@ -33,15 +35,16 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     /** Would sign the start; null if the client has no key. */
     readonly signer?: OrderSigner | null;
     readonly site?: SiteTerms;
+    readonly survey?: 'usage' | 'checks';
   },
 ): Promise<Awaited<ReturnType<Plan>>> {
-  const { workflow, input, subject, host, signer, site = strictTerms } = request;
+  const { workflow, input, subject, host, signer, survey, site = strictTerms } = request;
   const scope = signer === undefined ? {} : { orderKey: signer && (await signer.publicKey()) };
   const handle: WorkflowHandle<Answering<Plan>> = await client.workflow.start(workflow, {
     workflowId: `plan/${subject.workflowId}/${randomUUID()}`,
     taskQueue: controlTaskQueue,
-    args: [input, { ...scope, site }],
-    workflowExecutionTimeout: planTimeoutMs,
+    args: [input, { ...scope, site, ...(survey && { survey }) }],
+    workflowExecutionTimeout: survey ? surveyTimeoutMs : planTimeoutMs,
   });
   const given = new AbortController();
   try {

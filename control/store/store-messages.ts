@@ -10,6 +10,7 @@ import type { RolloutTable } from '../rollouts/rollout-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { ScheduleTable } from './schedule-table.ts';
 import type { TokenTable } from './token-table.ts';
+import type { HealthTable } from '../health/health-table.ts';
 
 /** The store's table groups. Each call of their methods is one message. */
 export interface Tables {
@@ -21,6 +22,7 @@ export interface Tables {
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
   readonly schedules: ScheduleTable;
+  readonly health: HealthTable;
   readonly copies: StoreCopies;
 }
 
@@ -33,6 +35,7 @@ export const tableNames = [
   'notices',
   'rollouts',
   'schedules',
+  'health',
   'copies',
 ] as const satisfies readonly (keyof Tables)[];
 

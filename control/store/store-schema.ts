@@ -68,6 +68,16 @@ const versions = (auditRules: string): readonly string[] => [
     restored_at INTEGER, PRIMARY KEY(namespace, name)
   ) STRICT, WITHOUT ROWID;
   `,
+  `
+  CREATE TABLE last_check(
+    kind TEXT NOT NULL, name TEXT NOT NULL, content TEXT NOT NULL, PRIMARY KEY(kind, name)
+  ) STRICT, WITHOUT ROWID;
+  CREATE TABLE cluster_size(
+    cluster TEXT NOT NULL, at INTEGER NOT NULL, bytes INTEGER NOT NULL, reclaimable INTEGER,
+    PRIMARY KEY(cluster, at)
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX cluster_result_at ON cluster_result(cluster, at, outcome);
+  `,
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */
@@ -82,6 +92,8 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   operation: ['principal', 'key'],
   notice: ['id'],
   schedule: ['namespace', 'name'],
+  last_check: ['kind', 'name'],
+  cluster_size: ['cluster', 'at'],
 };
 
 export const sqliteMigrations = versions(`

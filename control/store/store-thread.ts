@@ -24,6 +24,7 @@ import type {
   Tables,
 } from './store-messages.ts';
 import { TokenTable } from './token-table.ts';
+import { HealthTable } from '../health/health-table.ts';
 
 class StoreThread {
   readonly #data: StoreThreadData;
@@ -77,6 +78,7 @@ class StoreThread {
         operations: new OperationTable(database, runner),
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
+        health: new HealthTable(database),
         schedules: new ScheduleTable(database),
         copies: new StoreCopies(database, { audit, controlDir }),
       },

@@ -73,9 +73,12 @@ export function plannedGoal(
   };
 }
 
+/** The target of a compaction. */
+export const sameStorage = 'the same storage';
+
 /** With its placeholders, such as `{member}`. */
 export function targetText({ target, compact }: ReportedPolicy): string | null {
-  if (target === null) return compact === true ? 'the same storage' : null;
+  if (target === null) return compact === true ? sameStorage : null;
   return typeof target === 'string' ? target : instanceText(target);
 }
 

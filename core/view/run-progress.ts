@@ -5,6 +5,7 @@ import type { FleetView } from './fleet-view.ts';
 import type { Tone } from './headlines.ts';
 import type { ReplicaView } from './replica-view.ts';
 import type { Tally } from './wave-view.ts';
+import { sameStorage } from './rollout-policy.ts';
 
 export interface RunProgress {
   /** Clusters, members or steps. No count is 0. */
@@ -24,22 +25,26 @@ export const tallyTones: Readonly<Record<keyof Tally, Tone>> = {
   pending: 'waits',
 };
 
+function doneText(to: string | null): string {
+  return to === sameStorage ? 'compacted' : 'migrated';
+}
+
 /** Null if the workflow did not answer, here and below. */
-export function fleetProgress({ counts, total }: FleetView): RunProgress | null {
+export function fleetProgress({ counts, total, to }: FleetView): RunProgress | null {
   if (counts === null || total === 0) return null;
   const names = Object.keys(tallyTones) as (keyof Tally)[];
   const parts = names.map((name) => ({ tone: tallyTones[name], count: counts[name] }));
   return {
     parts: parts.filter(({ count }) => count > 0),
-    text: `${counts.finalized + counts.soaking} of ${countText(total, 'cluster')} migrated`,
+    text: `${counts.finalized + counts.soaking} of ${countText(total, 'cluster')} ${doneText(to)}`,
   };
 }
 
-export function clusterProgress({ members, moved }: ClusterView): RunProgress | null {
+export function clusterProgress({ members, moved, to }: ClusterView): RunProgress | null {
   if (members.length === 0) return null;
   return {
     parts: members.map(({ headline }) => ({ tone: headline.tone, count: 1 })),
-    text: `${moved} of ${countText(members.length, 'member')} migrated`,
+    text: `${moved} of ${countText(members.length, 'member')} ${doneText(to)}`,
   };
 }
 

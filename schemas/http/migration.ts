@@ -145,6 +145,7 @@ export const findingSchema = z
     measured: z.string(),
     limit: z.string(),
     remedy: z.string(),
+    expiresMs: z.number().exactOptional().describe('when the token or certificate expires'),
     /** The error code, if it failed with one. */
     code: z.string().exactOptional(),
     /** The override that turns, or has turned, its refusal into a warning. */

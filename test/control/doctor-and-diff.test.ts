@@ -226,7 +226,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
       return said.checks.length > 2 && said.checks;
     });
     const problems = checks.filter(({ ok }) => !ok).map(({ check }) => check);
-    expect(problems).toEqual(['search attributes', 'control workers', 'store worker']);
+    expect(problems).toEqual(['control workers', 'store worker']);
     const { remedy = '' } = checks.find(({ check }) => check === 'search attributes') ?? {};
     for (const name of searchAttributeNames)
       expect(remedy).toContain(`--name ${name} --type Keyword`);

@@ -15,6 +15,7 @@ import type { PostgresConfig } from '../../schemas/control-config.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { PostgresServer } from '../setup/postgres-server.ts';
+import type { ClusterCheck } from '../../control/health/health-table.ts';
 
 export const families = defaultFamilies();
 
@@ -115,4 +116,26 @@ export function manyRollouts(count: number): ClusterRollout[] {
     policy: parsePolicy(families, 'target: "sqlite:///new/{cluster}/{member}"', 'policy.yaml'),
     name: { rolloutId: 'r1', requestedBy: 'test' },
   });
+}
+
+/** A check that has found the cluster healthy. */
+export function clusterCheck(cluster: string, atMs: number, bytes: number): ClusterCheck {
+  const usage = {
+    atMs,
+    bytes,
+    families: ['wal'],
+    reclaimableBytes: 0,
+    diskPercent: 1,
+    diskHost: 'm1',
+  };
+  const times = { checkedMs: atMs, dueMs: atMs + 86_400_000, firstMs: atMs, sampledMs: atMs };
+  return {
+    cluster,
+    health: 'healthy',
+    problems: [],
+    usage,
+    expiresMs: null,
+    subject: '',
+    ...times,
+  };
 }

@@ -41,6 +41,8 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   const results = await store.rollouts.results({ fleet: 'f', rolloutId: 'r1', clusters: ['kv'] });
   expect(results).toHaveLength(version >= 2 ? 1 : 0);
   expect(await store.schedules.list('default')).toHaveLength(version >= 3 ? 1 : 0);
+  expect(await store.health.clusters()).toHaveLength(version >= 4 ? 1 : 0);
+  expect((await store.health.history('kv')).sizes).toHaveLength(version >= 4 ? 1 : 0);
   await store.audit.append(auditFact('next'));
 }
 
@@ -62,7 +64,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3])('a SQLite store of version %i opens with all that it holds', (version) =>
+test.each([1, 2, 3, 4])('a SQLite store of version %i opens with all that it holds', (version) =>
   withSqlite(async (_, beside) => {
     const controlDir = unpack(beside, version);
     const store = await openControlStore({ controlDir });

@@ -17,6 +17,7 @@ import { makeServerDirectory } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
 import { ReadyProcesses } from './support/ready-processes.ts';
+import { clusterCheck } from '../control/open-store.ts';
 
 describe.skipIf(missing('temporal') || missing('prometheus'))(
   'alerts and notifications',
@@ -169,7 +170,7 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
         '--soak',
         '0',
       );
-      await fires('WaitsForApproval', 'NodeStoppedTooLong');
+      await fires('WaitsForApproval', 'NodeStoppedTooLong', 'WaitsTooLong', 'WaitsForDays');
       const { proof } =
         (await at.client.status({ cluster: 'kv', member: 'n1' })).status?.view ?? {};
       await command('approve', 'kv/n1', '--proof', proof?.digest ?? '');
@@ -228,6 +229,26 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       }
     });
 
+    test('a schedule whose cluster cannot be served, and whose token is about to expire', async () => {
+      const members = { n1: { host: at.host, source: at.uri('sqlite', 'none') } };
+      await write('ill.json', { version: 1, clusters: { ill: { members } } });
+      await write('policy.json', { target: at.uri('rocksdb', '{member}') });
+      const files = ['--inventory', at.path('ill.json'), '--policy', at.path('policy.json')];
+      await command('schedule', 'create', 'i', '--fleet', 'i', '--cron', '0 4 29 feb *', ...files);
+      await eventually(
+        'its series',
+        async () =>
+          (await ask<{ result: unknown[] }>('query?query=quorumshift_schedule_skipped_runs')).result
+            .length > 0,
+      );
+      const store = await openControlStore({ controlDir: at.path('control') });
+      await store.health.putCluster({ ...clusterCheck('ill', 1, 1), expiresMs: Date.now() });
+      await store.close();
+      for (let i = 0; i < 2; i += 1) await runCli(['schedule', 'trigger', 'i'], { env: at.env });
+      await command('fleet', 'health', '--check');
+      await fires('ScheduleSkipped', 'ClusterNotReady', 'ClusterNotServed', 'CredentialExpires');
+    });
+
     test('Temporal is away while a schedule is due', async () => {
       const members = { n3: { host: at.host, source: at.uri('sqlite', 'c') } };
       await write('inventory.json', { version: 1, clusters: { kv: { members } } });
@@ -238,8 +259,11 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await eventually(
         'its series',
         async () =>
-          (await ask<{ result: unknown[] }>('query?query=quorumshift_schedule_missed_runs')).result
-            .length > 0,
+          (
+            await ask<{ result: unknown[] }>(
+              'query?query=quorumshift_schedule_missed_runs{schedule="s"}',
+            )
+          ).result.length > 0,
       );
       await server.kill();
       await fires('TemporalAway', 'WorkerDisconnected');

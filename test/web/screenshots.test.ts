@@ -79,7 +79,7 @@ test.runIf(isWanted)(
     await camera.shoot('schedules', 'Next runs');
 
     await go('/inventory');
-    await camera.shoot('inventory', 'sandbox');
+    await press('sandbox');
     await page.getByRole('link', { name: 'Plan a rollout for sandbox' }).click();
     await camera.shoot('start', 'Backend family');
     await press('Run the checks');
@@ -140,6 +140,9 @@ test.runIf(isWanted)(
     await press('Close');
     await go('/clusters/search');
     await camera.shoot('cluster', /% of/);
+    await go('/inventory');
+    await press('sessions');
+    await camera.shoot('inventory', 'Size over time');
     await go('/audit');
     await press('Verify the whole log');
     await camera.shoot('audit', 'is intact');

@@ -134,6 +134,8 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       const page = await open('/inventory', 'operate');
       await page.getByRole('button', { name: 'Compare with the machines' }).click();
       await page.getByText('3 replicas contradict the inventory.').waitFor();
+      await page.getByRole('button', { name: 'users', exact: true }).click();
+      await page.getByRole('link', { name: 'Plan a rollout for users' }).waitFor();
       expect(await accessibilityProblems(page)).toEqual([]);
     });
 

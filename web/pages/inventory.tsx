@@ -1,4 +1,4 @@
-/** The current inventory, and how it differs from what the machines report. */
+/** The state of every cluster, and how the inventory differs from what the machines report. */
 import { countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { useAnswer, useTask } from '../answer.ts';
@@ -14,6 +14,7 @@ import { mayUse } from '../session.ts';
 import { labelsOf, type Cluster } from '../start/draft.ts';
 import { StartLink } from '../start/start-link.tsx';
 import { personOf } from '../wording.ts';
+import { HealthTable } from '../health/health-table.tsx';
 
 type Comparison = NonNullable<Schemas['CompareInventoryOperation']['result']>;
 type Update = NonNullable<Schemas['UpdateInventoryOperation']['result']>;
@@ -34,6 +35,9 @@ export function Inventory() {
     return compare();
   };
   const clusters = data?.inventory.clusters ?? [];
+  const byName = new Map(clusters.map((one) => [one.cluster, one]));
+  const health = useAnswer(() => answered(calls.GET('/v1/cluster-health')), '', 10_000);
+  const rows = health.data?.clusters ?? [];
   return (
     <>
       <div class="page-head">
@@ -69,14 +73,20 @@ export function Inventory() {
           <Found comparison={comparing.data} update={() => comparing.run(update)} />
         )}
       </div>
-      <FoundList
-        items={clusters}
-        label="Search by name, label or machine"
-        textOf={searchText}
-        atOnce={shownAtOnce}
-      >
-        {(shown) => shown.map((one) => <ClusterPanel key={one.cluster} declared={one} />)}
-      </FoundList>
+      {health.refusal !== null && <Refused refusal={health.refusal} />}
+      {rows.length > 0 && (
+        <HealthTable
+          rows={rows}
+          textOf={(name) => {
+            const one = byName.get(name);
+            return one ? searchText(one) : name;
+          }}
+          detailsOf={(name) => {
+            const one = byName.get(name);
+            return one && <ClusterPanel declared={one} />;
+          }}
+        />
+      )}
     </>
   );
 }

@@ -14,6 +14,7 @@ import { VirtualList } from '../parts/virtual-list.tsx';
 import { linkTo } from '../route.ts';
 import { StartLink } from '../start/start-link.tsx';
 import { familyOf, withShortDigests } from '../wording.ts';
+import { sameStorage } from '../../core/view/rollout-policy.ts';
 
 type OverviewState = Schemas['Overview'];
 type Run = OverviewState['runs'][number];
@@ -172,7 +173,9 @@ function Runs({ title, runs }: { readonly title: string; readonly runs: readonly
 
 function runRow({ kind, name, id, state, phase, startedAt, fleet, progress }: Run) {
   const to =
-    progress?.to == null ? '' : `${kind === 'replica' ? ',' : ''} to ${familyOf(progress.to)}`;
+    progress?.to == null || progress.to === sameStorage
+      ? ''
+      : `${kind === 'replica' ? ',' : ''} to ${familyOf(progress.to)}`;
   return (
     <a class="row" href={linkTo(kind, name)}>
       <span class="name">

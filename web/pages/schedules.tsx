@@ -12,6 +12,7 @@ import { Refused } from '../parts/refused.tsx';
 import { linkTo } from '../route.ts';
 import { StartLink } from '../start/start-link.tsx';
 import { personOf } from '../wording.ts';
+import { ScheduleRuns } from '../health/schedule-runs.tsx';
 
 type Schedule = Schemas['ScheduleList']['items'][number];
 
@@ -75,6 +76,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         }}
       />
       {goal && <Goal summary={goal} />}
+      {hasRun && <ScheduleRuns schedule={name} running={schedule.running} />}
     </section>
   );
 }

@@ -84,6 +84,12 @@ export function Chart(options: ChartOptions) {
   );
 }
 
+function tickText(time: Date, stepSeconds: number): string {
+  const clock = time.toTimeString().slice(0, stepSeconds < 60 ? 8 : 5);
+  if (stepSeconds < 86_400 && clock !== '00:00') return clock;
+  return time.toLocaleDateString(undefined, { day: 'numeric', month: 'short' });
+}
+
 function valueText(value: number | null, unit: string): string {
   if (value === null) return 'none';
   return `${value.toFixed(value >= 100 ? 0 : value >= 1 || value === 0 ? 1 : 2)} ${unit}`;
@@ -126,7 +132,7 @@ function settingsFor(
         space: 80,
         grid: { show: false },
         values: (_plot, ticks, _axis, _space, step) =>
-          ticks.map((tick) => new Date(tick * 1000).toTimeString().slice(0, step < 60 ? 8 : 5)),
+          ticks.map((tick) => tickText(new Date(tick * 1000), step)),
       },
       { ...axis, size: 44, space: 28, grid: { stroke: colour('--line'), width: 1 } },
     ],

@@ -1,16 +1,16 @@
 /** Plans a rollout: its order, the current reasons against it, and each member's checks. */
-import type { Finding, PreflightScope } from '../../activities/contract.ts';
+import type { Finding, PreflightAnswer, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
 import { allowing } from '../../core/migration/overrides.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
-import { orderOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
+import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
-import { checkGroup } from './check-group.ts';
+import { checkGroup, type GroupCheck } from './check-group.ts';
 import { memberInput, memberMigrationId } from './member-input.ts';
 import { rules } from './rules.ts';
 
@@ -34,13 +34,24 @@ export interface ClusterPlan {
   readonly warnings?: readonly { readonly member: string; readonly reason: string }[];
 }
 
+/** What the daily check receives. Workers of earlier releases add nothing to the plan. */
+export interface SurveyedPlan extends ClusterPlan {
+  readonly members: readonly (MemberPlan & Pick<PreflightAnswer, 'isSurveyed' | 'usage'>)[];
+  readonly survey?: {
+    /** What is wrong with the group while no member is stopped. */
+    readonly refusals: readonly Refusal[];
+    readonly isMigrating: boolean;
+    readonly inTransition: readonly string[];
+  };
+}
+
 const unnamed =
   'its status has no "raftId", so an adapter that points at another node would go unnoticed: add the field (docs/integrate/cluster-adapters.md)';
 
 export async function planCluster(
   rollout: ClusterRollout,
   scope: PreflightScope = {},
-): Promise<ClusterPlan> {
+): Promise<SurveyedPlan> {
   const isSigned = typeof scope.orderKey === 'string' && rules.verifiesKeysInPlan();
   const group = await checkGroup(rollout, { isSigned });
   const members = await Promise.all(
@@ -50,13 +61,25 @@ export async function planCluster(
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
   const warnings = [...warningsOf(group.members, members), ...heldDown(rollout, left)];
-  if (order.length === 0) return { order, refusals: [], members, warnings };
+  const surveyed = scope.survey && surveyOf(group);
+  if (order.length === 0) return { order, refusals: [], members, warnings, ...surveyed };
   const [first = ''] = order;
   const mode = members.find(({ member }) => member === first)?.size?.mode ?? 'stopped';
   const candidate = { member: first, staysUp: mode === 'live', isUnderWay: false };
   const { refusals, warning } = stopVerdict(group, { ...candidate, isRollback: false });
   if (warning !== null) warnings.push({ member: first, reason: warning });
-  return { order, refusals, members, warnings };
+  return { order, refusals, members, warnings, ...surveyed };
+}
+
+function surveyOf(group: GroupCheck): Pick<SurveyedPlan, 'survey'> {
+  const { members } = group;
+  const candidate = { member: members[0]?.member ?? '', staysUp: true, isUnderWay: false };
+  const survey = {
+    refusals: refusalsOf(group, candidate),
+    isMigrating: members.some(({ binding }) => binding?.migrationId != null),
+    inTransition: members.flatMap(({ member, halfWay }) => (halfWay === null ? [] : member)),
+  };
+  return { survey };
 }
 
 /** The operator has asked for a wait during which a node is down (AVAIL-5). */
@@ -117,7 +140,8 @@ export async function planMember(
       ...(transfers && { rollout: { stopLeader: rollout.policy.stopLeader === true } }),
     };
     const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };
-    const { findings, entries, bytes, mode, space } = await calls.measure.preflight(request);
+    const answer = await calls.measure.preflight(request);
+    const { findings, entries, bytes, mode, space, isSurveyed, usage } = answer;
     const size = { mode, entries, bytes, ...(space && { space }) };
     const skipped = belowThreshold(space, rollout.policy.minReclaimable);
     const isAway = areOfHostAway(findings.filter(({ ok }) => !ok));
@@ -128,6 +152,7 @@ export async function planMember(
       problem: null,
       isAway,
       ...(skipped !== null && { skipped }),
+      ...(isSurveyed && { isSurveyed, usage }),
     };
     if (isAway || rollout.policy.shape !== 'staged' || step === 'binary') {
       return { ...plan, findings };

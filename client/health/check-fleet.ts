@@ -1,0 +1,151 @@
+/**
+ * One round of the fleet's check: checks what is due, stores it, and notifies of each change. All
+ * state is in the store, so any control worker can make the next round. A notification is stored
+ * before its check, under an id that a repetition shares.
+ */
+import { createHash } from 'node:crypto';
+
+import type { Client } from '@temporalio/client';
+
+import type { ClusterCheck, ScheduleCheck } from '../../control/health/health-table.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { clusterWorkflowId, scheduleId } from '../../core/ids.ts';
+import { countText } from '../../core/text/amount-text.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { inParallel } from '../in-parallel.ts';
+import { checkCluster, clustersAtOnce } from './check-cluster.ts';
+import { fleetSubjects, type CheckSubject } from './fleet-subjects.ts';
+
+export interface FleetChecker {
+  readonly client: Client;
+  readonly store: ControlStore;
+  /** Whether notifications have a recipient. */
+  readonly notifies: boolean;
+  readonly everyMs: number;
+  readonly signal?: AbortSignal;
+}
+
+/** A cluster with a problem is checked this often, and every cluster this long before a run. */
+const hourMs = 3_600_000;
+
+/** @param all also checks the clusters that are not due */
+export async function checkFleet(checker: FleetChecker, { all = false } = {}): Promise<void> {
+  const { client, store } = checker;
+  const { schedules, clusters } = await fleetSubjects(client, store);
+  await recordSchedules(checker, schedules);
+  const known = new Map((await store.health.clusters()).map((one) => [one.cluster, one]));
+  const results = await store.health.lastResults();
+  await inParallel(clusters, clustersAtOnce, async (subject) => {
+    const before = known.get(subject.cluster);
+    known.delete(subject.cluster);
+    const endedMs = results.get(subject.cluster)?.lastResult?.atMs ?? 0;
+    const eventsMs = [endedMs, ...subject.runs.map(({ atMs }) => atMs - hourMs)];
+    const isNews =
+      all ||
+      before === undefined ||
+      eventsMs.some((ms) => before.checkedMs < ms && ms <= Date.now());
+    // The start of a run is no reason for a check, but its end is.
+    const hasChanged =
+      !subject.runs.some(({ isRunning }) => isRunning) &&
+      before?.subject !== subjectDigest(subject);
+    if (isNews || hasChanged || before.dueMs <= Date.now())
+      await recordCluster(checker, subject, { before, isNews });
+  });
+  for (const name of known.keys()) await store.health.forget('cluster', name);
+}
+
+async function recordCluster(
+  checker: FleetChecker,
+  subject: CheckSubject,
+  { before, isNews }: { readonly before: ClusterCheck | undefined; readonly isNews: boolean },
+): Promise<void> {
+  const { client, store, everyMs } = checker;
+  const { cluster, runs } = subject;
+  const checkedMs = Date.now();
+  const found = await checkCluster(client, subject);
+  checker.signal?.throwIfAborted();
+  const { health, usage, expiresMs } = found;
+  // During a run the checks of a plan are left out, so their absence is no repair.
+  const isPartial = runs.some(({ isRunning }) => isRunning);
+  const problems =
+    isPartial && found.problems.length === 0 ? (before?.problems ?? []) : found.problems;
+  const [was, is] = [before?.problems ?? [], problems].map((some) =>
+    digestOf(some.map(({ key }) => key).toSorted()),
+  );
+  const isFine = problems.length === 0;
+  if (was !== is) {
+    const names = runs.map(({ schedule }) => schedule).join(', ');
+    const state = names === '' ? 'has a problem' : `is not ready for the next run of ${names}`;
+    const text = isFine
+      ? 'passes its checks again'
+      : `${state}: ${problems.map((one) => one.text).join('; ')}`;
+    const id = `${before?.checkedMs ?? 0}/${is}`;
+    await notify(checker, {
+      subject: clusterWorkflowId(cluster),
+      id,
+      isFine,
+      text: `cluster ${cluster} ${text}`,
+    });
+  }
+  const { sampledMs = 0, firstMs = checkedMs } = before ?? {};
+  const isSampled = usage !== null && (isNews || usage.atMs - sampledMs >= everyMs * 0.9);
+  await store.health.putCluster({
+    cluster,
+    health,
+    problems,
+    usage: usage ?? before?.usage ?? null,
+    expiresMs: expiresMs ?? (health === 'healthy' ? null : (before?.expiresMs ?? null)),
+    checkedMs,
+    dueMs: checkedMs + (isFine && health === 'healthy' ? everyMs : Math.min(everyMs, hourMs)),
+    firstMs,
+    sampledMs: isSampled ? usage.atMs : sampledMs,
+    subject: subjectDigest(subject),
+  });
+}
+
+async function recordSchedules(
+  checker: FleetChecker,
+  checks: readonly ScheduleCheck[],
+): Promise<void> {
+  const { health } = checker.store;
+  const known = new Map((await health.schedules()).map((one) => [one.schedule, one]));
+  for (const check of checks) {
+    const { schedule, skipped, problem } = check;
+    const before = known.get(schedule) ?? { skipped: 0, problem: null, checkedMs: 0 };
+    known.delete(schedule);
+    const say = (text: string, isFine: boolean) =>
+      notify(checker, {
+        subject: scheduleId(schedule),
+        id: digestOf([before.checkedMs, text]),
+        isFine,
+        text,
+      });
+    if (skipped > before.skipped) {
+      const runs = countText(skipped - before.skipped, 'run');
+      await say(
+        `schedule ${schedule} has skipped ${runs}, because the previous run was still in progress`,
+        false,
+      );
+    }
+    if (problem !== before.problem)
+      await say(`schedule ${schedule}: ${problem ?? 'It is up to date again.'}`, problem === null);
+    await health.putSchedule(check);
+  }
+  for (const name of known.keys()) await health.forget('schedule', name);
+}
+
+async function notify(
+  { store, notifies }: FleetChecker,
+  { subject, id, isFine, text }: { subject: string; id: string; isFine: boolean; text: string },
+): Promise<void> {
+  const kind = isFine ? 'ended' : 'failed';
+  if (notifies) await store.notices.put({ id: `${subject}/check/${id}`, kind, subject, text });
+}
+
+function subjectDigest({ members, runs }: CheckSubject): string {
+  return digestOf([members, runs]);
+}
+
+function digestOf(value: unknown): string {
+  return createHash('sha256').update(canonicalJson(value)).digest('hex').slice(0, 32);
+}

@@ -1,0 +1,39 @@
+/** The fleet's check as `doctor` reports it. Nothing is stored. */
+import type { Client } from '@temporalio/client';
+
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { inParallel } from '../in-parallel.ts';
+import type { HealthCheck } from '../temporal/health-checks.ts';
+import { checkCluster, clustersAtOnce } from './check-cluster.ts';
+import { fleetSubjects } from './fleet-subjects.ts';
+
+/** @throws `control.unreachable` */
+export async function fleetChecks(client: Client, store: ControlStore): Promise<HealthCheck[]> {
+  const { schedules, clusters } = await fleetSubjects(client, store);
+  const ofSchedules = schedules.flatMap(({ schedule, problem }) =>
+    problem === null
+      ? []
+      : {
+          check: `schedule ${schedule}`,
+          ok: false,
+          measured: 'its pinned configuration is not current',
+          remedy: problem,
+        },
+  );
+  const ofClusters = await inParallel(clusters, clustersAtOnce, async (subject) => {
+    const { health, problems, unchecked } = await checkCluster(client, subject);
+    const check = `cluster ${subject.cluster}`;
+    const names = subject.runs.map(({ schedule }) => schedule).join(', ');
+    const next = `the next run of ${names}`;
+    if (problems.length > 0) {
+      const remedy = `Repair this before ${names === '' ? 'a rollout' : next}.`;
+      return problems.map(({ text }) => ({ check, ok: false, measured: text, remedy }));
+    }
+    const isRunning = subject.runs.some((run) => run.isRunning);
+    const open = isRunning ? [`${next} cannot be checked during a run`, ...unchecked] : unchecked;
+    const remedy = 'Check again later, or make sure of it yourself.';
+    if (open.length > 0) return open.map((measured) => ({ check, ok: true, measured, remedy }));
+    return [{ check, ok: true, measured: names === '' ? health : `ready for ${next}`, remedy: '' }];
+  });
+  return [...ofSchedules, ...ofClusters.flat()];
+}

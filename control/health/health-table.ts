@@ -1,0 +1,186 @@
+/** The last check of each cluster and schedule, and a bounded history of each cluster's size. */
+import type {
+  ClusterHealth,
+  ClusterHistory,
+  StoredResult,
+  StoredRun,
+} from '../../schemas/http/cluster-health.ts';
+import { count, countOrNull, text, textOrNull } from '../store/control-tables.ts';
+import type { Row, StoreDatabase } from '../store/store-database.ts';
+
+export interface ClusterCheck extends Pick<
+  ClusterHealth,
+  'cluster' | 'health' | 'problems' | 'usage' | 'expiresMs'
+> {
+  readonly checkedMs: number;
+  /** When the next check is due, unless something changes. */
+  readonly dueMs: number;
+  /** Runs before the first check are not held against the cluster. */
+  readonly firstMs: number;
+  readonly sampledMs: number;
+  /** A digest of the members and schedules that were checked. */
+  readonly subject: string;
+}
+
+export interface ScheduleCheck {
+  readonly schedule: string;
+  readonly clusters: readonly string[];
+  /** Null if it is paused or over. */
+  readonly nextMs: number | null;
+  readonly lastMs: number | null;
+  readonly skipped: number;
+  readonly problem: string | null;
+  readonly checkedMs: number;
+}
+
+/** More than a year of daily checks and weekly runs. */
+export const keptSizes = 500;
+
+const shownResults = 60;
+const shownRuns = 20;
+
+const results = `SELECT c.*, CASE WHEN s.policy LIKE '%"compact":true%' THEN 1 ELSE 0 END AS compact
+  FROM cluster_result c LEFT JOIN rollout r ON r.fleet = c.fleet AND r.rollout_id = c.rollout_id
+  LEFT JOIN snapshot s ON s.digest = r.snapshot`;
+
+/** A size that was measured further from a run than this says nothing about that run. */
+const nearMs = 26 * 3_600_000;
+
+export class HealthTable {
+  readonly #tables: StoreDatabase;
+
+  constructor(tables: StoreDatabase) {
+    this.#tables = tables;
+  }
+
+  /** The size enters the history if it was measured at `sampledMs`. */
+  putCluster(check: ClusterCheck): void {
+    const { cluster, usage, sampledMs } = check;
+    this.#tables.change(() => {
+      this.#put('cluster', cluster, check);
+      if (usage?.atMs !== sampledMs) return;
+      const values = [cluster, sampledMs, usage.bytes, usage.reclaimableBytes];
+      this.#tables.run(
+        'INSERT INTO cluster_size VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING',
+        ...values,
+      );
+      this.#tables.run(
+        `DELETE FROM cluster_size WHERE cluster = ? AND at <= (SELECT at FROM cluster_size
+           WHERE cluster = ? ORDER BY at DESC LIMIT 1 OFFSET ${keptSizes})`,
+        cluster,
+        cluster,
+      );
+    });
+  }
+
+  putSchedule(check: ScheduleCheck): void {
+    this.#put('schedule', check.schedule, check);
+  }
+
+  forget(kind: 'cluster' | 'schedule', name: string): void {
+    this.#tables.change(() => {
+      this.#tables.run('DELETE FROM last_check WHERE kind = ? AND name = ?', kind, name);
+      if (kind === 'cluster') this.#tables.run('DELETE FROM cluster_size WHERE cluster = ?', name);
+    });
+  }
+
+  clusters(): ClusterCheck[] {
+    return this.#all('cluster') as ClusterCheck[];
+  }
+
+  schedules(): ScheduleCheck[] {
+    return this.#all('schedule') as ScheduleCheck[];
+  }
+
+  /** By cluster. */
+  lastResults(): Map<string, Pick<ClusterHealth, 'lastResult' | 'lastSuccessMs'>> {
+    const rows = this.#tables.all(
+      `SELECT found.*, newest.success FROM (
+         SELECT cluster, max(at) AS at, max(CASE WHEN outcome = 'finalized' THEN at END) AS success
+           FROM cluster_result GROUP BY cluster
+       ) newest CROSS JOIN (${results}) found
+       WHERE found.cluster = newest.cluster AND found.at = newest.at`,
+    );
+    return new Map(
+      rows.map((row) => [
+        text(row, 'cluster'),
+        { lastResult: resultOf(row), lastSuccessMs: countOrNull(row, 'success') },
+      ]),
+    );
+  }
+
+  history(cluster: string): ClusterHistory {
+    const sizes = this.#tables.all(
+      'SELECT * FROM cluster_size WHERE cluster = ? ORDER BY at',
+      cluster,
+    );
+    const newest = `${results} WHERE c.cluster = ? ORDER BY c.at DESC LIMIT ${shownResults}`;
+    return {
+      sizes: sizes.map((row) => ({
+        atMs: count(row, 'at'),
+        bytes: count(row, 'bytes'),
+        reclaimableBytes: countOrNull(row, 'reclaimable'),
+      })),
+      results: this.#tables.all(newest, cluster).map(resultOf),
+    };
+  }
+
+  /** The fleet's rollouts that schedules have started, the newest first. */
+  scheduledRuns(fleet: string): StoredRun[] {
+    const rows = this.#tables.all(
+      `SELECT r.rollout_id, started_at, clusters
+         FROM rollout r JOIN snapshot s ON s.digest = r.snapshot
+         WHERE fleet = ? AND r.rollout_id LIKE 's________T______Z'
+         ORDER BY started_at DESC LIMIT ${shownRuns}`,
+      fleet,
+    );
+    return rows.map((row) => {
+      const [rolloutId, startedMs] = [text(row, 'rollout_id'), count(row, 'started_at')];
+      const ended = this.#tables.all(
+        `SELECT outcome, count(*) AS clusters, CAST(sum(
+           (SELECT bytes FROM cluster_size z WHERE z.cluster = c.cluster
+              AND z.at BETWEEN ? AND ? ORDER BY z.at DESC LIMIT 1) -
+           (SELECT bytes FROM cluster_size z WHERE z.cluster = c.cluster
+              AND z.at BETWEEN c.at AND c.at + ${nearMs} ORDER BY z.at LIMIT 1)) AS BIGINT) AS freed
+         FROM cluster_result c WHERE fleet = ? AND rollout_id = ? GROUP BY outcome ORDER BY outcome`,
+        startedMs - nearMs,
+        startedMs,
+        fleet,
+        rolloutId,
+      );
+      const freed = countOrNull(ended.find((one) => one['outcome'] === 'finalized') ?? {}, 'freed');
+      return {
+        rolloutId,
+        startedMs,
+        clusters: count(row, 'clusters'),
+        outcomes: ended.map((one) => ({
+          outcome: text(one, 'outcome'),
+          clusters: count(one, 'clusters'),
+        })),
+        freedBytes: freed === null ? null : Math.max(0, freed),
+      };
+    });
+  }
+
+  #put(kind: string, name: string, content: object): void {
+    const sql = `INSERT INTO last_check VALUES (?, ?, ?)
+      ON CONFLICT (kind, name) DO UPDATE SET content = excluded.content`;
+    this.#tables.run(sql, kind, name, JSON.stringify(content));
+  }
+
+  #all(kind: string): unknown[] {
+    const rows = this.#tables.all('SELECT content FROM last_check WHERE kind = ?', kind);
+    return rows.map((row): unknown => JSON.parse(text(row, 'content')));
+  }
+}
+
+function resultOf(row: Row): StoredResult {
+  return {
+    atMs: count(row, 'at'),
+    fleet: text(row, 'fleet'),
+    rolloutId: text(row, 'rollout_id'),
+    outcome: text(row, 'outcome'),
+    reason: textOrNull(row, 'reason'),
+    isCompaction: count(row, 'compact') === 1,
+  };
+}

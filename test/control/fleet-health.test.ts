@@ -1,0 +1,76 @@
+import { execFileSync } from 'node:child_process';
+
+import { expect, test } from 'vitest';
+
+import { checkCredentials } from '../../activities/preflight/token-checks.ts';
+import { judgeCluster } from '../../client/health/check-cluster.ts';
+import { fleetHealth } from '../../control/health/fleet-health.ts';
+import { keptSizes } from '../../control/health/health-table.ts';
+import { isUnchecked, isWarning } from '../../core/migration/warnings.ts';
+import type { SurveyedPlan } from '../../workflows/cluster/plan-cluster.ts';
+import { freePort } from '../setup/free-ports.ts';
+import { missing } from '../setup/toolchain.ts';
+import {
+  clusterCheck,
+  manyRollouts,
+  onBothDatabases,
+  withStore as withSqlite,
+} from './open-store.ts';
+
+const dayMs = 86_400_000;
+
+onBothDatabases(missing('postgres'), (withStore) => {
+  test('the history is bounded, a run shows what it freed, and an old check vouches for nothing', () =>
+    withStore(async (store) => {
+      const nowMs = Date.now();
+      for (let ago = keptSizes; ago > 0; ago -= 1)
+        await store.health.putCluster(clusterCheck('a', nowMs - ago * dayMs, 5e9));
+      const run = { fleet: 'f', rolloutId: 's20260101T030000Z' };
+      await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
+      await store.rollouts.record({ ...run, cluster: 'a', outcome: 'finalized', reason: null });
+      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: null }]);
+      await store.health.putCluster(clusterCheck('a', Date.now() + 1, 1e9));
+      await store.health.putCluster(clusterCheck('b', nowMs - 2 * dayMs, 1));
+      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: 4e9 }]);
+      expect((await store.health.history('a')).sizes).toHaveLength(keptSizes);
+      expect(await fleetHealth(store)).toMatchObject([
+        { cluster: 'b', health: 'unknown', problems: [{ key: 'overdue' }], lastSuccessMs: null },
+        { cluster: 'a', health: 'healthy', problems: [], lastResult: { outcome: 'finalized' } },
+      ]);
+    }));
+});
+
+function problemsOf(member: Partial<SurveyedPlan['members'][number]>, days: number): string[] {
+  const members = [
+    { member: 'n1', host: 'm1', findings: [], size: null, problem: null, ...member },
+  ];
+  const survey = { refusals: [], isMigrating: false, inTransition: [] };
+  const runs = [{ schedule: 's', atMs: Date.now() + days * dayMs, isRunning: false }];
+  const plan = { order: [], refusals: [], members, survey };
+  return judgeCluster(plan, { plans: [], runs }).problems.map(({ key }) => key);
+}
+
+test('a certificate is a problem if it ends before the next run; a stopped server is unchecked [OPS-12]', () =>
+  withSqlite(async (_, directory) => {
+    const [certFile, keyFile] = [`${directory}/cert`, `${directory}/key`];
+    const request = 'req -x509 -newkey ed25519 -nodes -subj /CN=agent -days 32'.split(' ');
+    execFileSync('openssl', [...request, '-out', certFile, '-keyout', keyFile], {
+      stdio: 'ignore',
+    });
+    const url = `https://127.0.0.1:${await freePort()}`;
+    const access = { kind: 'consul', url, timeoutSeconds: 2, certFile, keyFile } as const;
+    const findings = await checkCredentials(access, 'kv');
+    expect(findings.map((one) => [one.check, isWarning(one), isUnchecked(one)])).toEqual([
+      ['kv client certificate', false, false],
+      ['kv server', true, true],
+    ]);
+    expect(problemsOf({ findings, isSurveyed: true }, 7)).toEqual([]);
+    expect(problemsOf({ findings, isSurveyed: true }, 33)).toEqual(['n1/kv client certificate']);
+    const unread = await checkCredentials({ ...access, tokenFile: `${directory}/none` }, 'kv');
+    expect(unread.at(-1)).toMatchObject({ check: 'kv token', ok: false });
+  }));
+
+test('an agent that is away, or does not know the check, does not pass it [OPS-12]', () => {
+  expect(problemsOf({ problem: 'it does not answer' }, 1)).toEqual(['n1/unreachable']);
+  expect(problemsOf({}, 1)).toEqual(['n1/release']);
+});
