@@ -1,4 +1,4 @@
-/** What there is to check: the stored inventory's clusters, and those that schedules have pinned. */
+/** What to check: the stored inventory's clusters, and those that schedules have pinned. */
 import type { Client } from '@temporalio/client';
 
 import type { ScheduleCheck } from '../../control/health/health-table.ts';

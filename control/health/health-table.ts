@@ -142,7 +142,8 @@ export class HealthTable {
               AND z.at BETWEEN ? AND ? ORDER BY z.at DESC LIMIT 1) -
            (SELECT bytes FROM cluster_size z WHERE z.cluster = c.cluster
               AND z.at BETWEEN c.at AND c.at + ${nearMs} ORDER BY z.at LIMIT 1)) AS BIGINT) AS freed
-         FROM cluster_result c WHERE fleet = ? AND rollout_id = ? GROUP BY outcome ORDER BY outcome`,
+         FROM cluster_result c WHERE fleet = ? AND rollout_id = ?
+         GROUP BY outcome ORDER BY outcome`,
         startedMs - nearMs,
         startedMs,
         fleet,

@@ -11,6 +11,7 @@ import type { SurveyedPlan } from '../../workflows/cluster/plan-cluster.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { missing } from '../setup/toolchain.ts';
 import {
+  alter,
   clusterCheck,
   manyRollouts,
   onBothDatabases,
@@ -21,10 +22,11 @@ const dayMs = 86_400_000;
 
 onBothDatabases(missing('postgres'), (withStore) => {
   test('the history is bounded, a run shows what it freed, and an old check vouches for nothing', () =>
-    withStore(async (store) => {
+    withStore(async (store, controlDir) => {
       const nowMs = Date.now();
-      for (let ago = keptSizes; ago > 0; ago -= 1)
-        await store.health.putCluster(clusterCheck('a', nowMs - ago * dayMs, 5e9));
+      const old = Array.from({ length: keptSizes }, (_, at) => `('a', ${at}, 1, 0)`);
+      alter(controlDir, `INSERT INTO cluster_size VALUES ${old.join()}`);
+      await store.health.putCluster(clusterCheck('a', nowMs - dayMs, 5e9));
       const run = { fleet: 'f', rolloutId: 's20260101T030000Z' };
       await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
       await store.rollouts.record({ ...run, cluster: 'a', outcome: 'finalized', reason: null });

@@ -83,6 +83,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/fleet/schedules.test.ts',
   'e2e/fleet/unattended.test.ts',
   'e2e/fleet/daily-check.test.ts',
+  'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
   'e2e/fleet/witness.test.ts',
