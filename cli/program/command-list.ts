@@ -23,7 +23,11 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
   [
     'Start here:',
     [
-      ['migrate', 'migrate a cluster over SSH; has --status and --rollback', () => import('./migrate.ts')],
+      [
+        'migrate',
+        'migrate a cluster over SSH; has --status and --rollback',
+        () => import('./migrate.ts'),
+      ],
       ['demo', 'watch and approve a fleet rollout on this machine', () => import('./demo.ts')],
       ['dev', 'run all components on this machine, for trying it out', processes],
     ],

@@ -22,5 +22,5 @@ export function addSiteOptions(command: Command): Command {
     .option('--unit <name>', 'override: systemd unit', repeated)
     .option('--raft-dir <dir>', 'override: directory of raft.db or wal/', repeated)
     .option('--server-config <path>', 'override: configuration file or directory', repeated)
-.optionsGroup('Options:');
+    .optionsGroup('Options:');
 }
