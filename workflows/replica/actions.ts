@@ -9,6 +9,7 @@ import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf, hasFailedWith, requirePassed, type Failure } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
+import { unlessExcused } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
@@ -291,10 +292,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = allowing(state);
-      const { failure, isRepair, setting, lastSeen, ...disk } = await calls.probe.checkSoak({
-        ...request,
-        site,
-      });
+      const { failure, isRepair, setting, lastSeen, ...disk } = await unlessExcused(state, () =>
+        calls.probe.checkSoak({ ...request, site }),
+      );
       state.lastSeen ??= lastSeen;
       takeSpace(state, disk);
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;

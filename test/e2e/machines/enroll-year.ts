@@ -59,6 +59,9 @@ export async function laterEvents(
 
   const stopped = consul.servers[2] as Machine;
   await stopped.run('systemctl stop consul');
+  expect.soft(await shell.attempt('quorumshift doctor --stored')).toMatchObject({ code: 8 });
+  const health = await shell.attempt('quorumshift fleet health --check');
+  expect.soft(health.text).toMatch(/catalog.*boltdb.*payments +healthy +boltdb/is);
   const partly = await nextRun(shell);
   for (const text of ['1 finalized', '1 skipped', 'catalog']) expect(partly).toContain(text);
   await spare.run('grep finalized /var/lib/quorumshift/replicas/payments/*/binding.json');

@@ -1,0 +1,19 @@
+/** Without a quorum a probe takes minutes, and a finalize with `unhealthy-node` needs no answer. */
+import { CancellationScope, condition } from '@temporalio/workflow';
+
+import { isNodeExcused, type ReplicaState } from './state.ts';
+
+/** Cancels the probe if such a finalize is requested meanwhile. */
+export function unlessExcused<Answer>(
+  state: ReplicaState,
+  probe: () => Promise<Answer>,
+): Promise<Answer> {
+  const scope = new CancellationScope();
+  let isOver = false;
+  const end = () => (isOver = true);
+  // The call's own promise, because a further turn could change the order in which runs replay.
+  let answer!: Promise<Answer>;
+  void scope.run(() => (answer = probe())).then(end, end);
+  void condition(() => isOver || isNodeExcused(state)).then(() => isOver || scope.cancel(), end);
+  return answer;
+}
