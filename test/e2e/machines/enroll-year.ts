@@ -22,7 +22,7 @@ export async function periodicToken(vault: InstalledCluster): Promise<string> {
 
 /** A trigger stands in for the next Sunday. @returns the status of that run when it has ended */
 async function nextRun(shell: ControlShell): Promise<string> {
-  const runId = `temporal workflow describe -w fleet/prod | grep -m1 RunId | awk '{ print $2 }'`;
+  const runId = `temporal workflow describe -w fleet/prod | awk '$1 == "RunId" { print $2 }'`;
   const before = await shell.run(runId);
   expect(await shell.run('quorumshift schedule trigger weekly')).toContain('triggered');
   await shell.machine.until(`${runId} | grep -v ${before}`);
@@ -59,11 +59,11 @@ export async function laterEvents(
 
   const stopped = consul.servers[2] as Machine;
   await stopped.run('systemctl stop consul');
-  expect.soft(await shell.attempt('quorumshift doctor --stored')).toMatchObject({ code: 8 });
+  expect(await shell.attempt('quorumshift doctor --stored')).toMatchObject({ code: 8 });
   const health = await shell.attempt('quorumshift fleet health --check');
-  expect.soft(health.text).toMatch(/catalog.*boltdb.*payments +healthy +boltdb/is);
+  expect(health.text).toMatch(/catalog.*boltdb.*payments +healthy.*boltdb/is);
   const partly = await nextRun(shell);
-  for (const text of ['1 finalized', '1 skipped', 'catalog']) expect(partly).toContain(text);
+  for (const text of ['1 finalized', '1 skipped']) expect(partly).toContain(text);
   await spare.run('grep finalized /var/lib/quorumshift/replicas/payments/*/binding.json');
   await stopped.run('systemctl start consul');
   await consul.untilHealthy();

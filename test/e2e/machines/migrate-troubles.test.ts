@@ -119,7 +119,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
     await third.run(`cp whole ${log}`);
     expect(await migrate('--finalize --allow unhealthy-node').ended).toMatchObject({
       code: 8,
-      out: expect.stringContaining('"outcome":"finalized"'),
+      out: expect.stringContaining('"outcome": "finalized"'),
     });
     for (const server of [second, third]) await server.run('systemctl start --no-block consul');
     await cluster.untilHealthy();
