@@ -17,7 +17,7 @@ test.skipIf(missing('temporal'))(
     const { runId } = await newest.describe();
     await eventually('the next run', async () => {
       // It fills the history, and is nothing that a cluster hears of.
-      await client.skip('f', 'no-such-cluster');
+      await client.allow('f', ['low-space']);
       return (await newest.describe()).runId !== runId;
     });
     const { clusters } = await statusOf(client, 'f');
