@@ -7,6 +7,7 @@ import { setControl } from '../../activities/control/pause-and-throttle.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { phaseNames, type Phase } from '../../core/phases.ts';
+import { writeDurably } from '../../storage/files/durable-files.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
 import { rescueOf, rescueReplica } from '../../worker/recovery/rescue.ts';
@@ -119,6 +120,14 @@ describe('an installed agent [AVAIL-6]', () => {
     for (const nowMs of [120_000, 239_000]) await watch.look(nowMs);
     expect((await record())?.migration?.phase).toBe('swap');
     await watch.look(240_000);
+    expect((await record())?.lastEnded?.result).toBe('rolled-back');
+  });
+
+  test.for(['contact', 'control'] as const)('is not stopped by a damaged %s file', async (name) => {
+    const { files, context, record } = await disconnectedAt('swap', { policy });
+    await writeDurably(files, recordStoreOf(files).directory[name], Buffer.from('{'));
+    const watch = new RescueWatch(context);
+    for (const nowMs of [0, 120_000]) await watch.look(nowMs);
     expect((await record())?.lastEnded?.result).toBe('rolled-back');
   });
 

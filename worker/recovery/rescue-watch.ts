@@ -82,9 +82,11 @@ async function watchedState(
   const { id, input, phase } = record.migration;
   const { rescueAfterSeconds } = input.policy;
   if (rescueAfterSeconds === undefined || !isInTransition(phase)) return null;
-  const contact = await readContact(store, id);
-  const { paused, order } = await readControl(store.files, store.directory);
-  if (contact?.holds === true || (paused && order.lease === record.lease)) return null;
+  // An unreadable file holds no request that could be obeyed, and must not keep the node down.
+  const contact = await readContact(store, id).catch(() => null);
+  const control = await readControl(store.files, store.directory).catch(() => null);
+  const isPaused = control?.paused === true && control.order.lease === record.lease;
+  if (contact?.holds === true || isPaused) return null;
   // The attempt does not count, because Temporal retries a step without its workflow.
   const sign = [record.lease, record.token.step, contact?.id].join();
   return { sign, patienceMs: rescueAfterSeconds * 1000 };
