@@ -280,7 +280,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       return;
     }
     log.add(clusterLine(state, { action: 'leave-out', reason: `all members: ${reason}` }));
-    for (const member of membersAt(state, 'pending')) member.stage = 'skipped';
+    for (const member of membersAt(state, 'pending'))
+      Object.assign(member, { stage: 'skipped', reason });
     state.gaveUp = reason;
   },
 

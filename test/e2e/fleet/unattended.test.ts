@@ -62,6 +62,7 @@ describe.skipIf(missing('temporal'))('without attention', { timeout: 600_000 }, 
     await start('weekly', { skipBlockedAfterSeconds: '2s', replica }, 'a', 'b');
     await fleet.untilNotified(/^fleet\/f failed: a was skipped, and is unchanged: .*change/);
     await hold.reached();
+    expect(await fleet.cli('cluster', 'status', 'a')).toMatch(/skipped.*change/s);
     await fleet.kill('control');
     // The hook never ends by itself, so the rescue has to end its step.
     const ended = async () => (await fleet.storeOf('b', 'n2').read())?.lastEnded;
