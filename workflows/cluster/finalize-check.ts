@@ -60,11 +60,9 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     kind === 'agent-away' ? `the agent of ${member.spec.member} does not answer` : reason,
   );
   const { cluster } = rolloutOf(state);
-  const repair =
-    first.kind === 'agent-away' ? 'Start that agent, and finalize again.' : first.remedy;
   state.finalizeRefusal = {
     reason: `no member was finalized: ${reasons.join('; ')}`,
-    remedy: `${repair} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
+    remedy: `${repairOf(first)} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
     code: first.code ?? 'unexpected',
     sinceMs: before?.sinceMs ?? Date.now(),
     atMs: Date.now(),
@@ -82,6 +80,13 @@ async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle
   await condition(() => haveAnswered() || found().length > 0);
   if (!haveAnswered()) await condition(haveAnswered, othersMs);
   return found();
+}
+
+/** Most remedies are written for a failed step, but here no member has one to resume. */
+function repairOf({ kind, code, remedy }: Obstacle): string {
+  if (kind === 'agent-away') return 'Start that agent, and finalize again.';
+  if (code === 'record.reverted' || code?.startsWith('finalize.')) return remedy;
+  return `${remedy} No step has begun, so finalize again instead of resuming.`;
 }
 
 function dueMembers(state: ClusterState): Member[] {
