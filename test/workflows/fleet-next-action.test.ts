@@ -355,3 +355,13 @@ describe('a rollout of a fleet', () => {
     );
   });
 });
+
+test('a fleet names the cluster that has refused to finalize [CUT-19]', () => {
+  const state = fleet({ waves: [{ clusters: 2 }] }, (one) => {
+    for (const member of begin(one, 'soaked', 'soaked').slice(1)) member.hasRefused = true;
+  });
+  expect(waitingOf(state, nowMs)).toMatchObject({
+    kind: 'finalize',
+    reason: 'finalize was refused for c1',
+  });
+});

@@ -190,7 +190,16 @@ function ofSoak(state: FleetState): Reason | null {
   const { soaking } = countsOf(state);
   if (soaking === 0) return null;
   const soaked = clustersAt(state, 'soaked').length;
-  if (state.request.policy.finalize !== 'manual' || soaked < soaking) {
+  const isDue = state.request.policy.finalize === 'manual' && soaked === soaking;
+  const refused = state.clusters
+    .filter(({ hasRefused }) => hasRefused)
+    .map(({ cluster }) => cluster);
+  if (refused.length > 0) {
+    const reason = `finalize was refused for ${firstOf(refused)}`;
+    const remedy = `follow "quorumshift cluster status ${refused[0]}"`;
+    return { kind: isDue ? 'finalize' : 'soak', reason, remedy };
+  }
+  if (!isDue) {
     const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking`;
     return { kind: 'soak', reason, remedy: 'wait' };
   }
