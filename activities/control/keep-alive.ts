@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 
 import { z } from 'zod';
 
-import { parseReplica, replicaText } from '../../core/ids.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { readWhole, writeDurably } from '../../storage/files/durable-files.ts';
 import { checkAddressee, recordStore, type AgentContext } from '../agent-context.ts';
@@ -16,7 +15,7 @@ const maxContactBytes = 4096;
 /** Like a pause, it can only stall a migration, and so it needs no signed order. */
 export async function keepAlive(context: AgentContext, request: KeepAliveRequest): Promise<void> {
   checkAddressee(context, request);
-  const store = recordStore(context, { replica: parseReplica(replicaText(request.replica)) });
+  const store = recordStore(context, request);
   const contact = contactSchema.parse({ ...request, id: randomUUID() });
   if ((await store.read())?.migration?.id !== contact.migrationId) return;
   const bytes = Buffer.from(`${JSON.stringify(contact)}\n`);
