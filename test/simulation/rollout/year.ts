@@ -30,6 +30,8 @@ const dayMs = 24 * 60 * 60_000;
 /** An upgrade has the same rules as a compaction, and the `memory` family cannot be compacted. */
 const policy = rolloutPolicySchema.parse({
   shape: 'binary',
+  // The default's second wave would be one cluster anyway, and hide a missing canary.
+  waves: [{ clusters: 1 }, { clusters: '100%' }],
   soakSeconds: 3600,
   finalize: 'per-cluster',
   skipBlockedAfterSeconds: 300,
