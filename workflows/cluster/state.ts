@@ -306,6 +306,8 @@ export function haveAllEnded(state: ClusterState): boolean {
 
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.outcome !== null) return 'ended';
+  // Its fleet would take any later stage for a canary that has soaked.
+  if (state.gaveUp !== undefined) return 'preflight';
   const isBack = state.rollback !== null && haveAllEnded(state) && rules.endsAsRollingBack(state);
   if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
