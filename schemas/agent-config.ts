@@ -102,6 +102,33 @@ export const serverAccessSchema = z
     { path: ['url'], message: 'must begin with https:// if a TLS setting is given' },
   );
 
+const braftAdapterSchema = z.strictObject({
+  kind: z.literal('braft'),
+  peer: z
+    .string()
+    .regex(/^[\w.-]+:\d{1,5}(:\d+(:[01])?)?$/, 'must be a braft peer, such as "10.0.0.1:8100:0"')
+    .describe("This member's peer id. The agent connects to its address."),
+  group: z
+    .string()
+    .min(1)
+    .exactOptional()
+    .describe("braft's group id. Default: the cluster's name."),
+  timeoutSeconds: adapterTimeout,
+});
+
+const execAdapterSchema = z.strictObject({
+  kind: z.literal('exec'),
+  status: adapterCommandSchema.describe(
+    'Prints one JSON object: what the member reports of itself and its group.',
+  ),
+  transferLeadership: adapterCommandSchema
+    .nullable()
+    .default(null)
+    .describe(
+      'Makes this member, the leader, transfer its leadership to the member in QUORUMSHIFT_TO. With null, a rollout waits for the leader to change.',
+    ),
+});
+
 /** How to query a member for its Raft state (docs/integrate/cluster-adapters.md). */
 export const adapterSchema = z.discriminatedUnion('kind', [
   z.strictObject({
@@ -111,32 +138,9 @@ export const adapterSchema = z.discriminatedUnion('kind', [
       .describe('The agent calls <url>/status and <url>/leader-transfer.'),
     timeoutSeconds: adapterTimeout,
   }),
-  z.strictObject({
-    kind: z.literal('braft'),
-    peer: z
-      .string()
-      .regex(/^[\w.-]+:\d{1,5}(:\d+(:[01])?)?$/, 'must be a braft peer, such as "10.0.0.1:8100:0"')
-      .describe("This member's peer id. The agent connects to its address."),
-    group: z
-      .string()
-      .min(1)
-      .exactOptional()
-      .describe("braft's group id. Default: the cluster's name."),
-    timeoutSeconds: adapterTimeout,
-  }),
+  braftAdapterSchema,
   serverAccessSchema,
-  z.strictObject({
-    kind: z.literal('exec'),
-    status: adapterCommandSchema.describe(
-      'Prints one JSON object: what the member reports of itself and its group.',
-    ),
-    transferLeadership: adapterCommandSchema
-      .nullable()
-      .default(null)
-      .describe(
-        'Makes this member, the leader, transfer its leadership to the member in QUORUMSHIFT_TO. With null, a rollout waits for the leader to change.',
-      ),
-  }),
+  execAdapterSchema,
 ]);
 
 const replicaKey = z
@@ -163,6 +167,13 @@ const replicaSchema = z.strictObject({
   process: nameSchema
     .exactOptional()
     .describe('Replicas of this machine with the same process stop together.'),
+});
+
+/** The other adapters cannot tell one group from another. */
+const hostedReplicasSchema = z.strictObject({
+  adapter: z
+    .discriminatedUnion('kind', [braftAdapterSchema.omit({ group: true }), execAdapterSchema])
+    .describe('Used for each replica that has no adapter in "replicas" or "clusters".'),
 });
 
 const signingSchema = z.strictObject({
@@ -242,6 +253,9 @@ export const agentConfigSchema = z.strictObject({
     .record(replicaKey, replicaSchema)
     .default({})
     .describe('By <cluster>/<member>: settings of single replicas.'),
+  hostedReplicas: hostedReplicasSchema
+    .exactOptional()
+    .describe("Covers all replicas of this machine's storage host, including future ones."),
 });
 
 export type AgentConfig = z.infer<typeof agentConfigSchema>;

@@ -7,6 +7,7 @@ import { checkAddressee, presentView, recordStore, type AgentContext } from '../
 import type { MemberAnswer, MemberRequest, TransferRequest } from '../contract.ts';
 import { hasNoProcess, type AbsenceCheck } from './absence.ts';
 import { CannotTransfer, Sealed } from './adapters/member-adapter.ts';
+import { hostedTogether } from './hosted-members.ts';
 
 /** Enough to see why; far below what a workflow's history may hold. */
 const shownCharacters = 500;
@@ -37,7 +38,10 @@ export async function readMember(
     ...(isGone && { absence: 'no-process' }),
     ...(isGone && asked.hasAdapter === true && { problem: `it is down: ${asked.problem}` }),
     binding: record && presentView(record),
-    sharesProcessWith: sameProcess(context.config, request.replica),
+    sharesProcessWith: [
+      ...sameProcess(context.config, replica),
+      ...(request.withHosted === true ? await hostedTogether(context, replica) : []),
+    ],
   };
 }
 

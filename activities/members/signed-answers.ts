@@ -18,7 +18,7 @@ import { signatureOf, signerOf, type Statement } from '../../control/signing/sig
 import { messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import type { MemberAnswer } from '../contract.ts';
+import type { ListReplicasRequest, MemberAnswer, ReplicaPage } from '../contract.ts';
 
 export interface ChallengedAnswer {
   readonly host: string;
@@ -47,17 +47,44 @@ export function createAnswerActivities(keyDir: string | undefined): AnswerActivi
     verifyAnswer: async (given) =>
       keyDir === undefined
         ? 'the rollout is signed, but a control worker has no keys to verify answers with: start it with --key-dir'
-        : problemOf(keyDir, given).catch(messageOf),
+        : problemOf(keyDir, statementOf(given), given).catch(messageOf),
   };
 }
 
-async function problemOf(keyDir: string, given: ChallengedAnswer): Promise<string | null> {
-  const { host, answer } = given;
+/** A page of discovered replicas. An operator's key signs the rollout that is made from it. */
+export interface ChallengedPage {
+  readonly host: string;
+  readonly request: Pick<ListReplicasRequest, 'after' | 'discover'>;
+  readonly answer: ReplicaPage;
+}
+
+/** @throws `key.unusable` */
+export async function signPage(keyDir: string, given: ChallengedPage): Promise<ReplicaPage> {
+  const signature = signatureOf(pageStatement(given), await readSigningKey(keyDir));
+  return { ...given.answer, signature };
+}
+
+/** @returns why the page does not count; null if it does @throws `key.unusable` */
+export function verifyPage(keyDir: string, given: ChallengedPage): Promise<string | null> {
+  return problemOf(keyDir, pageStatement(given), given);
+}
+
+function pageStatement({ host, request, answer }: ChallengedPage): Statement {
+  const { signature: _signature, ...said } = answer;
+  const text = canonicalJson([host, request.after, request.discover?.challenge ?? '', said]);
+  return { purpose: 'quorumshift-discovery/1', text };
+}
+
+async function problemOf(
+  keyDir: string,
+  statement: Statement,
+  { host, answer }: ChallengedAnswer | ChallengedPage,
+): Promise<string | null> {
   const subject = `the answer for machine ${host}`;
   if (answer.signature === undefined) {
     return `${subject} is not signed: enroll the machine, or stop the agent that poses as it`;
   }
-  const key = signerOf(statementOf(given), answer.signature);
+  const key = signerOf(statement, answer.signature);
   if (key === null) return `${subject} has an invalid signature`;
   if (machineKeys(await readTrustedKeys(keyDir), host).includes(key)) return null;
   return `${subject} is signed with key ${keyId(key)}, which is revoked or not enrolled for it`;

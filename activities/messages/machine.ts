@@ -37,6 +37,8 @@ export interface ListReplicasRequest {
   readonly limit: number;
   /** Adds the input of each open migration. Older agents ignore it. */
   readonly withInputs?: boolean;
+  /** Lists the storage host's replicas in `discovered` instead. Older agents ignore it. */
+  readonly discover?: { readonly challenge: string };
 }
 
 /** A replica that the machine's state directory knows. */
@@ -54,7 +56,25 @@ export interface HostedReplica {
   readonly problem: string | null;
 }
 
+/** A replica of the storage host, and its group as its own node reports it. */
+export interface DiscoveredMember {
+  readonly replica: ReplicaName;
+  readonly source: InstanceUris;
+  readonly raftId: string;
+  /** The Raft ids of all members of its group. */
+  readonly peers: readonly string[];
+  readonly migrationId: string | null;
+}
+
+export type DiscoveredReplica =
+  | DiscoveredMember
+  | { readonly replica: ReplicaName; readonly problem: string };
+
 export interface ReplicaPage {
+  /** Present if it was requested. `replicas` is then empty. */
+  readonly discovered?: readonly DiscoveredReplica[];
+  /** Of a page with `discovered`, if the machine has a key. */
+  readonly signature?: string;
   readonly replicas: readonly HostedReplica[];
   /** Where the next page begins; null at the end. */
   readonly next: string | null;

@@ -27,6 +27,8 @@ export interface MemberRequest extends Omit<Addressee, 'agentId'> {
   readonly agentId: string | null;
   /** Asks for the health of its peers too, as far as this machine can find it. */
   readonly withPeers?: true;
+  /** Adds those of `hostedReplicas` to `sharesProcessWith`. There may be hundreds. */
+  readonly withHosted?: true;
   /** The member's storage, in case it has no record yet. */
   readonly storage?: InstanceUris;
   /** Asks for a signed answer. */

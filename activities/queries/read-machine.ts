@@ -16,6 +16,7 @@ import type {
   ReplicaPage,
 } from '../contract.ts';
 import { checkMachine } from '../preflight/machine-checks.ts';
+import { discoverReplicas } from './discover-replicas.ts';
 
 /** A page stays below 20 kB. */
 const mostReplicas = 40;
@@ -40,13 +41,15 @@ export async function readMachine(context: AgentContext): Promise<MachineAnswer>
 
 /** In the order of their names. @throws `agent.contract-version` */
 export async function listReplicas(
-  { files, config }: AgentContext,
+  context: AgentContext,
   request: ListReplicasRequest,
 ): Promise<ReplicaPage> {
   if (request.contractVersion !== contractVersion) {
     const actual = request.contractVersion;
     throw fail('agent.contract-version', { supported: contractVersion, actual });
   }
+  if (request.discover !== undefined) return discoverReplicas(context, request);
+  const { files, config } = context;
   const { after, limit } = request;
   const known = await knownReplicas(files, config.stateDir);
   const names = known.map((store) => replicaText(store.replica));

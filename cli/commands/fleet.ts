@@ -3,13 +3,16 @@
 import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import { fail } from '../../core/errors.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { countText } from '../../core/text/amount-text.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { planFleet } from '../fleet-estimate.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { confirmName } from '../options/confirm-name.ts';
+import type { DiscoveryOptions } from '../options/discovery.ts';
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
 import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
@@ -30,7 +33,7 @@ interface SteerOptions extends FleetOptions, WaitOptions {
   readonly allow?: readonly Override[];
 }
 
-type InputOptions = FleetOptions & RolloutInputOptions & SelectionOptions;
+type InputOptions = FleetOptions & RolloutInputOptions & SelectionOptions & DiscoveryOptions;
 
 /** The polling interval of a watched status. */
 const watchIntervalMs = 2_000;
@@ -38,12 +41,32 @@ const watchIntervalMs = 2_000;
 /** How many clusters a status shows member by member. Each costs several calls to the server. */
 const shownClusters = 10;
 
+/** @returns null if the discovered groups need no migration */
+async function withFleetRollouts<T>(
+  fleet: string,
+  options: InputOptions,
+  work: (plane: ControlPlane, rollouts: readonly ClusterRollout[]) => Promise<T>,
+): Promise<T | null> {
+  const { discover, relocate, skipIncomplete } = options;
+  if (discover === undefined) {
+    if (relocate === true || skipIncomplete === true)
+      throw fail('usage.invalid', { reason: '--relocate and --skip-incomplete need --discover' });
+    return withRollouts(options, selectionOf(options), work);
+  }
+  const { discoveredRollouts } = await import('../options/discovery.ts');
+  const rollouts = await discoveredRollouts(fleet, discover, options);
+  if (rollouts.length > 0) return withControlPlane(options, (plane) => work(plane, rollouts));
+  print(options.output, { t: 'nothing-to-migrate', fleet }, () => 'nothing to migrate');
+  return null;
+}
+
 export async function plan(fleet: string, options: InputOptions & { readonly measure: number }) {
   const { measure } = options;
-  const answer = await withRollouts(options, selectionOf(options), async (plane, rollouts) => {
+  const answer = await withFleetRollouts(fleet, options, async (plane, rollouts) => {
     await plane.checkFleet?.(fleet, rollouts);
     return planFleet({ fleet, rollouts, measure, clusters: plane.clusters });
   });
+  if (answer === null) return;
   const refused = answer.clusters.some(({ refusals }) => refusals.length > 0);
   const end = planEndText({ refused, start: `quorumshift fleet start ${fleet}` });
   print(options.output, { t: 'plan', ...answer }, () =>
@@ -56,14 +79,16 @@ export async function startFleet(
   fleet: string,
   options: InputOptions & WatchOptions & { readonly wait?: boolean },
 ): Promise<void> {
-  const { started, count } = await withRollouts(
+  const answer = await withFleetRollouts(
+    fleet,
     { ...options, isStart: true },
-    selectionOf(options),
     async (plane, rollouts) => ({
       started: await plane.startFleet(fleet, rollouts),
       count: rollouts.length,
     }),
   );
+  if (answer === null) return;
+  const { started, count } = answer;
   const { snapshot, fresh, rolloutId } = started;
   print(options.output, { t: 'started', ...started }, () =>
     [

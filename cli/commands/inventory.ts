@@ -24,6 +24,7 @@ import { problemText } from '../../schemas/parsing/yaml-file.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
+import type { DiscoveryOptions } from '../options/discovery.ts';
 import { clustersWithTargets } from '../options/rollout-input.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
@@ -36,10 +37,20 @@ export async function get(
   options: ConnectionOptions & ControlStoreOptions & { readonly output: OutputFormat },
 ): Promise<void> {
   const { storedInventory } = await import('../options/control-store-options.ts');
-  const written = writtenInventory(
+  printInventory(
+    options.output,
     (await byApi(options)?.inventory()) ?? (await storedInventory(options)),
   );
-  print(options.output, written, () => stringify(written, { blockQuote: false }).trimEnd());
+}
+
+export async function discover(hosts: readonly string[], options: DiscoveryOptions): Promise<void> {
+  const { discoveredInventory } = await import('../options/discovery.ts');
+  printInventory(options.output, await discoveredInventory(hosts, options));
+}
+
+function printInventory(format: OutputFormat, inventory: DeclaredInventory): void {
+  const written = writtenInventory(inventory);
+  print(format, written, () => stringify(written, { blockQuote: false }).trimEnd());
 }
 
 export { put } from './inventory-put.ts';

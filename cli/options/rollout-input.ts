@@ -10,7 +10,11 @@ import {
   readPolicy,
   type DeclaredInventory,
 } from '../../control/inventory/inventory-file.ts';
-import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
+import {
+  clusterRollouts,
+  type RolloutName,
+  type Selection,
+} from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
 import { isStanding, type Override } from '../../core/migration/overrides.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
@@ -42,14 +46,10 @@ export async function withRollouts<T>(
   work: (plane: ControlPlane, rollouts: readonly ClusterRollout[]) => Promise<T>,
 ): Promise<T> {
   const { inventory: file } = options;
-  const [declared, read] = await Promise.all([
+  const [declared, { policy, name }] = await Promise.all([
     givenInventory(options),
-    readPolicy(families, options.policy),
+    rolloutTerms(options),
   ]);
-  const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])].filter(isStanding);
-  const policy = allow.length === 0 ? read : { ...read, allow };
-  const rolloutId = options.id ?? `r-${randomUUID().slice(0, 8)}`;
-  const name = { rolloutId, requestedBy: identity() };
   const rolloutsOf = (inventory: DeclaredInventory) =>
     clusterRollouts(families, { inventory, policy, selection, name });
   const given = declared === null ? [] : rolloutsOf(declared);
@@ -64,6 +64,17 @@ export async function withRollouts<T>(
     if (file !== undefined) requireSame(file, given, rollouts);
     return work(plane, rollouts);
   });
+}
+
+/** The policy with the command's overrides, and the rollout's id. @throws `policy.invalid` */
+export async function rolloutTerms(
+  options: RolloutInputOptions,
+): Promise<{ readonly policy: ClusterRollout['policy']; readonly name: RolloutName }> {
+  const read = await readPolicy(families, options.policy);
+  const allow = [...new Set([...(read.allow ?? []), ...(options.allow ?? [])])].filter(isStanding);
+  const policy = allow.length === 0 ? read : { ...read, allow };
+  const rolloutId = options.id ?? `r-${randomUUID().slice(0, 8)}`;
+  return { policy, name: { rolloutId, requestedBy: identity() } };
 }
 
 /** Null if the API has it. */

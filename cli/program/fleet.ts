@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 
 import { outputOption, parseCount, parseListLimit, parseLimit } from '../text/output.ts';
 import { fleetStates } from '../watch/watched-fleet.ts';
+import { addDiscovery } from './discovery.ts';
 import { onDemand } from './on-demand.ts';
 import {
   addConnectionOptions,
@@ -41,7 +42,7 @@ export function addCommands(program: Command): void {
     'show the order, waves, machines, sizes and time; changes nothing',
     files,
   );
-  addControlStoreOptions(addSelection(addRolloutInput(planning)))
+  addControlStoreOptions(addSelection(addDiscovery(addRolloutInput(planning))))
     .option(
       '--measure <n>',
       'number of clusters whose agents are asked for sizes',
@@ -50,7 +51,7 @@ export function addCommands(program: Command): void {
     )
     .action(run(({ plan }) => plan));
   const start = onFleet('start', 'start a rollout, or continue the one with the same id', files);
-  const given = addControlStoreOptions(addSelection(addRolloutInput(start)));
+  const given = addControlStoreOptions(addSelection(addDiscovery(addRolloutInput(start))));
   addWatchOptions(given, { flags: '--wait', states: fleetStates })
     .option('--id <id>', 'id of the rollout; the same id continues it')
     .action(run(({ startFleet }) => startFleet));

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 
 import { exitCodes } from '../../core/error-registry.ts';
 import { outputOption } from '../text/output.ts';
+import { addInventoryDiscover } from './discovery.ts';
 import { addInventoryUpdate } from './inventory-update.ts';
 import { onDemand } from './on-demand.ts';
 import {
@@ -51,6 +52,7 @@ export function addCommands(program: Command): void {
       `\nExit code ${exitCodes.notEquivalent}: they differ. Exit code ${exitCodes.unreachable}: no difference was found, but a machine did not answer.\n\nExample:\n  quorumshift inventory diff inventory.yaml`,
     )
     .action(run(({ diff }) => diff));
+  addInventoryDiscover(inventory);
   addInventoryUpdate(inventory);
   addControlStoreOptions(addApiOption(inventory.command('get')))
     .description('print the stored inventory as a file, which "put" accepts')

@@ -167,6 +167,17 @@ export class MachineClient {
     return this.#inGroups(hosts, (some) => this.#replicasOf(some, page));
   }
 
+  /** @throws `control.no-worker` */
+  async replicaPage(request: PageRequest, waitMs: number): Promise<Asked<ReplicaPage>> {
+    const { host } = request;
+    const [asked] = await this.#run<typeof listMachineReplicas>(
+      'listMachineReplicas',
+      { pages: [request], waitMs },
+      waitMs,
+    );
+    return asked ?? { host, answer: null, problem: 'it was not asked' };
+  }
+
   /**
    * Proofs and reports of a replica, the newest first.
    * @throws `control.no-worker`, `agent.unreachable`

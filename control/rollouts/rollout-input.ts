@@ -88,6 +88,8 @@ export function clusterRollouts(
     /** Defaults to all clusters. */
     readonly selection?: Selection;
     readonly name: RolloutName;
+    /** Members that are already in the family of their target stay at their paths. */
+    readonly keepsPaths?: boolean;
   },
 ): ClusterRollout[] {
   const { inventory, policy, name } = given;
@@ -100,7 +102,7 @@ export function clusterRollouts(
     }
   }
   return clusters.map((cluster) => {
-    const members = membersOf(families, cluster, policy);
+    const members = membersOf(families, cluster, given);
     for (const { member, host, source, target: uris } of members) {
       // Skip a member that is already on its target, because the inventory was updated after a
       // rollout.
@@ -141,11 +143,15 @@ function rolloutOf(
 function membersOf(
   families: FamilyRegistry,
   { cluster, members }: DeclaredCluster,
-  policy: RolloutPolicy,
+  { policy, keepsPaths = false }: { readonly policy: RolloutPolicy; readonly keepsPaths?: boolean },
 ): RolloutMember[] {
   return members.map(({ member, host, agentId, raftId, source }) => {
     const target = memberTarget(families, policy, { cluster, member, host, source });
-    return { member, host, agentId, raftId, source, target };
+    const stays =
+      keepsPaths &&
+      target !== null &&
+      families.familyOf(source).name === families.familyOf(target).name;
+    return { member, host, agentId, raftId, source, target: stays ? source : target };
   });
 }
 

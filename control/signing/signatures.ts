@@ -5,7 +5,7 @@
 import { createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
 
 export interface Statement {
-  readonly purpose: 'quorumshift-order/1' | 'quorumshift-health/1';
+  readonly purpose: 'quorumshift-order/1' | 'quorumshift-health/1' | 'quorumshift-discovery/1';
   readonly text: string;
 }
 

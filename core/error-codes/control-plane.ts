@@ -208,6 +208,18 @@ export const controlPlaneErrors = {
     remedy:
       'Correct the listed lines. docs/reference/inventory-and-policy.md describes each key. An editor can check the file against docs/schemas as you type.',
   },
+  'discovery.no-answer': {
+    ...away,
+    message: 'Cannot list the replicas of every machine:{problems}',
+    remedy:
+      'Nothing was started. Compare the names with "host" in the agents’ configurations, and check that each machine runs its agent and its storage host.',
+  },
+  'discovery.incomplete': {
+    ...refused,
+    message: 'Cannot use the discovered groups: {problems}',
+    remedy:
+      'Nothing was started. Name every machine that has a member, and fix the listed problems (docs/operate/many-groups.md). --skip-incomplete continues with the complete groups, if there are any.',
+  },
   'inventory.changed': {
     ...refused,
     httpStatus: 412,

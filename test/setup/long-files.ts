@@ -74,6 +74,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/recover.test.ts',
   'e2e/fleet/audit-trail.test.ts',
   'e2e/fleet/commands-through-api.test.ts',
+  'e2e/fleet/discovery.test.ts',
   'e2e/fleet/fleet.test.ts',
   'e2e/fleet/hand-over.test.ts',
   'e2e/fleet/last-report.test.ts',

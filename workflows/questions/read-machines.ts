@@ -57,12 +57,15 @@ export function readMachines(
 /** A page of each machine's replicas. */
 export function listMachineReplicas(given: {
   readonly pages: readonly On<ListReplicasRequest>[];
+  readonly waitMs?: number;
 }): Promise<Asked<ReplicaPage>[]> {
   const byHost = new Map(given.pages.map(({ host, ...page }) => [host, page]));
-  return askAll([...byHost.keys()], (host) => {
-    const { after = null, limit = 1, withInputs = false } = byHost.get(host) ?? {};
-    return callsOf(host).listReplicas({ contractVersion, after, limit, withInputs });
-  });
+  const ask = (host: string): Promise<ReplicaPage> => {
+    const { after = null, limit = 1, withInputs = false, discover } = byHost.get(host) ?? {};
+    const request = { contractVersion, after, limit, withInputs, ...(discover && { discover }) };
+    return callsOf(host, given.waitMs).listReplicas(request);
+  };
+  return askAll([...byHost.keys()], ask, given.waitMs);
 }
 
 /** The proofs of one replica, from the machine that stores it. */

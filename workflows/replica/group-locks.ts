@@ -31,7 +31,7 @@ export async function findGroups({ state, calls }: LockRun): Promise<void> {
     locks.groups = [replica.cluster];
     return;
   }
-  const request = { contractVersion, agentId: machine.agentId, replica };
+  const request = { contractVersion, agentId: machine.agentId, replica, withHosted: true } as const;
   const { sharesProcessWith, hasAdapter } = await calls.ask.readMember(request);
   if (hasAdapter !== undefined) state.node.hasAdapter = hasAdapter;
   const others = sharesProcessWith.map(({ cluster }) => cluster);

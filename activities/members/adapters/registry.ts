@@ -5,6 +5,7 @@
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
 import type { AdapterConfig, AgentConfig, ServerAccess } from '../../../schemas/agent-config.ts';
+import { hostedAdapter } from '../hosted-members.ts';
 import { braftAdapter } from './braft-adapter.ts';
 import { consulNomadProgram } from './consul-nomad-adapter.ts';
 import { execAdapter } from './exec-adapter.ts';
@@ -21,7 +22,7 @@ export const serverPrograms: Readonly<Record<ProgramName, ServerProgram>> = {
 
 export function configuredAdapters(agent: AgentConfig): MemberAdapters {
   return (replica) => {
-    const config = configOf(agent, replica);
+    const config = configOf(agent, replica) ?? hostedAdapter(agent, replica);
     return config === undefined ? null : adapterOf(config, replica);
   };
 }

@@ -22,7 +22,7 @@ import {
   createControlActivities,
   createHostActivities,
 } from '../../../activities/create-activities.ts';
-import { signAnswer } from '../../../activities/members/signed-answers.ts';
+import { signAnswer, signPage } from '../../../activities/members/signed-answers.ts';
 import { asActivity } from '../../../activities/temporal-attempt.ts';
 import {
   orderKeys,
@@ -154,6 +154,11 @@ export function guardedControlActivities(context: AgentContext): ControlActiviti
       ...(await plain.readMachine()),
       signing: await machineSigning(signing),
     })),
+    listReplicas: asActivity(async (request) => {
+      const answer = await plain.listReplicas(request);
+      if (request.discover === undefined) return answer;
+      return signPage(signing.keyDir, { host, request, answer });
+    }),
     readMember: asActivity(async (request) => {
       const { replica, challenge } = request;
       const answer = await plain.readMember(request);

@@ -1,0 +1,169 @@
+/** `--discover` on one machine that enforces signed orders. Its groups have one voter each. */
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { expect, onTestFinished, test } from 'vitest';
+
+import { configuredAdapters } from '../../../activities/members/adapters/registry.ts';
+import { readMember } from '../../../activities/members/read-member.ts';
+import { parseInventory } from '../../../control/inventory/inventory-file.ts';
+import { contractVersion } from '../../../core/ids.ts';
+import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
+import { machineContext } from '../../activities/steps/machine-driver.ts';
+import { runCli } from '../../cli/run-cli.ts';
+import { makeHostPlace } from '../../host/support/host-process.ts';
+import { called } from '../../host/support/host-session.ts';
+import { Operator, started } from '../../host/support/hosts-of-a-test.ts';
+import { families, OwnStorageProcess } from '../../host/support/own-storage-process.ts';
+import { startTestServer } from '../../setup/test-server.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { ReadyProcesses } from '../support/ready-processes.ts';
+
+async function startMachine() {
+  const place = await makeHostPlace({}, (directory) => ({ roots: [`${directory}/data`] }));
+  const path = (name: string): string => join(place.directory, name);
+  const server = await startTestServer();
+  const processes = new ReadyProcesses();
+  onTestFinished(async () => {
+    await processes.killAll();
+    await server.kill();
+    await rm(place.directory, { recursive: true, force: true });
+  });
+  const [controlDir, keyDir] = [path('control'), path('keys')];
+  const temporal = { TEMPORAL_ADDRESS: server.address, TEMPORAL_NAMESPACE: server.namespace };
+  const env = { ...temporal, QUORUMSHIFT_CONTROL_DIR: controlDir, QUORUMSHIFT_KEY_DIR: keyDir };
+  const cli = async (exitCode: number, ...args: string[]) => {
+    const { code, stdout, stderr } = await runCli(args, { env });
+    expect(code, `${stderr}${stdout.toString()}${processes.log}`).toBe(exitCode);
+    return { stdout: stdout.toString(), stderr };
+  };
+  const write = async (name: string, content: object): Promise<string> => {
+    await writeFile(path(name), JSON.stringify(content));
+    return path(name);
+  };
+  await mkdir(path('data'));
+  await cli(0, 'key', 'create', 'api');
+  await cli(0, 'key', 'enroll', 'm1', '--out', path('m1-keys'));
+  const exec = ['/bin/sh', '-c', 'cat "$0/$QUORUMSHIFT_CLUSTER.view"', place.directory];
+  const agent = await write('agent.json', {
+    host: 'm1',
+    stateDir: path('state'),
+    hostAdminSocket: place.adminSocket,
+    roots: [path('data')],
+    reserveBytes: 0,
+    signing: { keyDir: path('m1-keys'), enforce: true },
+    hostedReplicas: { adapter: { kind: 'exec', status: { exec } } },
+  });
+  const control = await write('control.json', { controlDir, keyDir });
+  const [host] = await Promise.all([
+    started(place),
+    processes.start('agent', ['agent', '--config', agent], temporal),
+    processes.start('control', ['control', '--config', control], temporal),
+  ]);
+  const report = (cluster: string, peers = ['p1']): Promise<string> =>
+    write(`${cluster}.view`, {
+      raftId: 'p1',
+      role: 'leader',
+      leader: 'p1',
+      term: '1',
+      commitIndex: '0',
+      appliedIndex: '0',
+      lastIndex: '0',
+      members: peers.map((raftId) => ({ raftId, voter: true })),
+      changePending: false,
+    });
+  const register = async (cluster: string, scheme: string, peers?: string[]): Promise<void> => {
+    const named = {
+      replica: { cluster, member: 'n1' },
+      uri: `${scheme}://${path('data')}/${cluster}`,
+    };
+    await called((answer) =>
+      host.client.register({ ...named, uris: undefined, create: true, client: 'test' }, answer),
+    );
+    await report(cluster, peers);
+  };
+  return { place, host, path, cli, write, report, register };
+}
+
+test.skipIf(missing('temporal'))(
+  'one entry and one command migrate the complete groups, and a later run finds new and deleted ones [ROLL-8] [OPS-9]',
+  { timeout: 400_000 },
+  async () => {
+    const { place, host, path, cli, write, report, register } = await startMachine();
+    const policy = await write('policy.json', {
+      target: 'sqlite://{path}-new',
+      soakSeconds: 0,
+      finalize: 'per-cluster',
+    });
+    const fleet = (exitCode: number, command: string, ...more: string[]) =>
+      cli(exitCode, 'fleet', command, 'f', '--discover', 'm1', '--policy', policy, ...more);
+
+    // The groups are younger than the agent, and fill more than one page.
+    for (let i = 1; i <= 16; i += 1) await register(`born${i}`, 'sqlite');
+    await register('kv', 'local', ['p1', 'p2']);
+    const own = { cluster: 'own', member: 'n1' };
+    const node = new OwnStorageProcess({
+      client: host.client,
+      replica: own,
+      stateDir: path('state'),
+      uri: `local://${path('data/own')}`,
+    });
+    onTestFinished(() => node.end());
+    await node.start();
+    await node.append(5n);
+    await report('own');
+
+    expect((await fleet(3, 'start')).stderr).toContain('kv: no replica was found for p2');
+
+    const [silent, first] = await Promise.all([
+      fleet(7, 'start', '--discover', 'm2', '--skip-incomplete'),
+      fleet(0, 'start', '--skip-incomplete', '--id', 'one', '--timeout', '3m'),
+      node
+        .nextAsked()
+        .then(() => node.close())
+        .then(() => node.take()),
+    ]);
+    expect(silent.stderr).toContain('m2: its agent did not answer');
+    expect(first.stderr).toContain('skipped 1 of 18 groups\n  kv: ');
+    expect(first.stderr).toContain('1 to migrate, 16 already migrated\n16 members are');
+    expect((await fleet(0, 'start', '--id', 'one')).stdout).toContain(
+      'already started: rollout one of 1 cluster',
+    );
+
+    await new Operator(place).delete();
+    expect((await fleet(0, 'start')).stdout).toBe('nothing to migrate\n');
+    await register('young', 'local');
+    const { stdout } = await cli(0, 'inventory', 'discover', 'm1');
+    expect(parseInventory(families, stdout, 'stdout').clusters.slice(16)).toMatchObject([
+      {
+        cluster: 'own',
+        members: [
+          { host: 'm1', raftId: 'p1', source: families.expand(`sqlite://${path('data/own-new')}`) },
+        ],
+      },
+      { cluster: 'young' },
+    ]);
+
+    // The entry covers no deleted replica, and all others stop together.
+    const config = await readAgentConfig(path('agent.json'));
+    const memberAdapter = configuredAdapters(config);
+    expect(memberAdapter({ cluster: 'kv', member: 'n1' })).toBeNull();
+    const context = {
+      ...machineContext(nodeFileLayer, { root: place.directory, families }),
+      config,
+      memberAdapter,
+    };
+    const member = await readMember(context, {
+      contractVersion,
+      agentId: null,
+      replica: own,
+      withHosted: true,
+    });
+    expect(member.sharesProcessWith).toHaveLength(17);
+
+    const keys = path('keys/trusted-keys');
+    await writeFile(keys, (await readFile(keys, 'utf8')).replace(/^machine /m, 'revoked '));
+    expect((await fleet(7, 'start')).stderr).toContain('revoked or not enrolled');
+  },
+);
