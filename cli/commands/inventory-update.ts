@@ -7,6 +7,7 @@ import { withSources } from '../../control/inventory/inventory-edit.ts';
 import { parseInventory, readInventoryText } from '../../control/inventory/inventory-file.ts';
 import { replaceInventory } from '../../control/inventory/replace-inventory.ts';
 import { selectClusters } from '../../control/rollouts/rollout-input.ts';
+import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
@@ -63,6 +64,8 @@ async function updateStored(options: UpdateOptions): Promise<void> {
     ].join('\n'),
   );
   setExitCode(answer);
+  if (answer.schedules?.some(({ problem }) => problem !== null))
+    process.exitCode = exitCodes.needsOperator;
 }
 
 function setExitCode({ unsettled }: PresentSources): void {

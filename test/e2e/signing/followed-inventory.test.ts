@@ -163,6 +163,13 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, 
     expect(await store('a', 'b')).toMatchObject({
       schedules: [{ problem: expect.stringContaining('no trusted key') }],
     });
+    const moved = await runCli(['inventory', 'update', '--api', fleet.apiUrl], {
+      env: { ...fleet.env, QUORUMSHIFT_API_TOKEN: secret },
+    });
+    expect([moved.code, moved.stdout.toString()]).toEqual([
+      8,
+      expect.stringContaining('s stays outdated'),
+    ]);
     const update = (body: object) => change('POST', 'schedules/s/update', body);
     expect(await update({})).toMatchObject({ code: 'schedule.not-updated' });
     expect((await schedules.definition('s')).signed).toEqual(signed);
