@@ -2,12 +2,14 @@
  * Demonstrates the main job on real input, on a fresh machine. A replica that real braft wrote (its
  * node was killed) is migrated from braft's files to RocksDB, rolled back, and migrated again for
  * good, by Temporal workflows on an embedded server. The agent is killed with -9 during the first
- * copy.
+ * copy, and again during the second cutover.
  */
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
@@ -44,6 +46,12 @@ const slowBytesPerSecond = 64 * 1024;
 /** Frequent enough that a short migration is seen to pass its phases. */
 const watchIntervalMs = 200;
 
+/**
+ * A cutover passes in milliseconds. As the `repoint` hook, this holds it at the point where the
+ * record names the copy, which is not yet at its path. It ends with the directory `$0`, or with us.
+ */
+const holdScript = `touch "$0/reached" || exit 0; while [ -d "$0" ] && kill -0 ${process.pid}; do sleep 0.1; done`;
+
 /** The reasons to wait that need an operator, which the quickstart does not have. */
 const needsOperator = ['failed', 'held', 'cancelled'];
 
@@ -58,6 +66,7 @@ async function quickstart(): Promise<void> {
   const before = await digestOf(source);
   say(`${source}\nits log, term, vote and snapshot have the digest ${before}`);
 
+  const hold = join(root, 'hold');
   const settings = {
     host,
     stateDir: join(root, 'state'),
@@ -72,7 +81,10 @@ async function quickstart(): Promise<void> {
   let giveUp: (error: Error) => void = () => {};
   const agentFailed = new Promise<never>((_resolve, reject) => (giveUp = reject));
   const dev = await startDev({
-    config: agentConfigSchema.parse(settings),
+    config: agentConfigSchema.parse({
+      ...settings,
+      hooks: { repoint: { exec: ['sh', '-c', holdScript, hold] } },
+    }),
     log: say,
     agentOutput: () => {},
     onAgentEnd: ({ why, ends, isMany }) => {
@@ -86,12 +98,13 @@ async function quickstart(): Promise<void> {
       source,
       target,
       before,
-      killAgent: () => {
+      hold,
+      killAgent: (step) => {
         const pid = dev.agentPid();
         if (pid === undefined) return;
         say(
           pc.yellow(
-            `kill -9 ${pid}: the agent dies in the middle of the copy, and a new one continues`,
+            `kill -9 ${pid}: the agent dies in the middle of the ${step}, and a new one continues`,
           ),
         );
         process.kill(pid, 'SIGKILL');
@@ -121,18 +134,20 @@ interface Story {
   readonly source: string;
   readonly target: string;
   readonly before: string;
-  readonly killAgent: () => void;
+  /** A cutover waits while this directory exists. */
+  readonly hold: string;
+  readonly killAgent: (step: string) => void;
 }
 
 async function tell(client: MigrationClient, story: Story): Promise<void> {
-  const { source, target, before, killAgent } = story;
+  const { source, target, before, hold, killAgent } = story;
   title('Migrate it to RocksDB');
   await start(client, story, 'first');
   let killed = false;
   await follow(client, 'soak', async (bytesDone) => {
     if (killed || bytesDone === 0) return;
     killed = true;
-    killAgent();
+    killAgent('copy');
     await client.throttle(replica, null);
   });
 
@@ -142,8 +157,14 @@ async function tell(client: MigrationClient, story: Story): Promise<void> {
   await requireDigest(source, before);
 
   title('Migrate it again, and finalize');
+  await mkdir(hold);
   await start(client, story, 'second');
-  await follow(client, 'soak');
+  await follow(client, 'soak', async (_bytesDone, phase) => {
+    if (phase !== 'repoint' || !existsSync(hold)) return;
+    while (!existsSync(join(hold, 'reached'))) await delay(watchIntervalMs);
+    killAgent('cutover');
+    await rm(hold, { recursive: true });
+  });
   await client.finalize(replica);
   await follow(client, 'end');
   await requireDigest(target, before);
@@ -174,7 +195,7 @@ async function start(client: MigrationClient, story: Story, id: string): Promise
 async function follow(
   client: MigrationClient,
   until: 'soak' | 'end',
-  onProgress: (bytesDone: number) => Promise<void> = async () => {},
+  onProgress: (bytesDone: number, phase?: string | null) => Promise<void> = async () => {},
 ): Promise<void> {
   let shown = until === 'end' ? ((await client.status(replica)).status?.results.length ?? 0) : 0;
   for await (const { status, progress } of client.watch(replica, { intervalMs: watchIntervalMs })) {
@@ -183,7 +204,7 @@ async function follow(
       if (explained[did] !== undefined) say(`${pc.green('done')} ${explained[did]}`);
     }
     shown = results.length;
-    await onProgress(progress?.bytesDone ?? 0);
+    await onProgress(progress?.bytesDone ?? 0, status?.phase);
     const waiting = status?.waiting ?? null;
     if (waiting !== null && needsOperator.includes(waiting.kind)) {
       throw new Error(`the migration waits: ${waiting.reason}`);

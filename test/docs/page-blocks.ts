@@ -19,6 +19,9 @@ const runByTheGate = ['npm ci && npm run build', 'npm run demo', 'npm run quicks
 /** It needs servers with sshd, on which test/e2e/machines/ runs it. */
 const runOnMachines = /^quorumshift migrate .*--ssh /;
 
+/** It needs the running demo, against which test/e2e/demo.test.ts runs the README's block. */
+export const runInDemo: RegExp = /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*/m;
+
 const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
 const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;
 const fenced = /^ *(?<fence>```+|~~~+)(?<language>.*)\n(?<script>[^]*?)^ *\k<fence>/.source;
@@ -36,7 +39,7 @@ export function shellBlocks(page: string): ShellBlock[] {
     if (heading !== undefined) section = heading;
     else if (needs !== undefined) requireMissingInCi(needs);
     else if (language !== 'sh') requireNoCommands({ language, script });
-    else if (!isRunByTheGate(script)) blocks.push({ section, script });
+    else if (!isRunByTheGate(script) && !runInDemo.test(script)) blocks.push({ section, script });
   }
   return blocks;
 }

@@ -1,13 +1,24 @@
-import { readdir, stat, truncate } from 'node:fs/promises';
+import { execFile } from 'node:child_process';
+import { readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 
 import { describe, expect, test } from 'vitest';
 
+import { runInDemo } from '../docs/page-blocks.ts';
 import { missing } from '../setup/toolchain.ts';
 import { pidsNaming } from './support/dev-process.ts';
 import { eventually } from './support/eventually.ts';
 import { spawnDemo, startDemo } from './support/running-demo.ts';
 import { isExhaustive } from '../setup/sampling.ts';
+
+/** In a shell with the alias and the variables that the demo has printed. */
+async function runReadmeExample(welcome: string): Promise<string> {
+  const setup = welcome.match(/^ +(alias|export) .*/gm) ?? [];
+  const [block] = runInDemo.exec(await readFile('README.md', 'utf8')) ?? [];
+  const args = ['-e', '-O', 'expand_aliases', '-c', [...setup, block].join('\n')];
+  return (await promisify(execFile)('bash', args)).stdout;
+}
 
 describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
   const leftIn = async (parent: string) => [
@@ -30,6 +41,10 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
     const params = { path: { cluster: 'sessions', member: 'n2' } };
     const history = demo.api.calls.GET('/v1/migrations/{cluster}/{member}/history', { params });
     expect((await demo.api.answered(history)).samples).not.toEqual([]);
+    expect(await runReadmeExample(demo.output())).toContain('5 clusters: 1 soaking');
+    await expect
+      .poll(() => demo.api.answered(demo.api.calls.GET('/v1/schedules')))
+      .toMatchObject({ items: [{ schedule: 'weekly', fleet: 'staging' }] });
     await demo.approve();
     await demo.until('the second wave moves', ({ waves }) =>
       Boolean(waves[1]?.clusters[0]?.moved?.members),
