@@ -10,7 +10,9 @@ import { problemOf, problemType } from '../problems.ts';
 const lingerMs = 2_000;
 
 export function refuseConnection(error: NodeJS.ErrnoException, socket: Socket): void {
-  if (error.code === 'ECONNRESET' || !socket.writable) {
+  // Browsers connect in advance, and would take a response for that to their next request.
+  const isUnused = socket.bytesRead === 0;
+  if (error.code === 'ECONNRESET' || !socket.writable || isUnused) {
     socket.destroy();
     return;
   }

@@ -182,6 +182,8 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
     const api = await ApiProcess.start(await sharedTemporal());
     const token = await api.token('operate');
     const { hostname, port } = new URL(api.url);
+    // A browser would take a response on this connection for that to its next request.
+    const unasked = connect({ port: Number(port), host: hostname }).toArray();
     // Each waits for a body that does not come.
     const head = [
       'POST /v1/plans HTTP/1.1',
@@ -206,6 +208,7 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
       expect(refused.headers.get('retry-after')).toBe('1');
       const cutOff = await Promise.all(sockets.map((socket) => once(socket, 'data')));
       expect(String(cutOff[0])).toContain('it did not arrive completely within 30 s');
+      expect(String(await unasked)).toBe('');
       await eventually('it to take requests again', async () => {
         return (await api.get('/v1/hosts')).status === 200;
       });
