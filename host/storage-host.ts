@@ -8,7 +8,7 @@ import { setDefaultHighWaterMark } from 'node:stream';
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 
-import { fail } from '../core/errors.ts';
+import { fail, messageOf } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import { withTimeLimit } from '../core/time/time-limit.ts';
@@ -19,6 +19,8 @@ import type { FileLayer } from '../storage/files/file-layer.ts';
 import { listenFailure } from '../storage/files/system-errors.ts';
 import { reopenElsewhere } from './disk-checks/reopen-check.ts';
 import { digestElsewhere } from './disk-checks/restart-check.ts';
+import { adoptAll } from './handover/claims.ts';
+import { initializeState } from './handover/initialize-state.ts';
 import { ProcessReplicas } from './handover/process-replicas.ts';
 import { HostActivity } from './metrics/host-activity.ts';
 import type { HostMetrics } from './metrics/host-metrics.ts';
@@ -106,6 +108,9 @@ export class StorageHost {
     const metrics = await newMetrics(config);
     const files = activity.counting(options.files);
     const { stateDir } = config;
+    await initializeState(options.files, config).catch((error: unknown) => {
+      log(`processes cannot create replicas by themselves: ${messageOf(error)}`, {}, 'warn');
+    });
     const hostedOf = hostedReplicas({ ...options, files }, metrics);
     const replicas = (await allReplicas(files, options)).map(hostedOf);
     const given = { files, families, stateDir, log, replicas, hostedOf };
@@ -114,6 +119,7 @@ export class StorageHost {
     const { roots } = config;
     const processes = new ProcessReplicas(hosted, { families, log });
     const places = { files, families, roots };
+    await adoptAll({ hosted, places, stateDir }, log);
     const calls = storageHostCalls({ hosted, processes, activity, idleMs, places, stateDir });
     clientCalls.addService(servedService, calls);
     const admin = newServer();
@@ -131,6 +137,8 @@ export class StorageHost {
     });
     await listen((path) => bound(admin, path), { path: adminSocket, mode: adminSocketMode });
     await listen((path) => clients.listen(path), { path: socket, mode: socketMode });
+    // Processes report their later changes, but could not reach the socket until now.
+    await adoptAll({ hosted, places, stateDir }, log);
     const servers = [clientCalls, admin];
     return new StorageHost(options, { servers, clients, hosted, activity, metrics });
   }

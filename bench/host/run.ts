@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
 import { machineText } from '../measure.ts';
+import { measureBraftGroups } from './braft-groups.ts';
 import { measureBraftStorage, ownStorages } from './braft-storage.ts';
 import { measureDisk } from './disk.ts';
 import { measureDualWrite } from './dual-write.ts';
@@ -45,6 +46,7 @@ const sections: Readonly<Record<string, (setting: Setting) => Promise<readonly F
   'Dual write (local and rocksdb) relative to the slower family': measureDualWrite,
   'Writes to a braft cluster of three nodes': measureBraftStorage,
   'RocksDB inside the braft process': (setting) => measureBraftStorage(setting, ownStorages),
+  'Many groups in one braft process': measureBraftGroups,
   'Bytes that RocksDB writes': measureWrittenBytes,
   'Idle replicas (local)': measureIdleReplicas,
   'The disk alone': measureDisk,

@@ -9,9 +9,10 @@ import { onStop } from '../stop-signals.ts';
 interface HostOptions {
   readonly config: string;
   readonly logFormat: LogFormat;
+  readonly init?: boolean;
 }
 
-export async function host({ config: file, logFormat }: HostOptions): Promise<void> {
+export async function host({ config: file, logFormat, init = false }: HostOptions): Promise<void> {
   const [
     { StorageHost },
     { compileEarly },
@@ -29,6 +30,12 @@ export async function host({ config: file, logFormat }: HostOptions): Promise<vo
   ]);
   const config = await readConfiguration(file, hostConfigSchema);
   const log = processLog('host', logFormat);
+  if (init) {
+    const { initializeState } = await import('../../host/handover/initialize-state.ts');
+    await initializeState(layer.nodeFileLayer, config);
+    log(`the state directory ${config.stateDir} is initialized`);
+    return;
+  }
   await loadEngines();
   const running = await StorageHost.start({
     config,

@@ -197,8 +197,9 @@ function tableOf(replicas: readonly ReplicaStatus[]): string {
   ].join('\n');
 }
 
-function refusalOf({ replica, refusal, withProcess }: ReplicaStatus): string {
-  if (withProcess) return `${replica} is owned by its process`;
+function refusalOf({ replica, refusal, withProcess, primary }: ReplicaStatus): string {
+  if (withProcess)
+    return `${replica} is owned by its process${primary ? `, on ${primary.logUri}` : ''}`;
   return `${replica} is not served: ${refusal}`;
 }
 

@@ -15,6 +15,10 @@ export function addCommands(program: Command): void {
       'configuration file of the storage host',
       '/etc/quorumshift/host.json',
     )
+    .option(
+      '--init',
+      'only prepare the state directory for processes that create replicas, and exit',
+    )
     .addHelpText('after', '\nExample:\n  quorumshift host --config host.json')
     .addOption(logFormatOption())
     .action(run(({ host }) => host));

@@ -54,10 +54,17 @@ export async function requireStorage(
   uris: InstanceUris,
 ): Promise<void> {
   const where = { files: store.files, families };
-  const actual = (await missingStorage(where, uris)) ?? (await missingVote(where, uris));
+  const actual = (await isHalfDeleted(store))
+    ? 'its deletion was interrupted, so delete it again'
+    : ((await missingStorage(where, uris)) ?? (await missingVote(where, uris)));
   if (actual === null) return;
   const replica = replicaText(store.replica);
   throw fail('replica.storage-lost', { replica, instance: instanceText(uris), actual });
+}
+
+/** Whether its process has begun a deletion, and has not finished it (CUT-22). */
+export async function isHalfDeleted({ files, directory }: RecordStore): Promise<boolean> {
+  return (await files.stat(directory.tombstone)) !== null;
 }
 
 /**

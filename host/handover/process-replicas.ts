@@ -31,6 +31,7 @@ import {
   convertForProcess,
   giveToProcess,
   isConverted,
+  isHalfDeleted,
   leaveWithProcess,
   requireStorage,
   requireUnwritten,
@@ -115,9 +116,14 @@ export class ProcessReplicas {
    * @param schemes those that it can open, and its formats
    * @throws `replica.storage-lost`, `pair.below-watermark`
    */
-  keep(registration: Registration, schemes: readonly string[]): Promise<Kept> {
+  keep(
+    registration: Registration,
+    schemes: readonly string[],
+    { isOpen = false } = {},
+  ): Promise<Kept> {
     const name = replicaText(registration.replica);
     return this.#hosted.inTurn(name, async () => {
+      await this.#requireUndeleted(registration, isOpen);
       await this.#hosted.add(registration);
       const hands = this.#handsOf(name);
       const { files, directory } = hands.store;
@@ -161,6 +167,14 @@ export class ProcessReplicas {
         .then(() => this.#giveOrServe(name, { served, opens: schemes }))
         .then(given, (error: unknown) => ({ served: messageOf(error) }));
     });
+  }
+
+  /** A process that had the storage open may have deleted it since it sent its call. */
+  async #requireUndeleted({ replica, uris }: Registration, wasOpen: boolean): Promise<void> {
+    const store = this.#hosted.storeOf(replica);
+    const isInDoubt =
+      (await isHalfDeleted(store)) || (wasOpen && (await knownLocation(store)) === null);
+    if (isInDoubt) await requireStorage({ store, families: this.#families }, uris());
   }
 
   /**

@@ -10,6 +10,7 @@ import {
 import { canonicalBytes } from '../../storage/entry-batch.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
+import { adopt } from '../handover/claims.ts';
 import type { ProcessReplicas } from '../handover/process-replicas.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
 import type { RegisterRequest, StorageHostServer } from '../proto/gen/storage_host.ts';
@@ -56,6 +57,7 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
   const find = (replica: ReplicaName) => findReplica(replicas, replica);
   const registrationOf = async (request: RegisterRequest): Promise<Registration> => {
     const registration = parseRegistration(request, families);
+    await adopt(options, registration.replica);
     if (!hosted.knows(replicaText(registration.replica))) {
       await requireUnderRoots(options.places, [registration.uris()]);
     }
@@ -116,12 +118,18 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       }
     }),
     keep: streamed(async (call) => {
-      const { registration: given, schemes, wholeTree = false, abilities } = call.request;
+      const {
+        registration: given,
+        schemes,
+        wholeTree = false,
+        abilities,
+        isOpen = false,
+      } = call.request;
       const { formats = [], takesBack = false } = abilities ?? {};
       const opens = [...schemes, ...formats];
       if (given === undefined) throw invalidRequest('it must contain a registration');
       const registration = await registrationOf(given);
-      const kept = await processes.keep(registration, opens);
+      const kept = await processes.keep(registration, opens, { isOpen });
       if ('served' in kept) {
         await send(call, { event: { $case: 'served', value: kept.served }, directory: '' });
         return;
@@ -165,6 +173,7 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
     }),
     delete: answered(async ({ replica, client, reason }) => {
       const by = `client ${client || 'without a name'}`;
+      await adopt(options, replicaOf(replica));
       await hosted.delete(replicaText(replicaOf(replica)), { by, reason });
       return {};
     }),

@@ -33,7 +33,7 @@ export const protocolMajor = 1;
  * why it cannot hand over yet. 8: a snapshot's whole tree. 9: a running process takes its
  * storage back, and opens databases.
  */
-export const protocolMinor = 9;
+export const protocolMinor = 10;
 
 const maxIndex = 2n ** 63n - 2n;
 

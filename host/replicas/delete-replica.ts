@@ -7,10 +7,13 @@
  */
 import { join } from 'node:path';
 
+import { z } from 'zod';
+
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
+import { instanceUrisSchema } from '../../schemas/migration.ts';
 import { removeFence } from '../../storage/binding/fences/fence-file.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
@@ -18,6 +21,7 @@ import { discardDirectory } from '../../storage/binding/locations/former-mirror.
 import { hasFiles, missingStorage } from '../../storage/binding/locations/missing-storage.ts';
 import { firstRecord } from '../../storage/binding/record/first-record.ts';
 import { generationStampName } from '../../storage/binding/record/generation-stamp.ts';
+import { readJournal } from '../../storage/binding/record/journal.ts';
 import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -25,7 +29,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { removeDurably } from '../../storage/files/durable-files.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
-import { whyInUse } from '../handover/handover.ts';
+import { isHalfDeleted, whyInUse } from '../handover/handover.ts';
 import { knownLocation } from './registered-location.ts';
 import { removeRegistration } from './registration.ts';
 import { lockReplica } from './replica-record.ts';
@@ -50,6 +54,11 @@ interface Where {
   readonly families: FamilyRegistry;
 }
 
+const creationSchema = z.object({
+  event: z.literal('create'),
+  primary: z.object({ uris: instanceUrisSchema }),
+});
+
 /**
  * The replica must not be served. Durable when resolved.
  * @returns a description of what was not deleted, and why
@@ -71,6 +80,8 @@ export function deleteReplica(
     await host.families.familyOf(uris).withdraw?.(uris, where);
     await deleteData(where, record.primary, missing === null);
     await removeFences(store, host.families, uris);
+    for (const first of await createdLocations(store))
+      await removeFences(store, host.families, first);
     return kept;
   });
 }
@@ -113,6 +124,7 @@ async function removing(
     const uris = await knownLocation(store);
     if (uris === null) {
       await removeRegistration({ files, stateDir }, replica);
+      await removeTombstone(store);
       return [];
     }
     // A replica that only its process ever had has no record.
@@ -126,10 +138,27 @@ async function removing(
     }
     if (named) await removeFences(store, families, named);
     await store.remove();
+    await removeTombstone(store);
     return kept;
   } finally {
     await lock.release();
   }
+}
+
+/** Whether the state directory has anything that only a deletion removes. */
+export async function hasRemains(store: RecordStore): Promise<boolean> {
+  return (await knownLocation(store)) !== null || (await isHalfDeleted(store));
+}
+
+async function removeTombstone(store: RecordStore): Promise<void> {
+  if (await isHalfDeleted(store)) await removeDurably(store.files, store.directory.tombstone);
+}
+
+/** Where its process has created it. A migration's fence there would refuse the next creation. */
+async function createdLocations({ files, directory }: RecordStore): Promise<InstanceUris[]> {
+  // A damaged journal must not prevent a wipe. The refused creation then names the fence.
+  const lines = await readJournal(files, directory.journal).catch(() => []);
+  return lines.flatMap((line) => creationSchema.safeParse(line).data?.primary.uris ?? []);
 }
 
 function instancesOf({ primary, mirror, former }: BindingRecord): InstanceRef[] {

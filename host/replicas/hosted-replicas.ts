@@ -15,11 +15,16 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
 import { whyInUse } from '../handover/handover.ts';
 import { promoteSide, type Promotion } from '../mirror/promote-side.ts';
-import { deleteReplica, forgetReplica, requireUnused, type Deletion } from './delete-replica.ts';
+import {
+  deleteReplica,
+  forgetReplica,
+  hasRemains,
+  requireUnused,
+  type Deletion,
+} from './delete-replica.ts';
 import type { ServedReplicas } from './find-replica.ts';
 import { NamingBatches } from './first-record-batches.ts';
 import { parallelWithTimeout, type Patience } from './parallel-with-timeout.ts';
-import { knownLocation } from './registered-location.ts';
 import { releaseRegistration, writeRegistration, type Registration } from './registration.ts';
 import { adviceFor } from './replica-advice.ts';
 import { prepareTaking } from './replica-record.ts';
@@ -236,7 +241,7 @@ export class HostedReplicas {
   delete(name: string, deletion: Deletion): Promise<string[]> {
     return this.inTurn(name, async () => {
       const store = this.storeOf(parseReplica(name));
-      if (deletion.isOperator === true && !this.knows(name) && (await knownLocation(store))) {
+      if (deletion.isOperator === true && !this.knows(name) && (await hasRemains(store))) {
         return forgetReplica(store, this.#options, deletion);
       }
       this.#find(name);
@@ -291,6 +296,11 @@ export class HostedReplicas {
     await makeDirectories(this.#options.files, this.storeOf(registration.replica).directory.root);
     await writeRegistration(this.#options, registration);
     this.#replicas.set(name, this.#options.hostedOf(registration));
+  }
+
+  /** Runs work that gives a replica its first record, while no other process names any paths. */
+  naming(work: (named: NamedPlaces) => Promise<void>): Promise<void> {
+    return this.#naming.run(work);
   }
 
   /** Prepares to take the replica over from its process, which still owns it (`prepareTaking`). */

@@ -4,6 +4,7 @@ import type { BindingRecord } from '../../schemas/binding-record.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
 import type { HostStatus, ReplicaStatus } from '../proto/gen/storage_host_admin.ts';
 import type { HostedReplicas } from './hosted-replicas.ts';
+import { knownLocation } from './registered-location.ts';
 import { adviceFor, type Advice } from './replica-advice.ts';
 import type { ServedReplica } from './served-replica.ts';
 
@@ -24,10 +25,9 @@ async function refusedStatus(
   name: string,
   refusal: Error,
 ): Promise<ReplicaStatus> {
-  const record = await hosted
-    .recordOf(name)
-    .read()
-    .catch(() => null);
+  const store = hosted.recordOf(name);
+  const record = await store.read().catch(() => null);
+  const log = (record?.primary.uris ?? (await knownLocation(store).catch(() => null)))?.log;
   const advice = adviceFor({ name, record, refusal, holdsProof: false });
   const named = record === null ? {} : recordParts(record);
   const withProcess = hasCode(refusal, 'replica.with-process');
@@ -35,6 +35,8 @@ async function refusedStatus(
     ...nothingServed,
     ...named,
     ...advice,
+    primary:
+      log === undefined ? undefined : { family: log.slice(0, log.indexOf(':')), logUri: log },
     replica: name,
     refusal: refusal.message,
     withProcess,

@@ -33,19 +33,25 @@ add_custom_command(
 add_library(quorumshift
   src/answer.cc
   src/canonical.cc
+  src/claim.cc
   src/entry_batch.cc
   src/entry_block.cc
   src/entry_cache.cc
   src/entry_reader.cc
+  src/files.cc
   src/holder_file.cc
   src/host_client.cc
+  src/host_watcher.cc
   src/http2_connection.cc
   src/http2_stream.cc
   src/log.cc
   src/notices.cc
   src/own_storage.cc
   src/path_lock.cc
+  src/places.cc
   src/removal.cc
+  src/replica_directory.cc
+  src/replica_links.cc
   src/replica_locks.cc
   src/session.cc
   src/shared_stores.cc
@@ -57,6 +63,7 @@ add_library(quorumshift
   src/store.cc
   src/term_search.cc
   src/term_table.cc
+  src/tombstone.cc
   src/unix_socket.cc
   src/votes.cc
   src/wait_limit.cc
@@ -72,7 +79,7 @@ target_include_directories(quorumshift
          $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
   PRIVATE src)
 target_include_directories(quorumshift SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(quorumshift PRIVATE protobuf::libprotobuf PkgConfig::NGHTTP2)
+target_link_libraries(quorumshift PRIVATE protobuf::libprotobuf PkgConfig::NGHTTP2 -pthread)
 if(QUORUMSHIFT_ROCKSDB)
   # A service that has its own RocksDB sets the first two. The library may be a CMake target.
   find_path(ROCKSDB_INCLUDE_DIR rocksdb/c.h)
@@ -85,16 +92,17 @@ if(QUORUMSHIFT_ROCKSDB)
     endif()
   endforeach()
   target_sources(quorumshift PRIVATE
+    src/rocksdb/background.cc
     src/rocksdb/chunks.cc
     src/rocksdb/crc32c.cc
     src/rocksdb/database.cc
-    src/rocksdb/files.cc
     src/rocksdb/record_log.cc
     src/rocksdb/records.cc
-    src/rocksdb/rocksdb_store.cc)
+    src/rocksdb/rocksdb_store.cc
+    src/rocksdb/write_buffers.cc)
   target_compile_definitions(quorumshift PRIVATE QUORUMSHIFT_ROCKSDB)
   target_include_directories(quorumshift SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR} ${LZ4_INCLUDE_DIR})
-  target_link_libraries(quorumshift PRIVATE ${ROCKSDB_LIBRARY} ${LZ4_LIBRARY} -pthread)
+  target_link_libraries(quorumshift PRIVATE ${ROCKSDB_LIBRARY} ${LZ4_LIBRARY})
 endif()
 if(QUORUMSHIFT_WERROR)
   target_compile_options(quorumshift PRIVATE -Wall -Wextra -Wpedantic -Werror)

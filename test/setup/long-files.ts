@@ -158,6 +158,7 @@ export const gateAndAll: readonly string[] = [
   'integrations/cpp/own-storage.test.ts',
   'integrations/cpp/random-operations.test.ts',
   'integrations/cpp/rocksdb-store.test.ts',
+  'integrations/cpp/without-host.test.ts',
   'integrations/go/go-integration.test.ts',
   'integrations/go/members.test.ts',
   'integrations/go/replacement.test.ts',

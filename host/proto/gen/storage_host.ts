@@ -295,7 +295,14 @@ export interface KeepRequest {
     | boolean
     | undefined;
   /** Since minor version 9. */
-  abilities?: ProcessAbilities | undefined;
+  abilities?:
+    | ProcessAbilities
+    | undefined;
+  /**
+   * Since minor version 10: the process had the storage open when it sent this. The call may arrive
+   * after the replica's deletion, and then registers no new replica.
+   */
+  isOpen?: boolean | undefined;
 }
 
 export interface ProcessAbilities {
@@ -2531,7 +2538,7 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
 };
 
 function createBaseKeepRequest(): KeepRequest {
-  return { registration: undefined, schemes: [], wholeTree: undefined, abilities: undefined };
+  return { registration: undefined, schemes: [], wholeTree: undefined, abilities: undefined, isOpen: undefined };
 }
 
 export const KeepRequest: MessageFns<KeepRequest> = {
@@ -2547,6 +2554,9 @@ export const KeepRequest: MessageFns<KeepRequest> = {
     }
     if (message.abilities !== undefined) {
       ProcessAbilities.encode(message.abilities, writer.uint32(34).fork()).join();
+    }
+    if (message.isOpen !== undefined) {
+      writer.uint32(40).bool(message.isOpen);
     }
     return writer;
   },
@@ -2594,6 +2604,14 @@ export const KeepRequest: MessageFns<KeepRequest> = {
             }
 
             message.abilities = ProcessAbilities.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isOpen = reader.bool();
             continue;
           }
         }

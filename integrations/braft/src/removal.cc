@@ -3,7 +3,6 @@
 #include <butil/file_util.h>
 
 #include "failure.h"
-#include "quorumshift/store.h"
 #include "replica_uri.h"
 #include "waiting.h"
 
@@ -15,8 +14,9 @@ butil::Status remove_replica(const std::string& uri) {
   if (!parse_replica_uri(uri, &parsed, &problem)) {
     return butil::Status(EINVAL, "%s", problem.c_str());
   }
-  const Status removed = result_of(
-      wait_yielding, [&] { return Store::remove(parsed.options, "braft::gc_raft_data"); });
+  const Status removed = result_of(wait_yielding, [&] {
+    return OwnStorage::remove(parsed.options, parsed.means, "braft::gc_raft_data");
+  });
   if (!removed.ok()) return to_braft(removed, "delete the replica");
   if (!parsed.snapshots.empty() &&
       !butil::DeleteFile(butil::FilePath(parsed.snapshots), /*recursive=*/true)) {

@@ -7,8 +7,8 @@
 
 namespace quorumshift {
 
-/// What braft::gc_raft_data asks for, once for each storage of a node that has ended: the host
-/// deletes the whole replica at the first, and has nothing left to do at the others.
+/// What braft::gc_raft_data asks for, once for each storage of a node that has ended: the first
+/// call deletes the whole replica, and the others have nothing left to do.
 /// @param uri without "quorumshift://"
 butil::Status remove_replica(const std::string& uri);
 

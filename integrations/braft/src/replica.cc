@@ -84,7 +84,6 @@ Replica::~Replica() {
 void Replica::close() {
   gate_.close();
   if (own_ != nullptr) own_->close();
-  if (watcher_.joinable()) watcher_.join();
   if (store_ != nullptr) store_->close();
   if (database_ != nullptr) database_->close();
 }
@@ -102,10 +101,11 @@ Status Replica::open() {
     if (!whole.ok()) return whole;
   }
   if (uri_.keeps_storage && make_directory(uri_.snapshots) == 0) {
-    const OwnStorage::Means means = {
-        uri_.snapshots + "/replica", {"local"}, RocksDbStore::formats(), true, uri_.retry_for};
-    const Status status = OwnStorage::begin(uri_.options, means, &own_);
+    const Status status = OwnStorage::begin(uri_.options, uri_.means, &own_);
     if (!status.ok()) return status;
+  } else if (!uri_.means.create.empty()) {
+    // The storage host would create another family.
+    return Status{"io.failed", "Cannot make " + uri_.snapshots, "Check the disk and permissions."};
   }
   bool is_own = own_ != nullptr && own_->is_locked();
   if (is_own) {
@@ -124,7 +124,7 @@ Status Replica::open() {
   if (own_ == nullptr) return Status();
   is_opening_ = true;
   gate_.pin();
-  watcher_ = std::thread([this] { follow_host(); });
+  own_->follow([this] { give_to_host(); }, [this] { take_from_host(); });
   return Status();
 }
 
@@ -138,7 +138,7 @@ Status Replica::open_database(const LeftStorage* known) {
   std::shared_ptr<RocksDbStore> opened;
   const Status status = RocksDbStore::open(options, &opened);
   if (!status.ok()) return status;
-  // The watcher reads it outside of the gate.
+  // A handover reads it outside of the gate.
   std::atomic_store(&database_, opened);
   log_.reset(new StoreLog<RocksDbStore>(database_));
   meta_.reset(new StoreMeta<RocksDbStore>(database_));

@@ -6,7 +6,6 @@
 #include <atomic>
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "change_gate.h"
 #include "quorumshift/own_storage.h"
@@ -83,8 +82,7 @@ class Replica {
   std::string own_snapshots() const;
   std::string name() const { return uri_.options.cluster + "/" + uri_.options.member; }
 
-  // On the watcher's thread.
-  void follow_host();
+  // On the thread of OwnStorage::follow.
   void give_to_host();
   void take_from_host();
   LeftStorage describe();
@@ -103,7 +101,6 @@ class Replica {
   /// No handover may begin, because the node has not opened its log yet.
   bool is_opening_ = false;
   std::atomic<bool> has_snapshots_{false};
-  std::thread watcher_;
 };
 
 }  // namespace quorumshift

@@ -1,4 +1,4 @@
-// The thread of a Replica, which moves its storage to the storage host and back.
+// Moves the storage of a Replica to the storage host and back.
 #include <braft/configuration_manager.h>
 #include <butil/logging.h>
 #include <butil/time.h>
@@ -19,14 +19,6 @@ Status cannot_open(const std::string& reason) {
 }
 
 }  // namespace
-
-void Replica::follow_host() {
-  for (;;) {
-    own_->watch([this] { give_to_host(); });
-    if (!own_->await_hand_back()) return;
-    take_from_host();
-  }
-}
 
 void Replica::give_to_host() {
   const std::string snapshots = own_snapshots();

@@ -8,12 +8,13 @@
 #include <climits>
 #include <map>
 
-#include "quorumshift/own_storage.h"
+#include "quorumshift/rocksdb_store.h"
 
 namespace quorumshift {
 namespace {
 
 const char kDefaultSocket[] = "/run/quorumshift/host.sock";
+constexpr std::chrono::seconds kDefaultRetry{30};
 
 void log_line(LogLevel level, const std::string& line) {
   switch (level) {
@@ -113,12 +114,33 @@ std::string parse_places(std::map<std::string, std::string> values, ReplicaUri* 
   return "";
 }
 
+/// Returns what is wrong, or nothing.
+std::string parse_means(std::map<std::string, std::string> values, ReplicaUri* uri) {
+  OwnStorage::Means& means = uri->means;
+  means = {uri->snapshots + "/replica", {"local"}, RocksDbStore::formats(), true, kDefaultRetry};
+  const std::string& seconds = values["retry_seconds"];
+  if (seconds.size() > 6 || seconds.find_first_not_of("0123456789") != std::string::npos) {
+    return "retry_seconds must be a number from 0 to 999999";
+  }
+  if (!seconds.empty()) means.retry_for = std::chrono::seconds(std::stoi(seconds));
+  if (!values["state"].empty()) means.state_dir = absolute(values["state"]);
+  const std::string create = unescape_uri(values["create"]);
+  if (create.empty()) return "";
+  if (!uri->keeps_storage) return "create needs data or wrapped URIs, and excludes storage=host";
+  for (const std::string family : {"local", "rocksdb"}) {
+    std::string path;
+    if (create == family) means.create = family;
+    if (strip(create, family + "://", &path)) means.create = family + "://" + absolute(path);
+  }
+  return means.create.empty() ? "create must be local, rocksdb, or a URI of one of them" : "";
+}
+
 /// A migration moves the storage aside, and the cache must not go with it.
 std::string check_cache(const ReplicaUri& uri) {
   if (uri.options.registration == nullptr) return "";
   const Registration& places = *uri.options.registration;
-  for (const std::string& path :
-       {uri.data, path_of(places.log), path_of(places.meta), path_of(places.snapshot)}) {
+  for (const std::string& path : {uri.data, path_of(places.log), path_of(places.meta),
+                                  path_of(places.snapshot), path_of(uri.means.create)}) {
     if (path.empty() || (uri.snapshots + "/").rfind(path + "/", 0) != 0) continue;
     return "its parameter \"snapshots\" must name a directory outside of " + path;
   }
@@ -136,8 +158,8 @@ bool parse_replica_uri(const std::string& parameter, ReplicaUri* uri, std::strin
   const std::string name = parameter.substr(0, query);
   const size_t slash = name.find('/');
   std::map<std::string, std::string> values;
-  for (const char* known :
-       {"data", "log", "meta", "snapshot", "snapshots", "socket", "storage", "retry_seconds"}) {
+  for (const char* known : {"data", "log", "meta", "snapshot", "snapshots", "socket", "storage",
+                            "retry_seconds", "create", "state"}) {
     values[known] = "";
   }
   const bool is_named = slash != std::string::npos && slash > 0 && slash + 1 < name.size() &&
@@ -146,17 +168,12 @@ bool parse_replica_uri(const std::string& parameter, ReplicaUri* uri, std::strin
       query == parameter.size() || parse_parameters(parameter.substr(query + 1), &values);
   const std::string refused = "Cannot use \"quorumshift://" + parameter + "\", because ";
   if (!is_named || !is_read || (!values["storage"].empty() && values["storage"] != "host")) {
-    *problem = refused +
-               "it must be quorumshift://<cluster>/<member> with the optional parameters data, "
-               "log, meta, snapshot, snapshots, socket, retry_seconds and storage=host";
+    *problem =
+        refused +
+        "it must be quorumshift://<cluster>/<member> with the optional parameters data, "
+        "log, meta, snapshot, snapshots, socket, state, create, retry_seconds and storage=host";
     return false;
   }
-  const std::string& seconds = values["retry_seconds"];
-  if (seconds.size() > 6 || seconds.find_first_not_of("0123456789") != std::string::npos) {
-    *problem = refused + "retry_seconds must be a number from 0 to 999999";
-    return false;
-  }
-  if (!seconds.empty()) uri->retry_for = std::chrono::seconds(std::stoi(seconds));
   Options& options = uri->options;
   options.cluster = name.substr(0, slash);
   options.member = name.substr(slash + 1);
@@ -167,6 +184,7 @@ bool parse_replica_uri(const std::string& parameter, ReplicaUri* uri, std::strin
   if (!values["data"].empty()) uri->data = absolute(values["data"]);
   std::string wrong = parse_places(values, uri);
   if (!values["snapshots"].empty()) uri->snapshots = absolute(values["snapshots"]);
+  if (wrong.empty()) wrong = parse_means(values, uri);
   if (wrong.empty()) wrong = check_cache(*uri);
   if (!wrong.empty()) *problem = refused + wrong;
   return wrong.empty();

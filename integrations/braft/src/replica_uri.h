@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "quorumshift/options.h"
+#include "quorumshift/own_storage.h"
 
 namespace quorumshift {
 
@@ -14,8 +14,8 @@ struct ReplicaUri {
   std::string snapshots;
   /// Whether the process opens the storage itself while nothing moves it.
   bool keeps_storage = false;
-  /// The parameter `retry_seconds`.
-  std::chrono::seconds retry_for{30};
+  /// How it does that.
+  OwnStorage::Means means;
   /// The parameter `data` as an absolute path, or empty.
   std::string data;
   /// The LevelDB of `local-merged` metadata, or empty. It is spelled as the service spelled it,

@@ -8,6 +8,9 @@
 
 namespace quorumshift {
 
+// Only the storage host can decide or do it.
+constexpr char kNeedsHost[] = "client.needs-host";
+
 inline Status failed(const std::string& code, const std::string& message,
                      const std::string& remedy) {
   return Status{code, message, remedy};

@@ -4,11 +4,24 @@
 
 #include <functional>
 #include <string>
+#include <utility>
 
 namespace quorumshift {
 
+// Precedes the name of a method.
+constexpr char kServicePath[] = "/quorumshift.host.v1.StorageHost/";
+
 struct GrpcCall {
   enum class Next { kMessage, kEnd, kStop };
+
+  // For `next`: a request of one message.
+  static std::function<Next(std::string*)> only(std::string request) {
+    return [request = std::move(request), is_given = false](std::string* message) mutable {
+      if (std::exchange(is_given, true)) return Next::kEnd;
+      *message += request;
+      return Next::kMessage;
+    };
+  }
 
   std::string path;
   // Appends the request's next message; asked for once the one before is on its way.

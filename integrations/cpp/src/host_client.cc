@@ -42,13 +42,7 @@ Answer HostClient::streamed(const std::string& method, const google::protobuf::M
                             const WaitLimit& limit) {
   GrpcCall call;
   call.path = method;
-  bool is_given = false;
-  call.next = [&](std::string* message) {
-    if (is_given) return GrpcCall::Next::kEnd;
-    is_given = true;
-    request.AppendToString(message);
-    return GrpcCall::Next::kMessage;
-  };
+  call.next = GrpcCall::only(request.SerializeAsString());
   call.on_message = on_message;
   return run(std::move(call), limit);
 }
@@ -57,7 +51,7 @@ Answer HostClient::run(GrpcCall call, const WaitLimit& limit) {
   Connection connection = take();
   if (connection == nullptr) connection = Http2Connection::connect(socket_);
   if (connection == nullptr) return unreachable(socket_, std::strerror(errno));
-  call.path = "/quorumshift.host.v1.StorageHost/" + call.path;
+  call.path = kServicePath + call.path;
   const Http2Connection::Ended ended = connection->run(&call, limit);
   const bool is_whole =
       ended == Http2Connection::Ended::kAnswered || ended == Http2Connection::Ended::kStopped;

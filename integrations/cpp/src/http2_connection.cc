@@ -59,14 +59,22 @@ Http2Connection::Ended Http2Connection::run(GrpcCall* call, const WaitLimit& lim
     if (!stream.deliver(session_)) return Ended::kBroken;
     if (!stream.is_closed() && !send(&stream)) return Ended::kBroken;
     if (stream.is_closed()) break;
-    const short events = output_.empty() ? POLLIN : POLLIN | POLLOUT;
-    const Waited waited = limit.for_socket(socket_.get(), events);
+    const Waited waited = limit.for_socket(socket_.get(), awaited().events);
     if (waited == Waited::kTimeout) return Ended::kTimeout;
     if (waited == Waited::kEnded) return Ended::kClosed;
     if (!receive()) return Ended::kBroken;
   }
   if (stream.is_stopped()) return Ended::kStopped;
   return call->status < 0 ? Ended::kBroken : Ended::kAnswered;
+}
+
+bool Http2Connection::advance(Http2Stream* stream) {
+  stream->load(session_);
+  return stream->deliver(session_) && send(stream);
+}
+
+pollfd Http2Connection::awaited() const {
+  return {socket_.get(), static_cast<short>(output_.empty() ? POLLIN : POLLIN | POLLOUT), 0};
 }
 
 bool Http2Connection::send(Http2Stream* stream) {

@@ -5,6 +5,7 @@
 #define QUORUMSHIFT_SRC_HTTP2_CONNECTION_H_
 
 #include <nghttp2/nghttp2.h>
+#include <poll.h>
 
 #include <memory>
 #include <string>
@@ -33,6 +34,14 @@ class Http2Connection {
   // After anything but kAnswered and kStopped, or an exception of the call's functions, which
   // passes through, the connection must not be used again.
   Ended run(GrpcCall* call, const WaitLimit& limit);
+
+  // In place of run(), for many calls at once. A stream must live until it is closed or the
+  // connection is deleted. After false, the connection must not be used again.
+  bool begin(Http2Stream* stream) { return stream->submit(session_) && send(stream); }
+  // Delivers what is_usable() has received for the stream, and sends what the socket takes.
+  bool advance(Http2Stream* stream);
+  // What to wait for before the next advance().
+  pollfd awaited() const;
 
  private:
   explicit Http2Connection(FileDescriptor socket);

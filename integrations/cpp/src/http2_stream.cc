@@ -113,7 +113,7 @@ ssize_t Http2Stream::give(uint8_t* to, size_t size, uint32_t* flags) {
 }
 
 bool Http2Stream::load(nghttp2_session* session) {
-  if (!is_starved_ || is_answered_ || is_closed_) return false;
+  if (!is_starved()) return false;
   is_starved_ = false;
   sending_.assign(kPrefixBytes, '\0');
   sent_ = 0;
@@ -156,7 +156,8 @@ void Http2Stream::take_header(const std::string& name, const std::string& value)
 }
 
 void Http2Stream::cancel(nghttp2_session* session) {
-  has_ended_ = true;
+  if (is_cancelled_) return;
+  has_ended_ = is_cancelled_ = true;
   nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
 }
 

@@ -26,7 +26,11 @@ class Http2Stream {
   bool load(nghttp2_session* session);
   // Gives the messages that are complete to the call. False: the answer is damaged.
   bool deliver(nghttp2_session* session);
+  // The next deliver() cancels the call, and delivers nothing.
+  void stop() { is_stopped_ = true; }
 
+  // Whether load() has something to do.
+  bool is_starved() const { return is_starved_ && !is_answered_ && !is_closed_; }
   bool is_closed() const { return is_closed_; }
   // Whether one of the call's functions has ended it.
   bool is_stopped() const { return is_stopped_; }
@@ -51,6 +55,7 @@ class Http2Stream {
   bool is_answered_ = false;
   bool is_closed_ = false;
   bool is_stopped_ = false;
+  bool is_cancelled_ = false;
 };
 
 }  // namespace quorumshift

@@ -1,22 +1,23 @@
 #include "quorumshift/own_storage.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
-#include <climits>
-#include <cstdio>
 #include <iterator>
 #include <mutex>
-#include <set>
 #include <utility>
 
+#include "claim.h"
 #include "errors.h"
+#include "files.h"
 #include "holder_file.h"
+#include "host_watcher.h"
 #include "path_lock.h"
+#include "places.h"
+#include "replica_links.h"
 #include "replica_locks.h"
 #include "session.h"
 
@@ -28,7 +29,7 @@ using By = Holder::By;
 // How long a start waits for a host that does not answer, while the process has the replica.
 constexpr std::chrono::milliseconds kHostPatience{2000};
 
-const char kNeedsHost[] = "client.needs-host";
+const char kStorageLost[] = "replica.storage-lost";
 
 // Between attempts to give the replica.
 const std::chrono::milliseconds kFirstPause{1000}, kLongestPause{10000};
@@ -39,38 +40,8 @@ constexpr int kDelayFactor = 4;
 // A storage host that was killed may release its locks just after its connections.
 constexpr int kLockAttempts = 4;
 
-// Replaces it in one step, for a process that is killed meanwhile.
-Status point(const std::string& link, const std::string& directory) {
-  const std::string draft = link + ".tmp";
-  unlink(draft.c_str());
-  if (symlink(directory.c_str(), draft.c_str()) == 0 && rename(draft.c_str(), link.c_str()) == 0) {
-    return Status();
-  }
-  return io_failed("link", link, errno);
-}
-
-// Empty where there is no link.
-std::string read_link(const std::string& link) {
-  char target[PATH_MAX];
-  const ssize_t size = readlink(link.c_str(), target, sizeof target);
-  return size < 0 ? "" : std::string(target, static_cast<size_t>(size));
-}
-
-// Whether the directory has more than a generation stamp in it.
-bool has_files(const std::string& path) {
-  DIR* const directory = opendir(path.c_str());
-  if (directory == nullptr) return false;
-  const std::set<std::string> no_data = {".", "..", "lost+found", "quorumshift-generation.json"};
-  const dirent* entry = readdir(directory);
-  while (entry != nullptr && no_data.count(entry->d_name) > 0) entry = readdir(directory);
-  const bool is_found = entry != nullptr;
-  closedir(directory);
-  return is_found;
-}
-
 bool lacks_descriptors() {
-  const FileDescriptor probe(open("/", O_PATH | O_CLOEXEC));
-  return !probe.is_open() && (errno == EMFILE || errno == ENFILE);
+  return !has_descriptors(1);
 }
 
 Status needs_host(const std::string& actual) {
@@ -79,23 +50,21 @@ Status needs_host(const std::string& actual) {
                 "start there.");
 }
 
-// One of the three URIs of a registration.
-struct Part {
-  const char* name;
-  std::string Registration::* uri;
-  // Of the link whose target is the URI that the host has accepted last. Earlier releases wrote
-  // only the log's.
-  const char* link_suffix;
+bool is_being_deleted(const std::string& directory) {
+  return access((directory + "/tombstone").c_str(), F_OK) == 0;
+}
 
-  // Never empty, which the target of a link cannot be.
-  std::string of(const Registration& registration) const {
-    return (registration.*uri).empty() ? "none" : registration.*uri;
-  }
-};
+Status half_deleted() {
+  return failed(kStorageLost, "Cannot open the replica, because its deletion was interrupted",
+                "Delete it again, from the program or with \"quorumshift replica delete\".");
+}
 
-const Part kParts[] = {{"log", &Registration::log, ".registered"},
-                       {"meta", &Registration::meta, ".registered-meta"},
-                       {"snapshot", &Registration::snapshot, ".registered-snapshot"}};
+// Empty if the bytes are not such a message.
+template <typename Message>
+Message parsed(const std::string& bytes) {
+  Message message;
+  return message.ParseFromString(bytes) ? message : Message();
+}
 
 Options with_exclusive(Options options, bool is_exclusive) {
   options.exclusive = is_exclusive;
@@ -144,8 +113,21 @@ class OwnStorage::Impl {
 
   // Ok with are_held(): this process has the replica; without: the host.
   Status begin() {
-    const WaitLimit limit = session_.limit(options_.open_timeout);
     const WaitLimit own_limit = session_.limit(means_.retry_for);
+    bool is_created = false;
+    while (holder().by == By::kUnknown) {
+      const Status status = find_or_create(&is_created);
+      if (status.ok()) break;
+      const bool may_pass = status.is(kLocked) || status.is(kNeedsHost) || status.is("io.failed");
+      if (!may_pass || !pause_after(status, own_limit)) return status;
+    }
+    // The storage host adopts a new replica in the background.
+    if (is_created && lock(false).ok() && is_locked()) return Status();
+    return find_owner(own_limit);
+  }
+
+  Status find_owner(const WaitLimit& own_limit) {
+    const WaitLimit limit = session_.limit(options_.open_timeout);
     for (Pauses pauses;;) {
       bool is_with_host = false;
       const bool was_ours = holder().by == By::kProcess;
@@ -158,21 +140,23 @@ class OwnStorage::Impl {
       if (asked.outcome == Outcome::kRefused) return asked.status;
       const Status locked = asked.status.is(kLocked) ? asked.status : lock(asked.ok());
       if (locks_.are_held()) {
-        warn_of_unused_uris();
+        for (const std::string& line : unused_uris(*options_.registration, places_)) {
+          notices_.say(LogLevel::kWarning, line);
+        }
         return Status();
       }
+      if (locked.is(kStorageLost)) return locked;
       if (asked.ok() && !locked.ok() && !locked.is(kLocked)) {
         notices_.say(LogLevel::kWarning,
                      "leaves its storage to the storage host: " + locked.text());
         return Status();
       }
       const Status cause = lacks_descriptors() ? io_failed("open", means_.link, EMFILE) : locked;
-      if (cause.is("io.failed") && (was_ours || lacks_descriptors())) {
-        if (!pause_after(cause, own_limit)) return cause;
+      if ((cause.is("io.failed") || cause.is(kNeedsHost)) && (was_ours || lacks_descriptors())) {
+        if (!pause_after(cause, means_.retry_for.count() > 0 ? own_limit : limit)) return cause;
         continue;
       }
-      const Answer waited =
-          wait(&pauses, asked.ok() || locked.is(kNeedsHost) ? locked : asked.status, limit);
+      const Answer waited = wait(&pauses, asked.ok() ? locked : asked.status, limit);
       if (!waited.ok()) return waited.status;
     }
   }
@@ -183,7 +167,7 @@ class OwnStorage::Impl {
       const Status status = open();
       if (status.ok()) return status;
       bool is_with_host = false;
-      if (status.is(kNeedsHost) || ask(session_.limit(kHostPatience), &is_with_host).ok()) {
+      if (ask(session_.limit(kHostPatience), &is_with_host).ok()) {
         locks_.release();
         return status;
       }
@@ -228,14 +212,8 @@ class OwnStorage::Impl {
   }
 
   bool await_hand_back() {
-    auto request = hand_back_request<protocol::AwaitHandBackRequest>();
+    auto request = offer_request();
     for (Pauses pauses; !has_ended_;) {
-      if (!postponed_.empty()) {
-        notices_.say(LogLevel::kWarning, "cannot take its storage back yet: " + postponed_);
-        delay_ = std::min(std::max(kFirstPause, kDelayFactor * delay_), kLongestDelay);
-        request.set_failure(std::exchange(postponed_, ""));
-        request.set_delay_ms(static_cast<uint32_t>(delay_.count()));
-      }
       protocol::HandBackOffer offer;
       const auto read = [&](const char* bytes, size_t size) {
         return offer.ParseFromArray(bytes, static_cast<int>(size));
@@ -247,12 +225,19 @@ class OwnStorage::Impl {
         limit.pause(answer.outcome == Outcome::kRefused ? kLongestPause : pauses.next());
         continue;
       }
-      Status status = remember(offer.directory());
-      if (status.ok() && holder().by == By::kUnknown) status = unreadable_holder();
-      if (status.ok()) return true;
-      postponed_ = status.text();
+      if (accepts(offer)) return true;
+      request = offer_request();
     }
     return false;
+  }
+
+  void follow(std::function<void()> asked, std::function<void()> offered) {
+    asked_ = std::move(asked);
+    offered_ = std::move(offered);
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (has_ended_) return;
+    watcher_ = HostWatcher::of(options_.socket);
+    watcher_->add(this, awaited());
   }
 
   Status take_back(const LeftStorage& left, const std::function<Status()>& open,
@@ -275,8 +260,11 @@ class OwnStorage::Impl {
   void close() {
     has_ended_ = true;
     session_.close();
-    std::lock_guard<std::mutex> lock(mutex_);
+    std::unique_lock<std::mutex> lock(mutex_);
     if (opening_ != nullptr) opening_->close();
+    const std::shared_ptr<HostWatcher> watcher = watcher_;
+    lock.unlock();
+    if (watcher != nullptr) watcher->remove(this);
   }
 
   const Registration& places() const { return places_; }
@@ -292,6 +280,43 @@ class OwnStorage::Impl {
     for (const std::string& scheme : means_.schemes) request.add_schemes(scheme);
     for (const std::string& format : means_.formats) request.add_formats(format);
     return request;
+  }
+
+  // Names the last failure, after which the storage host delays its offer.
+  protocol::AwaitHandBackRequest offer_request() {
+    auto request = hand_back_request<protocol::AwaitHandBackRequest>();
+    if (postponed_.empty()) return request;
+    notices_.say(LogLevel::kWarning, "cannot take its storage back yet: " + postponed_);
+    delay_ = std::min(std::max(kFirstPause, kDelayFactor * delay_), kLongestDelay);
+    request.set_failure(std::exchange(postponed_, ""));
+    request.set_delay_ms(static_cast<uint32_t>(delay_.count()));
+    return request;
+  }
+
+  bool accepts(const protocol::HandBackOffer& offer) {
+    Status status = remember(offer.directory());
+    if (status.ok() && holder().by == By::kUnknown) status = unreadable_holder();
+    if (!status.ok()) postponed_ = status.text();
+    return status.ok();
+  }
+
+  // The owner waits to be asked for the replica, and any other process for an offer.
+  Awaited awaited() {
+    if (is_locked()) {
+      return {
+          "Keep", keep_request().SerializeAsString(),
+          [](const std::string& event) { return parsed<protocol::KeepResponse>(event).has_give(); },
+          [this](const std::string&) {
+            if (is_owner()) offer(asked_);
+            return awaited();
+          }};
+    }
+    return {"AwaitHandBack", offer_request().SerializeAsString(),
+            [](const std::string& event) { return !event.empty(); },
+            [this](const std::string& event) {
+              if (!has_ended_ && accepts(parsed<protocol::HandBackOffer>(event))) offered_();
+              return awaited();
+            }};
   }
 
   // Ok: the locks are held. The holder file decides, because the response may be lost.
@@ -319,12 +344,22 @@ class OwnStorage::Impl {
 
   // Notes what a start without the storage host needs.
   Status remember(const std::string& directory) const {
-    Status status = point(means_.link, directory);
-    for (const Part& part : kParts) {
-      if (!status.ok()) break;
-      status = point(means_.link + part.link_suffix, part.of(*options_.registration));
+    return write_links(means_.link, directory, *options_.registration);
+  }
+
+  // Without a link to a holder file: creates a new replica, or finds one whose links were deleted.
+  Status find_or_create(bool* is_created) const {
+    const ReplicaDirectory directory(options_, means_.state_dir);
+    const Registration registered = expanded(*options_.registration);
+    if (!means_.create.empty()) {
+      const Status status = claim_if_new(directory, registered, means_.create, is_created);
+      if (!status.ok()) return status;
     }
-    return status;
+    if (!directory.found().ok()) return Status();
+    if (is_being_deleted(directory.path())) return half_deleted();
+    // If the links cannot be written, the start needs the storage host.
+    if (directory.accepts(registered)) remember(directory.path());
+    return Status();
   }
 
   // Until the process has given the replica, or nobody waits for it any more.
@@ -373,13 +408,15 @@ class OwnStorage::Impl {
     const Holder before = holder();
     if (before.by == By::kUnknown) return unreadable_holder();
     if (before.by != By::kProcess) return Status();
+    if (is_being_deleted(means_.link)) return half_deleted();
     Status status = require_own_scheme(before.places.log);
     if (status.ok() && !is_confirmed) status = require_as_before(before.places);
     if (status.ok()) status = session_.exclude_others(means_.link);
     if (status.ok()) status = locks_.take(means_.link + "/lock", path_of(before.places.log));
     if (!status.ok()) return status;
     const Holder holder = this->holder();
-    if (holder.by == By::kProcess && holder.places.log == before.places.log) {
+    if (holder.by == By::kProcess && holder.places.log == before.places.log &&
+        !is_being_deleted(means_.link)) {
       places_ = holder.places;
       // A storage host that was killed may not have synced the file, and a power loss would then
       // bring back its ownership with an outdated watermark.
@@ -394,13 +431,8 @@ class OwnStorage::Impl {
   // Without the host, a process starts only where it had state, and with the registration that the
   // host has accepted (CUT-14).
   Status require_as_before(const Registration& places) const {
-    for (const Part& part : kParts) {
-      const std::string given = part.of(*options_.registration);
-      const std::string accepted = read_link(means_.link + part.link_suffix);
-      if (accepted.empty() || accepted == given) continue;
-      return needs_host(std::string("its ") + part.name + " is registered at " + given +
-                        " now, and was at " + accepted);
-    }
+    const std::string changed = changed_uri(means_.link, *options_.registration);
+    if (!changed.empty()) return needs_host(changed);
     const std::string path = path_of(places.log);
     return has_files(path) ? Status() : needs_host(path + " is missing or empty");
   }
@@ -417,17 +449,6 @@ class OwnStorage::Impl {
     return failed(kNeedsHost, "Only the storage host can open " + uri, "Start the storage host.");
   }
 
-  void warn_of_unused_uris() {
-    const Registration& given = *options_.registration;
-    // With another log, a migration has moved the storage.
-    if (given.log != places_.log) return;
-    for (const Part& part : kParts) {
-      if (part.of(given) == part.of(places_)) continue;
-      notices_.say(LogLevel::kWarning, std::string("uses its recorded ") + part.name + " URI " +
-                                           part.of(places_) + " instead of " + part.of(given));
-    }
-  }
-
   // Asks the host who has the replica, and notes where its files are.
   Answer ask(const WaitLimit& limit, bool* is_with_host) {
     Status noted;
@@ -441,8 +462,7 @@ class OwnStorage::Impl {
     return noted.ok() ? answer : refused(noted);
   }
 
-  Answer keep(const WaitLimit& limit,
-              const std::function<bool(const protocol::KeepResponse&)>& take) {
+  protocol::KeepRequest keep_request() const {
     protocol::KeepRequest request;
     *request.mutable_registration() = session_.registration_request();
     request.set_whole_tree(options_.whole_tree);
@@ -450,16 +470,22 @@ class OwnStorage::Impl {
     abilities.set_takes_back(means_.takes_back);
     for (const std::string& format : means_.formats) abilities.add_formats(format);
     for (const std::string& scheme : means_.schemes) request.add_schemes(scheme);
+    request.set_is_open(is_locked());
+    return request;
+  }
+
+  Answer keep(const WaitLimit& limit,
+              const std::function<bool(const protocol::KeepResponse&)>& take) {
     const auto read = [&](const char* bytes, size_t size) {
       protocol::KeepResponse event;
       return event.ParseFromArray(bytes, static_cast<int>(size)) && take(event);
     };
-    return session_.client().streamed("Keep", request, read, limit);
+    return session_.client().streamed("Keep", keep_request(), read, limit);
   }
 
   // False once the time is over.
   bool pause_after(const Status& cause, const WaitLimit& limit) {
-    notices_.repeat("cannot open its storage, and no storage host answers: " + cause.text());
+    notices_.repeat("cannot open its storage yet: " + cause.text());
     return limit.pause(kFirstPause) == Waited::kReady;
   }
 
@@ -494,10 +520,15 @@ class OwnStorage::Impl {
   std::mutex mutex_;
   // While the host takes the replica.
   std::shared_ptr<Store> opening_;
+  // Those of follow().
+  std::function<void()> asked_, offered_;
+  std::shared_ptr<HostWatcher> watcher_;
 };
 
 OwnStorage::OwnStorage(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-OwnStorage::~OwnStorage() = default;
+OwnStorage::~OwnStorage() {
+  close();
+}
 
 Status OwnStorage::begin(const Options& options, const Means& means,
                          std::unique_ptr<OwnStorage>* own) {
@@ -518,6 +549,9 @@ Status OwnStorage::open_own(const std::function<Status()>& open) {
   return impl_->open_own(open);
 }
 
+void OwnStorage::follow(std::function<void()> asked, std::function<void()> offered) {
+  impl_->follow(std::move(asked), std::move(offered));
+}
 void OwnStorage::watch(const std::function<void()>& asked) {
   impl_->watch(asked);
 }

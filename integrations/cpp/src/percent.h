@@ -6,6 +6,15 @@
 
 namespace quorumshift {
 
+// Only what would end a line, and the percent sign.
+inline std::string encode_percent(const std::string& text) {
+  std::string encoded;
+  for (const char c : text) {
+    encoded += c == '%' ? "%25" : c == '\n' ? "%0A" : c == '\r' ? "%0D" : std::string(1, c);
+  }
+  return encoded;
+}
+
 inline std::string decode_percent(const std::string& text) {
   std::string decoded;
   for (size_t i = 0; i < text.size(); ++i) {

@@ -1,11 +1,19 @@
-// Deletes a replica from its host.
+// Deletes a replica, through its storage host if that answers.
 #include "errors.h"
+#include "path_lock.h"
+#include "places.h"
+#include "quorumshift/own_storage.h"
 #include "quorumshift/store.h"
 #include "session.h"
+#include "tombstone.h"
 
 namespace quorumshift {
+namespace {
 
-Status Store::remove(const Options& options, const std::string& reason) {
+// Makes one attempt, given the call of the storage host.
+using Attempt = std::function<Answer(const std::function<Answer()>& call)>;
+
+Status remove_by(const Options& options, const std::string& reason, const Attempt& attempt) {
   Session session(options, [](const protocol::ReplicaState&) { return Status(); });
   const WaitLimit limit = session.limit(options.open_timeout);
   protocol::DeleteRequest request;
@@ -14,12 +22,36 @@ Status Store::remove(const Options& options, const std::string& reason) {
   request.set_reason(reason);
   protocol::DeleteResponse response;
   const auto call = [&] { return session.client().unary("Delete", request, &response, limit); };
-  const Status status = session.ask(call, limit).status;
+  const Status status = session.ask([&] { return attempt(call); }, limit).status;
   if (is_unimplemented(status)) {
     return failed("client.host-version", "The storage host is too old to delete a replica",
                   "Upgrade it, or delete the storage by hand after you have stopped it.");
   }
   return status.is("session.unknown-replica") ? Status() : status;
+}
+
+}  // namespace
+
+Status Store::remove(const Options& options, const std::string& reason) {
+  return remove_by(options, reason, [](const std::function<Answer()>& call) { return call(); });
+}
+
+Status OwnStorage::remove(const Options& options, const Means& means, const std::string& reason) {
+  if (options.registration == nullptr) return Store::remove(options, reason);
+  return remove_by(options, reason, [&](const std::function<Answer()>& call) {
+    const Answer answer = call();
+    const ReplicaDirectory directory(options, means.state_dir);
+    const bool is_away = answer.status.is("host.unreachable");
+    // A storage host may not know the replica: it is too old for a claim, or has refused it.
+    if (!is_away && !answer.status.is("session.unknown-replica")) return answer;
+    const Status status = delete_own(directory, expanded(*options.registration), means.create);
+    if (status.is(kNeedsHost) && !is_away) return answer;
+    if (status.is(kNeedsHost) || status.is(kLocked)) return Answer{Outcome::kBusy, status};
+    if (!status.ok()) return refused(status);
+    // A storage host that has started meanwhile may still list it.
+    if (is_away) call();
+    return Answer();
+  });
 }
 
 }  // namespace quorumshift

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <system_error>
+
+#include "file_descriptor.h"
 
 namespace quorumshift {
 namespace {
@@ -19,29 +19,33 @@ int milliseconds_until(WaitLimit::Clock::time_point time) {
   return static_cast<int>(std::min<int64_t>(std::max<int64_t>(ms, 0), 60 * 60 * 1000));
 }
 
-// Whether the socket is ready; false as well when its time is over.
-bool wait(pollfd (&fds)[2], WaitLimit::Clock::time_point until) {
-  for (;;) {
-    const int ready = poll(fds, 2, milliseconds_until(until));
-    if (ready > 0) return true;
-    if (ready == 0 && WaitLimit::Clock::now() >= until) return false;
-  }
-}
+// How often a wait looks for its end if the process has no descriptor left.
+constexpr std::chrono::milliseconds kLookEvery{100};
 
 }  // namespace
 
-EndSignal::EndSignal() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  if (fd_ < 0) throw std::system_error(errno, std::generic_category(), "quorumshift: eventfd");
-}
-
-EndSignal::~EndSignal() {
-  ::close(fd_);
-}
-
 void EndSignal::set() {
-  const uint64_t one = 1;
-  // It fails only when it is set already, 2^64 - 2 times.
-  if (write(fd_, &one, sizeof one) < 0) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  is_set_ = true;
+  for (const int waiting : waiting_) eventfd_write(waiting, 1);
+}
+
+Waited EndSignal::wait(int fd, short events, WaitLimit::Clock::time_point until) const {
+  const FileDescriptor end(eventfd(0, EFD_CLOEXEC));
+  std::unique_lock<std::mutex> lock(mutex_);
+  if (end.is_open()) waiting_.insert(end.get());
+  lock.unlock();
+  pollfd fds[] = {{fd, events, 0}, {end.get(), POLLIN, 0}};
+  bool is_ready = false;
+  for (bool is_over = false; !is_set_ && !is_ready && !is_over;) {
+    const auto next = end.is_open() ? until : std::min(until, WaitLimit::Clock::now() + kLookEvery);
+    is_ready = poll(fds, 2, milliseconds_until(next)) > 0;
+    is_over = WaitLimit::Clock::now() >= until;
+  }
+  lock.lock();
+  waiting_.erase(end.get());
+  if (is_set_) return Waited::kEnded;
+  return is_ready ? Waited::kReady : Waited::kTimeout;
 }
 
 WaitLimit::WaitLimit(const EndSignal& end, std::chrono::milliseconds timeout)
@@ -49,16 +53,12 @@ WaitLimit::WaitLimit(const EndSignal& end, std::chrono::milliseconds timeout)
       deadline_(timeout.count() > 0 ? Clock::now() + timeout : Clock::time_point::max()) {}
 
 Waited WaitLimit::for_socket(int fd, short events) const {
-  pollfd fds[] = {{fd, events, 0}, {end_->fd(), POLLIN, 0}};
-  const bool ready = wait(fds, deadline_);
-  if (fds[1].revents != 0) return Waited::kEnded;
-  return ready ? Waited::kReady : Waited::kTimeout;
+  return end_->wait(fd, events, deadline_);
 }
 
 Waited WaitLimit::pause(std::chrono::milliseconds time) const {
-  pollfd fds[] = {{-1, 0, 0}, {end_->fd(), POLLIN, 0}};
   const Clock::time_point until = Clock::now() + time;
-  if (wait(fds, std::min(until, deadline_))) return Waited::kEnded;
+  if (end_->wait(-1, 0, std::min(until, deadline_)) == Waited::kEnded) return Waited::kEnded;
   return until < deadline_ ? Waited::kReady : Waited::kTimeout;
 }
 

@@ -2,27 +2,29 @@
 #ifndef QUORUMSHIFT_SRC_WAIT_LIMIT_H_
 #define QUORUMSHIFT_SRC_WAIT_LIMIT_H_
 
+#include <atomic>
 #include <chrono>
+#include <mutex>
+#include <set>
 
 namespace quorumshift {
 
-// Wakes every thread that waits, now and later, once it is set.
+enum class Waited { kReady, kTimeout, kEnded };
+
+// Wakes every thread that waits, now and later, once it is set. It has no descriptor while nobody
+// waits, because a process may have hundreds.
 class EndSignal {
  public:
-  EndSignal();
-  ~EndSignal();
-  EndSignal(const EndSignal&) = delete;
-  EndSignal& operator=(const EndSignal&) = delete;
-
   void set();
-  // Readable once it is set.
-  int fd() const { return fd_; }
+  // Until `fd` has one of these poll events; it may be -1.
+  Waited wait(int fd, short events, std::chrono::steady_clock::time_point until) const;
 
  private:
-  int fd_;
+  std::atomic<bool> is_set_{false};
+  mutable std::mutex mutex_;
+  // An eventfd for each thread that waits.
+  mutable std::set<int> waiting_;
 };
-
-enum class Waited { kReady, kTimeout, kEnded };
 
 class WaitLimit {
  public:

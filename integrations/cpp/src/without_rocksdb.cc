@@ -14,5 +14,11 @@ Status RocksDbStore::open(const Options& options, std::shared_ptr<RocksDbStore>*
                 "Build the program with -DQUORUMSHIFT_ROCKSDB=ON, or use the storage host.");
 }
 
+Status RocksDbStore::create(const std::string& directory) {
+  return open({directory, ""}, nullptr);
+}
+
+void RocksDbStore::set_write_buffer_budget(uint64_t) {}
+
 }  // namespace quorumshift
 #endif

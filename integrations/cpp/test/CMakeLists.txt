@@ -4,7 +4,8 @@ project(quorumshift-test LANGUAGES CXX)
 find_package(Threads REQUIRED)
 find_package(quorumshift REQUIRED)
 
-add_executable(store-driver main.cc commands.cc database_commands.cc own_node.cc segment_log.cc)
+add_executable(store-driver
+  main.cc commands.cc database_commands.cc failing_sync.cc own_node.cc segment_log.cc)
 target_compile_options(store-driver PRIVATE -Wall -Wextra -Wpedantic -Werror)
 target_link_libraries(store-driver quorumshift::quorumshift Threads::Threads)
 

@@ -80,7 +80,7 @@ std::string open(const Words& words) {
   return answer(status);
 }
 
-// node, socket, cluster/member, uri, link, [meta uri, snapshot uri]
+// node, socket, cluster/member, uri, link, [Means::create | meta uri, snapshot uri]
 std::string open_node(const Words& words) {
   auto registration = std::make_shared<quorumshift::Registration>();
   registration->log = words[4];
@@ -95,22 +95,36 @@ std::string open_node(const Words& words) {
   options.member = words[3].substr(words[3].find('/') + 1);
   options.registration = registration;
   options.exclusive = true;
+  quorumshift::OwnStorage::Means means = {words[5], {"local"}};
+  means.takes_back = words[0] != "open-node";
+  if (means.takes_back) means.formats = quorumshift::RocksDbStore::formats();
+  if (words.size() == 7) {
+    means.create = words[6];
+    means.retry_for = std::chrono::milliseconds(1);
+  }
+  if (words[0] == "remove-node")
+    return answer(quorumshift::OwnStorage::remove(options, means, "a test"));
   const auto node = std::make_shared<OwnNode>();
   {
     std::lock_guard<std::mutex> lock(mutex);
     nodes[words[1]] = node;
   }
-  quorumshift::OwnStorage::Means means = {words[5], {"local"}};
-  means.takes_back = words[0] == "open-capable-node";
-  if (means.takes_back) means.formats = quorumshift::RocksDbStore::formats();
-  const Status status = node->open(options, means);
+  const bool has_thread = words[0] != "open-capable-node";
+  const Status status = node->open(options, means, has_thread);
   return answer(status, status.ok() ? node->state() : "");
 }
 
-// node, index: the next one
+std::string close_node(const Words& words) {
+  std::lock_guard<std::mutex> lock(mutex);
+  nodes.erase(words[1]);
+  return "ok";
+}
+
+// node, index: the next one, [size of the payload]
 std::string append_to_node(const Words& words) {
   const int64_t index = std::stoll(words[2]);
-  return answer(node_of(words[1])->append(1, payload_of(index, 1, 0)));
+  const size_t size = words.size() > 3 ? std::stoul(words[3]) : 0;
+  return answer(node_of(words[1])->append(1, payload_of(index, 1, size)));
 }
 
 // socket, cluster/member, reason
@@ -208,6 +222,10 @@ const std::map<std::string, Command>& commands() {
       {"delete", remove},
       {"open-node", open_node},
       {"open-capable-node", open_node},
+      {"open-threaded-node", open_node},
+      {"remove-node", open_node},
+      {"close-node", close_node},
+      {"fail-sync", fail_sync},
       {"database", run_database_command},
       {"append-to-node", append_to_node},
       {"node", [](const Words& w) { return "ok " + node_of(w[1])->state(); }},

@@ -16,5 +16,7 @@ std::string run_database_command(const Words& words);
 
 // Ends calls that still wait.
 void close_stores();
+// Words: which of the next syncs, from 1; "exit" or "error".
+std::string fail_sync(const Words& words);
 
 #endif  // COMMANDS_H_

@@ -20,13 +20,18 @@ constexpr int64_t kTerm = 1;
 
 }  // namespace
 
-Status OwnNode::open(const Options& options, const OwnStorage::Means& means) {
+Status OwnNode::open(const Options& options, const OwnStorage::Means& means, bool has_thread) {
   Status status = OwnStorage::begin(options, means, &own_);
   if (!status.ok()) return status;
   if (own_ == nullptr) return Store::open(options, &store_);
   link_ = means.link;
-  if (!own_->is_locked() || !open_own().ok()) status = own_->use_host(&store_);
+  if (own_->is_locked()) status = own_->open_own([this] { return open_own(); });
+  if (!own_->is_locked()) status = own_->use_host(&store_);
   if (!status.ok()) return status;
+  if (!has_thread) {
+    own_->follow([this] { give(); }, [this] { take_back(); });
+    return status;
+  }
   watcher_ = std::thread([this, means] {
     for (;;) {
       own_->watch([this] { give(); });

@@ -16,8 +16,9 @@ class OwnNode {
  public:
   // Waits until it is known who has the replica. The node does not give it while there is a file
   // "<link>.busy", and cannot open its storage while there is a file "<link>.broken".
+  // With `has_thread`, it waits for the storage host on a thread of its own.
   quorumshift::Status open(const quorumshift::Options& options,
-                           const quorumshift::OwnStorage::Means& means);
+                           const quorumshift::OwnStorage::Means& means, bool has_thread);
   ~OwnNode() { close(); }
   void close();
 

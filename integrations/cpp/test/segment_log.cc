@@ -1,6 +1,7 @@
 #include "segment_log.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -38,6 +39,15 @@ std::string record_of(int64_t term, const std::string& payload) {
   return record + payload;
 }
 
+// A copy leaves such segments. 0 without one.
+int64_t end_of_closed_segments(const std::string& directory) {
+  glob_t found;
+  if (glob((directory + "/log_0*_0*").c_str(), 0, nullptr, &found) != 0) return 0;
+  const std::string last = found.gl_pathv[found.gl_pathc - 1];
+  globfree(&found);
+  return std::stoll(last.substr(last.rfind('_') + 1));
+}
+
 }  // namespace
 
 void SegmentLog::open(const std::string& directory) {
@@ -48,14 +58,16 @@ void SegmentLog::open(const std::string& directory) {
     require(write(fd, first.data(), first.size()) == 6 && fsync(fd) == 0, "make " + meta);
     ::close(fd);
   }
-  const std::string segment = directory + "/log_inprogress_00000000000000000001";
+  last_ = end_of_closed_segments(directory);
+  const std::string next = std::to_string(last_ + 1);
+  const std::string segment =
+      directory + "/log_inprogress_" + std::string(20 - next.size(), '0') + next;
   fd_ = ::open(segment.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   require(fd_ >= 0, "open " + segment);
-  last_ = 0;
   unsigned char header[kHeaderBytes];
   for (off_t at = 0; pread(fd_, header, sizeof header, at) == kHeaderBytes; ++last_) {
-    const uint32_t size = static_cast<uint32_t>(header[12]) << 24 | header[13] << 16 |
-                          header[14] << 8 | header[15];
+    const uint32_t size =
+        static_cast<uint32_t>(header[12]) << 24 | header[13] << 16 | header[14] << 8 | header[15];
     at += static_cast<off_t>(kHeaderBytes + size);
   }
 }

@@ -1704,7 +1704,10 @@ type KeepRequest struct {
 	// not asked for a replica whose snapshot has anything but listed, regular files.
 	WholeTree *bool `protobuf:"varint,3,opt,name=whole_tree,json=wholeTree,proto3,oneof" json:"whole_tree,omitempty"`
 	// Since minor version 9.
-	Abilities     *ProcessAbilities `protobuf:"bytes,4,opt,name=abilities,proto3,oneof" json:"abilities,omitempty"`
+	Abilities *ProcessAbilities `protobuf:"bytes,4,opt,name=abilities,proto3,oneof" json:"abilities,omitempty"`
+	// Since minor version 10: the process had the storage open when it sent this. The call may arrive
+	// after the replica's deletion, and then registers no new replica.
+	IsOpen        *bool `protobuf:"varint,5,opt,name=is_open,json=isOpen,proto3,oneof" json:"is_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1765,6 +1768,13 @@ func (x *KeepRequest) GetAbilities() *ProcessAbilities {
 		return x.Abilities
 	}
 	return nil
+}
+
+func (x *KeepRequest) GetIsOpen() bool {
+	if x != nil && x.IsOpen != nil {
+		return *x.IsOpen
+	}
+	return false
 }
 
 type ProcessAbilities struct {
@@ -2948,16 +2958,19 @@ const file_storage_host_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eDeleteResponse\"\xfc\x01\n" +
+	"\x0eDeleteResponse\"\xa6\x02\n" +
 	"\vKeepRequest\x12H\n" +
 	"\fregistration\x18\x01 \x01(\v2$.quorumshift.host.v1.RegisterRequestR\fregistration\x12\x18\n" +
 	"\aschemes\x18\x02 \x03(\tR\aschemes\x12\"\n" +
 	"\n" +
 	"whole_tree\x18\x03 \x01(\bH\x00R\twholeTree\x88\x01\x01\x12H\n" +
-	"\tabilities\x18\x04 \x01(\v2%.quorumshift.host.v1.ProcessAbilitiesH\x01R\tabilities\x88\x01\x01B\r\n" +
+	"\tabilities\x18\x04 \x01(\v2%.quorumshift.host.v1.ProcessAbilitiesH\x01R\tabilities\x88\x01\x01\x12\x1c\n" +
+	"\ais_open\x18\x05 \x01(\bH\x02R\x06isOpen\x88\x01\x01B\r\n" +
 	"\v_whole_treeB\f\n" +
 	"\n" +
-	"_abilities\"K\n" +
+	"_abilitiesB\n" +
+	"\n" +
+	"\b_is_open\"K\n" +
 	"\x10ProcessAbilities\x12\x18\n" +
 	"\aformats\x18\x01 \x03(\tR\aformats\x12\x1d\n" +
 	"\n" +

@@ -1,9 +1,9 @@
 /**
  * The holder file names a replica's owner: its storage host, or its process, which then opens the
- * storage itself. Only the storage host writes this file, under the replica's lock. Processes of
- * other programs and releases read it when no storage host is running, so it is lines of `<key>
- * <value>`; unknown keys are ignored. In values, `%` and line breaks are written as in URIs: `%25`,
- * `%0A`, `%0D`.
+ * storage itself. The storage host writes this file, under the replica's lock. A process writes only
+ * the first one of a replica that it creates, its claim (CUT-21). Processes of other programs and
+ * releases read it when no storage host is running, so it is lines of `<key> <value>`; unknown keys
+ * are ignored. In values, `%` and line breaks are written as in URIs: `%25`, `%0A`, `%0D`.
  */
 import { fail } from '../../../core/errors.ts';
 import type { InstanceUris } from '../../contracts.ts';
@@ -19,6 +19,8 @@ export interface Holder {
   readonly by: 'host' | 'process';
   /** The storage's own paths. While the storage host owns it, fences may be there. */
   readonly uris: InstanceUris;
+  /** In a claim: the URIs that the process is configured with. */
+  readonly registered?: InstanceUris;
 }
 
 /** Three URIs with paths of at most 4 KiB each. */
@@ -34,12 +36,18 @@ export async function readHolder(files: FileLayer, path: string): Promise<Holder
     if (end > 0) values.set(line.slice(0, end), decodeURIComponent(line.slice(end + 1)));
   }
   const by = values.get('holder');
-  const [log, meta, snapshot = ''] = ['log', 'meta', 'snapshot'].map((key) => values.get(key));
-  if ((by !== 'host' && by !== 'process') || log === undefined || meta === undefined) {
+  const [uris, registered] = [urisIn(values, ''), urisIn(values, 'registered-')];
+  if ((by !== 'host' && by !== 'process') || uris === null) {
     throw fail('data.corrupt', { file: path, offset: 0, reason: 'it names no holder' });
   }
-  const groupId = values.get('group');
-  return { by, uris: { log, meta, snapshot, ...(groupId !== undefined && { groupId }) } };
+  return { by, uris, ...(registered && { registered }) };
+}
+
+function urisIn(values: ReadonlyMap<string, string>, prefix: string): InstanceUris | null {
+  const keys = ['log', 'meta', 'snapshot', 'group'];
+  const [log, meta, snapshot = '', groupId] = keys.map((key) => values.get(prefix + key));
+  if (log === undefined || meta === undefined) return null;
+  return { log, meta, snapshot, ...(groupId !== undefined && { groupId }) };
 }
 
 /** Durable when resolved. Does nothing if the file says so already. */
@@ -55,10 +63,20 @@ export async function writeHolder(
     snapshot,
     ...(groupId !== undefined && { group: groupId }),
   };
-  const lines = Object.entries(values).map(
+  await writeLines(files, path, Object.entries(values));
+}
+
+/** Writes any file of such lines, as {@link writeHolder} does. */
+export async function writeLines(
+  files: FileLayer,
+  path: string,
+  values: readonly (readonly [key: string, value: string])[],
+): Promise<void> {
+  const lines = values.map(
     ([key, value]) => `${key} ${value.replaceAll(/[%\n\r]/g, encodeURIComponent)}\n`,
   );
   const bytes = Buffer.from(lines.join(''));
-  if ((await readWhole(files, path, maxBytes))?.equals(bytes) === true) return;
+  const isAsLong = (await files.stat(path))?.bytes === bytes.length;
+  if (isAsLong && (await readWhole(files, path, bytes.length))?.equals(bytes) === true) return;
   await writeDurably(files, path, bytes);
 }

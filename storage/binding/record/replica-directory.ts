@@ -13,6 +13,10 @@ export interface ReplicaDirectory {
   readonly lock: string;
   /** The replica's owner: its storage host or its process (holder-file.ts). */
   readonly holder: string;
+  /** Its process has begun to delete it (CUT-22). */
+  readonly tombstone: string;
+  /** Its process has deleted it, which the journal does not say yet. */
+  readonly deleted: string;
   /** The epoch of client sessions, which each opening raises (CUT-3). */
   readonly epoch: string;
   /** Up to where everything was acknowledged (DUAL-5). */
@@ -41,6 +45,8 @@ export function replicaDirectory(stateDir: string, replica: ReplicaName): Replic
     journal: join(root, 'journal.jsonl'),
     lock: join(root, 'lock'),
     holder: join(root, 'holder'),
+    tombstone: join(root, 'tombstone'),
+    deleted: join(root, 'deleted'),
     epoch: join(root, 'epoch'),
     watermark: join(root, 'watermark'),
     recordLock: join(root, 'record.lock'),

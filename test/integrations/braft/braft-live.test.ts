@@ -3,12 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, readdir, readFile, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { repeatedly } from '../cpp/repeatedly.ts';
 import { BraftCluster } from './braft-cluster.ts';
 import { braftPrograms, type BraftPrograms } from './braft-programs.ts';
+import { Counters, prepareMachine } from './counters.ts';
 
 describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
   let programs: BraftPrograms;
@@ -148,6 +149,66 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
       }
     },
   );
+
+  test.for(['rocksdb', 'local'])(
+    'groups are created on %s, lose their caches and are deleted, and no storage host ever runs [CUT-21] [CUT-22]',
+    { timeout: 240_000 },
+    async (family) => {
+      cluster = await BraftCluster.create(programs);
+      const data = join(cluster.data, 'groups');
+      const known = await prepareMachine(cluster.data);
+      const run = (parameters = `${known}&create=${family}&retry_seconds=1`) => {
+        const counters = new Counters(programs.counters, data, parameters);
+        onTestFinished(() => counters.kill());
+        return counters;
+      };
+      const first = run();
+      for (const command of ['start 3', 'snapshot 3', 'commit 2 100']) await first.ask(command);
+      await first.kill();
+      await rename(data, `${data}.unmounted`);
+      await expect(run().ask('start 3')).rejects.toThrow('is missing or empty');
+      await rm(data, { recursive: true });
+      await rename(`${data}.unmounted`, data);
+      if (family === 'rocksdb')
+        await expect(run('').ask('start 1')).rejects.toThrow('Cannot start');
+
+      await rm(join(data, 'g0/snapshot.cache'), { recursive: true });
+      const second = run(known);
+      expect(await second.ask('start 3')).toBe(15);
+      await second.ask('delete');
+      expect(await readdir(data, { recursive: true })).toEqual(['g0', 'g1', 'g2']);
+      // A reboot removes the link beside the socket.
+      await rm(join(cluster.data, 'host.sock.state'));
+      expect(
+        await run(`${known}&state=${cluster.data}/state&create=${family}`).ask('start 3'),
+      ).toBe(0);
+    },
+  );
+
+  test('a new peer starts on rocksdb without a storage host, and later moves to another disk [CUT-21]', async () => {
+    const braft = await BraftCluster.create(programs, {
+      flags: ['--socket={dir}/host.sock&create=rocksdb'],
+    });
+    cluster = braft;
+    for (const name of braft.names) await prepareMachine(braft.directory(name));
+    for (const name of ['n1', 'n2']) braft.startNode(name);
+    const leader = await braft.leader();
+    for (let taken = 0; taken < 2; taken += 1) {
+      await braft.load({ seconds: 1, writers: 1 });
+      await braft.snapshot(leader);
+    }
+    braft.startNode('n3');
+    expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
+    const n3 = braft.directory('n3');
+    expect(await readdir(`${n3}/storage/kv/log.rocksdb/snapshots`)).toHaveLength(1);
+    braft.startHost('n3');
+    await braft.until('it is adopted', async () => (await braft.replica('n3', ['show'])) !== '');
+    await braft.migrate('n3', `rocksdb://${n3}/other-disk`);
+    await braft.handedBack('n3');
+    await Promise.all([braft.end('n3 host', 'SIGKILL'), braft.end('n3 node', 'SIGKILL')]);
+    braft.startNode('n3');
+    expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
+  }, 240_000);
 
   test('plain braft meets a fence while the host has the replica, and the process has it again when it starts next [CUT-7]', async () => {
     const braft = await BraftCluster.create(programs);

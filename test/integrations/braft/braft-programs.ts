@@ -7,16 +7,21 @@ export interface BraftPrograms {
   readonly node: string;
   /** Writes to it, and reads back what was acknowledged. */
   readonly load: string;
+  /** Many groups with one voter each. */
+  readonly counters: string;
 }
 
 /** What is built already is kept. @throws Error with the compiler's output */
 export async function braftPrograms(): Promise<BraftPrograms> {
-  const build = resolve('.cache/braft');
-  const root = process.env['BRAFT_ROOT'] ?? '';
-  const configure = ['-S', 'examples/braft', '-B', build, `-DBRAFT_ROOT=${root}`];
-  await run('cmake', [...configure, '-DQUORUMSHIFT_WERROR=ON', '-DQUORUMSHIFT_ROCKSDB=ON']);
+  const build = resolve('.cache/braft-programs');
+  const settings = ['-DQUORUMSHIFT_WERROR=ON', '-DCMAKE_BUILD_TYPE=None', '-DCMAKE_CXX_FLAGS=-O2'];
+  await run('cmake', ['-S', 'integrations/braft/test', '-B', build, ...settings]);
   await run('cmake', ['--build', build, '--parallel', '2']);
-  return { node: join(build, 'kv_node'), load: join(build, 'kv_load') };
+  return {
+    node: join(build, 'example/kv_node'),
+    load: join(build, 'example/kv_load'),
+    counters: join(build, 'counters'),
+  };
 }
 
 async function run(command: string, args: readonly string[]): Promise<void> {

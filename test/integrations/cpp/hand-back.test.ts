@@ -58,7 +58,7 @@ describe.skipIf(missing('cpp'))('a running process [CUT-10] [I1]', { timeout: 30
     await expect(operator.release()).rejects.toThrow('kv/n1 is in use');
     await plain.driver.end();
 
-    const first = await start();
+    const first = await start('open-threaded-node');
     await expect.poll(planned, patience).toMatch('itself without a restart');
     const stop = repeatedly((last) => first.append(last + 1));
     await mirror();

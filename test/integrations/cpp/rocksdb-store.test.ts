@@ -192,6 +192,21 @@ describe.skipIf(missing('cpp'))('the C++ store on RocksDB [FAM-13]', { timeout: 
     }
   });
 
+  test('leaves a database of a newer format unchanged', async () => {
+    const [path, driver] = [await converted(), await StoreDriver.start()];
+    const store = await openRocksDbStore({ path: `${path}/db`, mode: 'read-write', bulk: false });
+    const records = new Map([['format', Buffer.from('quorumshift-rocksdb/8')]]);
+    await store.write({ chunks: [], records, durable: true });
+    await store.close();
+    const contents = async () =>
+      Promise.all(
+        (await filesOf(path, '')).map(async (file) => [file, await readFile(file, 'hex')]),
+      );
+    const before = await contents();
+    expect(await readByCpp(driver, path)).toBe('format.newer');
+    expect(await contents()).toEqual(before);
+  });
+
   test('refuses what breaks the rules of a log, and a second writer [LOG-4] [LOG-6]', async () => {
     const [path, driver] = [await converted(), await StoreDriver.start()];
     for (const words of [`open ${path}`, 'reset 5', 'vote 3 a', 'append 5 1 3 8'])

@@ -52,6 +52,10 @@ export class StoreDriver {
     return driver;
   }
 
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
   /** What the command answers: "ok …", or an error's text. */
   ask(...words: readonly (string | number | bigint)[]): Promise<string> {
     this.#asked += 1;

@@ -10,7 +10,7 @@ struct NodeOptions;
 namespace quorumshift {
 
 /// Lets the storage of braft's nodes be migrated while they run. As long as nothing moves it, braft
-/// writes its own files as usual. For a migration, a thread of the node gives them to the machine's
+/// writes its own files as usual. For a migration, the plug-in gives them to the machine's
 /// Quorumshift storage host, between two calls of braft. It takes the storage back afterwards if
 /// that is `local`, or `rocksdb` in a build with QUORUMSHIFT_ROCKSDB.
 ///
@@ -35,6 +35,9 @@ namespace quorumshift {
 ///   snapshot while the storage host has the replica. Default: `data` with `.snapshots` appended,
 ///   or else the snapshot directory (without one, the log directory) with `.cache` appended.
 /// - `socket`: the host's socket. Default: `/run/quorumshift/host.sock`.
+/// - `create`: the storage of a new node, which the process then creates without the storage host:
+///   `local`, `rocksdb`, or a URI of one of them. It has no effect on a node that has state.
+/// - `state`: the storage host's state directory, if that is not `/var/lib/quorumshift`.
 /// - `retry_seconds`: how long a start retries its own storage and the storage host, if it can use
 ///   neither. The default is 30, and 0 is for ever.
 /// - `storage=host`: the host has the replica always, and every write goes through it. So it is
@@ -49,7 +52,7 @@ void register_braft_storage();
 ///
 ///     quorumshift::wrap_braft_storage("quorumshift://counter/n1", &node_options);
 ///
-/// The URI may have `snapshots`, `socket`, `retry_seconds` and `storage`. This function also calls
+/// The URI may have every parameter except `data` and those three. This function also calls
 /// register_braft_storage. braft::Node::init reports any problem with the URIs.
 void wrap_braft_storage(const std::string& uri, braft::NodeOptions* options);
 

@@ -62,12 +62,23 @@ class OwnStorage {
     bool takes_back = false;
     /// How long a start retries storage that the process owns and cannot open. 0: for ever.
     std::chrono::milliseconds retry_for{0};
+    /// The storage of a new replica, which the process then creates without the storage host:
+    /// "local", "rocksdb" (at the log's path with ".rocksdb" appended), or a URI of one of the two.
+    /// Empty: a first start waits for the storage host, and uses the registered URIs.
+    std::string create = {};
+    /// The storage host's state directory. Empty: where its link `<socket>.state` leads, or else
+    /// /var/lib/quorumshift.
+    std::string state_dir = {};
   };
 
   /// Learns who has the replica, and waits for the host if it must answer that. `own` is then
   /// locked, and the process opens the storage at places(); or `own` is null, and the host has it.
   /// @param options with a registration
   static Status begin(const Options& options, const Means& means, std::unique_ptr<OwnStorage>* own);
+
+  /// As Store::remove, but needs no storage host for a replica that the process owns outside a
+  /// migration. Waits while the replica is open. Repeat a deletion that was interrupted.
+  static Status remove(const Options& options, const Means& means, const std::string& reason);
 
   /// Releases the locks: the storage must be closed.
   ~OwnStorage();
@@ -77,6 +88,12 @@ class OwnStorage {
   /// Calls `open` until that succeeds, the storage host answers, or Means::retry_for is over, and
   /// returns its last result. After a failure, the process calls use_host() unless is_locked().
   Status open_own(const std::function<Status()>& open);
+
+  /// Does the work of watch() and await_hand_back() in the background until close(), with one
+  /// thread and one connection for all replicas of the process. `asked` and `offered` run on a
+  /// temporary thread, one at a time, and must not call close(). It needs Means::takes_back. Call
+  /// it once.
+  void follow(std::function<void()> asked, std::function<void()> offered);
 
   /// Blocks, and calls `asked` whenever the host asks for the replica: then the process ends what
   /// it does with the storage, closes it, and calls give(). Returns once the host has the replica,
@@ -105,7 +122,7 @@ class OwnStorage {
   Status take_back(const LeftStorage& left, const std::function<Status()>& open,
                    std::shared_ptr<Store>* store);
 
-  /// Ends watch(), and the waits of the other functions.
+  /// Ends watch() and the waits of the other functions, and waits for those given to follow().
   void close();
 
  private:

@@ -12,7 +12,7 @@
 namespace quorumshift {
 
 /// The log, term and vote of a `rocksdb` instance, opened in this process with the program's own
-/// RocksDB. It needs the CMake option QUORUMSHIFT_ROCKSDB. It never creates or converts a database:
+/// RocksDB. It needs the CMake option QUORUMSHIFT_ROCKSDB. It never converts a database:
 /// the storage host does that before it gives the replica to a process that announces formats().
 ///
 /// Functions behave like those of Store, and any thread may call them. Each change is one atomic,
@@ -39,6 +39,12 @@ class RocksDbStore {
   /// Fails with data.corrupt if acknowledged data is damaged, with format.newer, or with
   /// client.needs-host if the storage host has not converted the database.
   static Status open(const Options& options, std::shared_ptr<RocksDbStore>* store);
+  /// Creates an empty instance, and fails if one exists. A crash may leave a part of it, so a node
+  /// uses OwnStorage::Means::create, which also records that the replica has state.
+  static Status create(const std::string& directory);
+  /// Limits the write buffers of all stores of the process together. The default is 32 MiB. Writes
+  /// do not wait for the flush, so they exceed the limit while it lasts.
+  static void set_write_buffer_budget(uint64_t bytes);
 
   virtual ~RocksDbStore() = default;
   /// Waits for calls in progress. Later ones fail with kClosed.

@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "background.h"
 #include "errors.h"
 #include "files.h"
 #include "record_log.h"
+#include "write_buffers.h"
 
 namespace quorumshift {
 namespace {
@@ -17,9 +19,11 @@ namespace {
 // - Naming Snappy makes a RocksDB without it fail at once, and not at the first compressed table.
 // - Preallocation would take 13 MiB for each idle group.
 // - The store caches the entries that it has read, so that groups need no block caches.
+// - A log is read in order, so ten open tables are enough. That is the least that RocksDB accepts.
 const char kOptions[] =
-    "compression=kSnappyCompression;allow_fallocate=false;write_buffer_size=8388608;"
-    "max_open_files=64;max_file_opening_threads=1;level_compaction_dynamic_level_bytes=false;"
+    "compression=kSnappyCompression;allow_fallocate=false;arena_block_size=65536;"
+    "max_open_files=20;table_cache_numshardbits=0;"
+    "max_file_opening_threads=1;level_compaction_dynamic_level_bytes=false;"
     "wal_recovery_mode=kPointInTimeRecovery;max_manifest_file_size=8388608;"
     "info_log_level=WARN_LEVEL;keep_log_file_num=2;stats_dump_period_sec=0;"
     "stats_persist_period_sec=0;block_based_table_factory="
@@ -33,6 +37,11 @@ constexpr uint64_t kMinFlushedBytes = 512 << 10;
 constexpr int kMaxUnflushedRemovals = 64;
 // On a full disk, a RocksDB with assertions aborts the process while it opens.
 constexpr uint64_t kMinFreeBytes = 64 << 10;
+
+// A database needs about ten, and must not take the last ones from the groups that already run.
+constexpr int kSpareDescriptors = 32;
+// What a write takes in the memtable besides its bytes.
+constexpr uint64_t kRowBytes = 32;
 
 bool is_full(const std::string& path) {
   struct statvfs disk;
@@ -56,24 +65,45 @@ void DatabaseWrite::remove(const KeyRange& keys) {
                                   keys.end.data(), keys.end.size());
 }
 
-Status Database::open() {
+Status Database::open(const std::function<Status()>& check) {
+  Status status = require_intact_logs(path_);
+  if (status.ok()) status = open_for(Access::kRead);
+  if (status.ok()) status = check();
+  db_.reset();
+  return status.ok() ? open_for(Access::kWrite) : status;
+}
+
+Status Database::create() {
+  const Status status = make_directories(path_);
+  return status.ok() ? open_for(Access::kCreate) : status;
+}
+
+Status Database::open_for(Access access) {
   if (is_full(path_)) return io_failed("open", path_, ENOSPC);
-  const Status intact = require_intact_logs(path_);
-  if (!intact.ok()) return intact;
+  if (!has_descriptors(kSpareDescriptors)) return io_failed("open", path_, EMFILE);
   const Owned<rocksdb_options_t> defaults(rocksdb_options_create(), rocksdb_options_destroy),
       options(rocksdb_options_create(), rocksdb_options_destroy);
+  rocksdb_options_set_write_buffer_size(defaults.get(), kWriteBufferBytes);
+  rocksdb_options_set_create_if_missing(defaults.get(), access == Access::kCreate);
+  rocksdb_options_set_error_if_exists(defaults.get(), access == Access::kCreate);
   char* error = nullptr;
   rocksdb_get_options_from_string(defaults.get(), kOptions, options.get(), &error);
-  if (error == nullptr) db_.reset(rocksdb_open(options.get(), path_.c_str(), &error));
+  if (error == nullptr) {
+    db_.reset(access == Access::kRead
+                  ? rocksdb_open_for_read_only(options.get(), path_.c_str(), 0, &error)
+                  : rocksdb_open(options.get(), path_.c_str(), &error));
+  }
   rocksdb_writeoptions_set_sync(synced_.get(), 1);
   return status_of("open", error);
 }
 
 void Database::close() {
-  if (compaction_.valid()) {
-    rocksdb_cancel_all_background_work(db_.get(), 1);
-    compaction_.get();
-  }
+  if (!is_open()) return;
+  rocksdb_cancel_all_background_work(db_.get(), 1);
+  // Each of these three gives work to the next.
+  WriteBuffers::of_process().forget(this);
+  Background::flushes().withdraw(this);
+  Background::compactions().withdraw(this);
   db_.reset();
 }
 
@@ -122,6 +152,9 @@ Status Database::write(const DatabaseWrite& write) {
     sync_logs(path_);
     return status_of("write", error);
   }
+  size_t bytes = 0;
+  rocksdb_writebatch_data(write.batch_.get(), &bytes);
+  WriteBuffers::of_process().add(this, bytes + kRowBytes);
   // Not every RocksDB syncs the name of a new write-ahead log with the first write to it.
   uint64_t version = 0;
   rocksdb_property_int(db_.get(), "rocksdb.current-super-version-number", &version);
@@ -130,10 +163,10 @@ Status Database::write(const DatabaseWrite& write) {
   return make_durable(path_);
 }
 
-Status Database::flush(bool waits) {
+Status Database::flush() {
+  WriteBuffers::of_process().forget(this);
   const Owned<rocksdb_flushoptions_t> options(rocksdb_flushoptions_create(),
                                               rocksdb_flushoptions_destroy);
-  rocksdb_flushoptions_set_wait(options.get(), waits);
   char* error = nullptr;
   rocksdb_flush(db_.get(), options.get(), &error);
   return status_of("flush", error);
@@ -148,31 +181,37 @@ uint64_t Database::table_bytes(const KeyRange& keys) const {
   return status_of("measure", error).ok() ? bytes : 0;
 }
 
-void Database::reclaim(const KeyRange& removed, const KeyRange& kept) {
-  uint64_t unflushed = 0;
-  rocksdb_property_int(db_.get(), "rocksdb.cur-size-active-mem-table", &unflushed);
-  if (++unflushed_removals_ >= kMaxUnflushedRemovals || unflushed >= kMinFlushedBytes) {
-    // After a failure, the next removal tries again.
-    if (flush(false).ok()) unflushed_removals_ = 0;
-  }
-  const uint64_t worthwhile = std::max(kMinReclaimedBytes, table_bytes(kept) / kMaxRewriteFactor);
-  if (table_bytes(removed) < worthwhile) return;
-  const std::lock_guard<std::mutex> lock(mutex_);
-  removed_ = std::make_unique<KeyRange>(removed);
-  if (is_compacting_) return;
-  is_compacting_ = true;
-  compaction_ = std::async(std::launch::async, [this] { compact_removed(); });
+void Database::flush_soon() {
+  Background::flushes().post(this, [this] {
+    // After a failure, the write-ahead log still has the data.
+    if (flush().ok()) compact_if_worthwhile();
+  });
 }
 
-void Database::compact_removed() {
-  std::unique_lock<std::mutex> lock(mutex_);
-  while (const std::unique_ptr<KeyRange> keys = std::move(removed_)) {
-    lock.unlock();
-    rocksdb_compact_range(db_.get(), keys->start.data(), keys->start.size(), keys->end.data(),
-                          keys->end.size());
-    lock.lock();
+void Database::reclaim(const KeyRange& removed, const KeyRange& kept) {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    removed_ = removed;
+    kept_ = kept;
   }
-  is_compacting_ = false;
+  uint64_t unflushed = 0;
+  rocksdb_property_int(db_.get(), "rocksdb.cur-size-all-mem-tables", &unflushed);
+  if (++unflushed_removals_ < kMaxUnflushedRemovals && unflushed < kMinFlushedBytes) {
+    return compact_if_worthwhile();
+  }
+  unflushed_removals_ = 0;
+  flush_soon();
+}
+
+void Database::compact_if_worthwhile() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (removed_.end.empty()) return;
+  const uint64_t worthwhile = std::max(kMinReclaimedBytes, table_bytes(kept_) / kMaxRewriteFactor);
+  if (table_bytes(removed_) < worthwhile) return;
+  Background::compactions().post(this, [this, keys = std::exchange(removed_, {})] {
+    rocksdb_compact_range(db_.get(), keys.start.data(), keys.start.size(), keys.end.data(),
+                          keys.end.size());
+  });
 }
 
 }  // namespace quorumshift

@@ -6,7 +6,6 @@
 #include <rocksdb/c.h>
 
 #include <functional>
-#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -17,6 +16,8 @@ namespace quorumshift {
 
 template <typename Object>
 using Owned = std::unique_ptr<Object, void (*)(Object*)>;
+
+constexpr uint64_t kWriteBufferBytes = 8 << 20;
 
 // The keys [start, end).
 struct KeyRange {
@@ -43,7 +44,10 @@ class Database {
 
   explicit Database(std::string path) : path_(std::move(path)) {}
   ~Database() { close(); }
-  Status open();
+  // @param check reads the database before RocksDB has written anything there, and may refuse it
+  Status open(const std::function<Status()>& check);
+  // Creates and opens one.
+  Status create();
   void close();
   bool is_open() const { return db_ != nullptr; }
   const std::string& path() const { return path_; }
@@ -53,14 +57,18 @@ class Database {
   Status scan(const KeyRange& keys, Order order, const Visitor& visit) const;
   // Durable if ok.
   Status write(const DatabaseWrite& write);
-  Status flush(bool waits = true);
+  Status flush();
+  // In the background. Any thread may call it.
+  void flush_soon();
   // Frees the space of removed keys in the background, if that is worth rewriting the kept ones.
   void reclaim(const KeyRange& removed, const KeyRange& kept);
 
  private:
   Status status_of(const char* action, char* error) const;
   uint64_t table_bytes(const KeyRange& keys) const;
-  void compact_removed();
+  enum class Access { kRead, kWrite, kCreate };
+  Status open_for(Access access);
+  void compact_if_worthwhile();
 
   const std::string path_;
   Owned<rocksdb_t> db_{nullptr, rocksdb_close};
@@ -69,11 +77,9 @@ class Database {
   // RocksDB's super version when the directory was last synced.
   uint64_t named_version_ = 0;
   int unflushed_removals_ = 0;
-  std::future<void> compaction_;
-  // Guards the two members below.
+  // Guards the ranges of the last reclaim().
   std::mutex mutex_;
-  std::unique_ptr<KeyRange> removed_;
-  bool is_compacting_ = false;
+  KeyRange removed_, kept_;
 };
 
 }  // namespace quorumshift

@@ -14,6 +14,7 @@
 #include "path_lock.h"
 #include "records.h"
 #include "term_table.h"
+#include "write_buffers.h"
 
 namespace quorumshift {
 namespace {
@@ -37,7 +38,7 @@ Status refusal(const char* code, const std::string& message) {
 }
 
 Status unconverted(const std::string& path) {
-  return failed("client.needs-host", "The storage host has not converted " + path + " yet",
+  return failed(kNeedsHost, "The storage host has not converted " + path + " yet",
                 "Start the storage host.");
 }
 
@@ -87,8 +88,7 @@ class OpenedStore final : public RocksDbStore {
   Status load(const Options& options) {
     Status status;
     if (!options.is_locked) status = lock_path(directory_, O_RDONLY | O_DIRECTORY, &lock_);
-    if (status.ok()) status = database_.open();
-    if (status.ok()) status = require_format();
+    if (status.ok()) status = database_.open([this] { return require_format(); });
     if (status.ok()) status = load_record("meta", &meta_);
     if (status.ok()) status = load_range();
     if (status.ok()) status = load_terms(options.known);
@@ -435,6 +435,25 @@ Status RocksDbStore::open(const Options& options, std::shared_ptr<RocksDbStore>*
   OpenStores::note(opened.get(), true);
   *store = opened;
   return status;
+}
+
+Status RocksDbStore::create(const std::string& directory) {
+  // The empty state of storage/engines/engine-family.ts.
+  const VoteFile vote{{1, "", {}}, 1, 1};
+  DatabaseWrite write;
+  write.put("Rformat", formats()[0]);
+  write.put("Rmeta", encode_record(vote.meta));
+  write.put("Rrange", encode_record(RangeRecord{1, 0, vote.write}));
+  Database database(directory + "/db");
+  Status status = database.create();
+  if (status.ok()) status = database.write(write);
+  if (status.ok()) status = make_directories(directory + "/snapshots");
+  if (!status.ok()) return status;
+  return replace_file(database.path() + "/" + vote_file_name(""), encode_record(vote));
+}
+
+void RocksDbStore::set_write_buffer_budget(uint64_t bytes) {
+  WriteBuffers::of_process().set_budget(bytes);
 }
 
 std::string RocksDbStore::take_entries(EntryBatch* batch) {
