@@ -25,7 +25,19 @@ export async function guideBlock(text: string): Promise<string> {
   const parts = (await readFile('docs/operate/production.md', 'utf8')).split(/^```.*$/m);
   const block = parts.find((part, i) => i % 2 === 1 && part.includes(text));
   if (block === undefined) throw new Error(`the guide has no ${text}`);
-  return block.replace('temporal.example.com', 'control').trim();
+  return block
+    .replace('temporal.example.com', 'control')
+    .replace('https://hooks.example.com', 'http://127.0.0.1:9000')
+    .trim();
+}
+
+/** The guide's webhook, which appends what it receives to `/root/notifications`. */
+export async function startWebhook(control: Machine): Promise<void> {
+  const script = `http.createServer(async (request, response) => {
+    fs.appendFileSync("/root/notifications", (await request.toArray()).join("") + os.EOL);
+    response.end();
+  }).listen(9000, "127.0.0.1")`;
+  await control.run(`systemd-run /srv/node -e ${quoted(script)}`);
 }
 
 export async function startTemporal(control: Machine, address = '0.0.0.0'): Promise<void> {

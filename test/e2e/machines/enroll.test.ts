@@ -17,11 +17,13 @@ import {
   installedOn,
   shown,
   startTemporal,
+  startWebhook,
 } from './control-machine.ts';
 import { laterEvents, periodicToken } from './enroll-year.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 import { underWrites } from './migrate-journey.ts';
+import { ports } from './server-files.ts';
 
 const isMissing =
   missing('machines') ||
@@ -50,10 +52,10 @@ async function startSite() {
   const [consul] = await Promise.all([
     InstalledCluster.startOn('consul', network, { servers: network.machines.slice(1, 4) }),
     startTemporal(shell.machine),
+    startWebhook(shell.machine),
     bloat(vault),
   ]);
   await shell.run(`cp /srv/release/*.gz .
-    echo ${vault.token} >vault-token; echo ${consul.token} >consul-token
     cat .ssh/id_ed25519 >>ca.pem
     export VAULT_TOKEN=the-operators-own VAULT_CACERT=/root/ca.pem`);
   return { vault, consul, shell, servers: network.machines.slice(0, 4) };
@@ -64,9 +66,28 @@ async function bloat(vault: InstalledCluster): Promise<void> {
     for (let i = 0; i < 25; i += 1) await vault.put(`kv/large-${i}`, { value });
 }
 
+/** In a subshell, so that no later command has an administrator's token. */
+async function createTokensAsGuided(
+  shell: ControlShell,
+  { vault, consul }: Record<'vault' | 'consul', InstalledCluster>,
+): Promise<void> {
+  const { auth } = await vault.put<{ auth: { client_token: string } }>('auth/token/create', {});
+  const { SecretID } = await consul.put<{ SecretID: string }>('acl/token', {
+    Policies: [{ Name: 'global-management' }],
+  });
+  await shell.run(`(
+    export VAULT_ADDR=https://vault-1:${ports.vault} VAULT_TOKEN=${auth.client_token}
+    export CONSUL_HTTP_ADDR=https://consul-1:${ports.consul} CONSUL_HTTP_TOKEN=${SecretID} CONSUL_CACERT=ca.pem
+    ${await guideBlock('--print-policy')}
+  )`);
+  // The later events wait for a token's period to pass.
+  if (isLong) await shell.run(`echo ${await periodicToken(vault)} >vault-token`);
+  vault.token = await shell.run('cat vault-token');
+}
+
 async function enrollAsGuided(shell: ControlShell): Promise<string[]> {
   const printed: string[] = [];
-  for (const line of (await guideBlock('enroll vault')).split('\n')) {
+  for (const line of (await guideBlock('enroll vault --ssh')).split('\n')) {
     const command = shell.onTerminal(line);
     await command.answer('[yes/no]', 'yes');
     const { code, out } = await command.ended;
@@ -77,9 +98,9 @@ async function enrollAsGuided(shell: ControlShell): Promise<string[]> {
 }
 
 async function expectFreedOnPage(shell: ControlShell): Promise<void> {
-  const { secret } = JSON.parse(
-    await shell.run('quorumshift token create page --role view -o json'),
-  ) as { secret: string };
+  const { secret } = JSON.parse(await shell.run(`${await guideBlock('--role view')} -o json`)) as {
+    secret: string;
+  };
   const browser = await TestBrowser.start();
   onTestFinished(() => browser.close());
   const url = await shell.forwardApi();
@@ -98,8 +119,7 @@ test.skipIf(isMissing)(
   async () => {
     const { vault, consul, shell, servers } = await startSite();
     await shell.run(await guideBlock('--first'));
-    vault.token = await periodicToken(vault);
-    await shell.run(`echo ${vault.token} >vault-token`);
+    await createTokensAsGuided(shell, { vault, consul });
     const pids = () =>
       Promise.all(['vault', 'consul'].map((unit) => shown(servers, unit, 'MainPID')));
     const before = await pids();
@@ -154,6 +174,9 @@ test.skipIf(isMissing)(
     );
     for (const expectUnharmed of writers) await expectUnharmed();
     await expectFreedOnPage(shell);
+    await shell.machine.until(
+      `grep '"subject":"fleet/prod"' /root/notifications | grep '"kind":"ended"'`,
+    );
 
     expect((await shell.enroll(removal)).notes.join()).toContain(
       'The schedule weekly follows the inventory: it removes catalog.',
