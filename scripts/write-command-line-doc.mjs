@@ -41,7 +41,7 @@ function optionRow(option) {
   const unless = option.defaultValueDescription ?? option.defaultValue ?? false;
   const more = [
     ...(argChoices ? [argChoices.map((choice) => `\`${choice}\``).join(', ')] : []),
-    ...(unless === false ? [] : [`default \`${unless}\``]),
+    ...(unless === false || unless === '' ? [] : [`default \`${unless}\``]),
     ...(envVar ? [`or \`${envVar}\``] : []),
   ];
   const meaning = [cell(description), ...more].join('; ');

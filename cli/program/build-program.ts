@@ -45,5 +45,5 @@ function acceptYes(command: Command): void {
   for (const child of command.commands) acceptYes(child);
   const hasIt = command.options.some(({ long }) => long === '--yes');
   if (hasIt || command.commands.length > 0 || command.parent === null) return;
-  command.addOption(new Option('--yes').hideHelp());
+  command.addOption(new Option('--yes', 'has no effect, but scripts may pass it').hideHelp());
 }
