@@ -15,10 +15,10 @@ import type { PreflightScope } from '../contract.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
-import { tokenExpiryMs } from '../members/adapters/token-expiry.ts';
 import { unsealKeys } from '../members/adapters/vault-seal.ts';
 import { Obstacle, type Check, type Warning } from './findings.ts';
 import { groupChecks, judge, unanswered } from './site-checks.ts';
+import { tokenExpiry } from './token-checks.ts';
 
 export async function checkServer(
   { config, families }: Pick<AgentContext, 'config' | 'families'>,
@@ -58,9 +58,11 @@ export async function checkServer(
     const needs = `it stays sealed after its restart until ${keys.needed} of ${keys.existing} key holders have unsealed it`;
     await check(shownChecks.unsealing, 'nothing', async () => needs);
   }
-  const expiryMs = await tokenExpiryMs(access);
-  if (expiryMs !== null)
-    await check('token lifetime', 'longer than the soak', async () => lifetimeOf(expiryMs, input));
+  const expiry = await tokenExpiry(access);
+  if (expiry !== null)
+    await check('token lifetime', 'longer than the soak', async () =>
+      typeof expiry === 'number' ? lifetimeOf(expiry, input) : expiry,
+    );
   await judge(
     groupChecks({ config }, input, manner),
     allowing({ site }, input.policy.allow),

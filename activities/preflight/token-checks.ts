@@ -10,7 +10,8 @@ import type { Finding } from '../contract.ts';
 import { refusalOf } from '../members/adapters/http-call.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { tokenExpiryMs } from '../members/adapters/token-expiry.ts';
+import { lookUpExpiryMs } from '../members/adapters/token-expiry.ts';
+import { unchecked, type Warning } from './findings.ts';
 
 /** The agent has 5 s for its whole answer, also while a server hangs. */
 const timeoutSeconds = 2;
@@ -54,16 +55,32 @@ async function checkAccess(access: ServerAccess, cluster: string): Promise<Findi
   const lasting = kind === 'vault' ? 'a token that has a -period' : 'a token that does not expire';
   const remedy = `Put ${lasting} into ${tokenFile ?? 'the adapter’s "tokenFile"'}, which "quorumshift enroll" with --token-file does on all servers.`;
   try {
-    const [expiresMs] = await Promise.all([
-      tokenExpiryMs(access),
+    const [expiry] = await Promise.all([
+      tokenExpiry(access),
       serverPrograms[kind].cluster(new ServerApi(access)),
     ]);
-    return expiresMs === null ? [] : [expiring(check, expiresMs, remedy)];
+    if (expiry === null) return [];
+    if (typeof expiry === 'number') return [expiring(check, expiry, remedy)];
+    return [{ check, ok: true, measured: expiry.warning, limit, remedy: expiry.remedy }];
   } catch (error) {
     if (refusalOf(error) !== 'token') return [unanswered(cluster, error)];
     const measured = tokenFile ? 'it has expired, or lacks a permission' : 'the server needs one';
     return [{ check, ok: false, measured, limit, remedy }];
   }
+}
+
+/** In milliseconds since 1970; null if the token lasts, and a warning if the lookup fails. */
+export function tokenExpiry(access: ServerAccess): Promise<number | null | Warning> {
+  return lookUpExpiryMs(access).catch((error: unknown) => {
+    const ifRefused =
+      access.kind === 'vault'
+        ? 'use a valid token that has the policy "default", which lets it look itself up'
+        : 'use a valid token';
+    return unchecked(
+      `when the token expires: ${messageOf(error)}`,
+      refusalOf(error) === 'token' ? ifRefused : 'check again while the server responds',
+    );
+  });
 }
 
 function unanswered(cluster: string, error: unknown): Finding {

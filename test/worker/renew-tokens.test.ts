@@ -4,12 +4,28 @@ import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
-import { renewToken, tokenExpiryMs } from '../../activities/members/adapters/token-expiry.ts';
-import { standIn, type Answers } from '../activities/members/stand-in-server.ts';
+import { renewToken, lookUpExpiryMs } from '../../activities/members/adapters/token-expiry.ts';
+import { checkCredentials } from '../../activities/preflight/token-checks.ts';
+import { isUnchecked } from '../../core/migration/warnings.ts';
+import {
+  consul,
+  nomad,
+  standIn,
+  vault,
+  type Answers,
+} from '../activities/members/stand-in-server.ts';
 
 const expiry = '2030-01-01T00:00:00Z';
 const expiryMs = Date.parse(expiry);
 const granted = { auth: { lease_duration: 60 } };
+
+async function writeToken(): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-token-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const tokenFile = join(directory, 'token');
+  await writeFile(tokenFile, 'secret');
+  return tokenFile;
+}
 
 test.each<[string, object, Answers[string], number, number | null]>([
   ['a periodic token lasts', { period: 60 }, granted, 1, null],
@@ -23,17 +39,32 @@ test.each<[string, object, Answers[string], number, number | null]>([
   ],
   ['a refused renewal leaves its expiry', { period: 60 }, [403, ''], 1, expiryMs],
 ])('in an agent that renews tokens, %s', async (...[, data, answer, renewals, endMs]) => {
-  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-token-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
-  const tokenFile = join(directory, 'token');
-  await writeFile(tokenFile, 'secret');
+  const tokenFile = await writeToken();
   const { url, requests } = await standIn({
     'auth/token/lookup-self': { data: { expire_time: expiry, renewable: true, ...data } },
     'auth/token/renew-self': answer,
   });
   const access = { kind: 'vault', url, tokenFile, timeoutSeconds: 30 } as const;
-  expect(await tokenExpiryMs(access)).toBe(expiryMs);
+  expect(await lookUpExpiryMs(access)).toBe(expiryMs);
   await renewToken(access).catch(() => null);
   expect(requests.filter((line) => line.includes('renew-self'))).toHaveLength(renewals);
-  expect(await tokenExpiryMs(access)).toBe(endMs);
+  expect(await lookUpExpiryMs(access)).toBe(endMs);
+});
+
+const servers = { consul: consul('1.20.0'), nomad: nomad('1.9.0'), vault: vault() };
+
+test.each<[keyof typeof servers, Answers[string], 'unchecked' | 'lasting']>([
+  ['vault', [403, ''], 'unchecked'],
+  ['consul', [500, 'No cluster leader'], 'unchecked'],
+  ['consul', [401, 'ACL support disabled'], 'lasting'],
+  ['nomad', [400, 'ACL support disabled'], 'lasting'],
+  ['nomad', { ExpirationTime: null }, 'lasting'],
+])('a token whose lookup %s answers with %j is %s', async (kind, answer, result) => {
+  const lookups = { 'auth/token/lookup-self': answer, 'acl/token/self': answer };
+  const { url } = await standIn({ ...servers[kind], ...lookups });
+  const access = { kind, url, tokenFile: await writeToken(), timeoutSeconds: 30 };
+  const findings = await checkCredentials(access, 'kv');
+  expect(findings.map((one) => [one.check, isUnchecked(one)])).toEqual(
+    result === 'unchecked' ? [['kv token', true]] : [],
+  );
 });

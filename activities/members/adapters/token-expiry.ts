@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
+import { StatusError } from './http-call.ts';
 import { ServerApi } from './server-api.ts';
 
 const aclSchema = z.object({ ExpirationTime: z.string().nullish() });
@@ -22,12 +23,27 @@ const renewedFiles = new Set<string | undefined>();
 
 /**
  * In milliseconds since 1970. Null if it does not expire, if this process keeps it from expiring,
- * or if the server does not tell.
+ * or if the server has no ACLs.
+ * @throws Error if the server does not tell
  */
-export async function tokenExpiryMs(access: ServerAccess): Promise<number | null> {
+export async function lookUpExpiryMs(access: ServerAccess): Promise<number | null> {
   if (access.tokenFile === undefined) return null;
-  const atMs = await askExpiryMs(access).catch(() => 0);
+  const atMs = await askExpiryMs(access).catch((error: unknown) => {
+    if (hasNoAcls(access, error)) return 0;
+    throw error;
+  });
   return atMs > 0 ? atMs : null;
+}
+
+/** As in earlier releases, also null if the server does not tell. @public */
+export function tokenExpiryMs(access: ServerAccess): Promise<number | null> {
+  return lookUpExpiryMs(access).catch(() => null);
+}
+
+/** Consul refuses a token with 403. Nomad's status depends on its version. */
+function hasNoAcls({ kind }: ServerAccess, error: unknown): boolean {
+  if (!(error instanceof StatusError)) return false;
+  return kind === 'consul' ? error.status === 401 : error.message.includes('ACL support disabled');
 }
 
 async function askExpiryMs(access: ServerAccess): Promise<number> {
