@@ -55,20 +55,22 @@ export function thenNameSurvivor(body: StepBody): StepBody {
     const setting = await revertedSetting(step.context, step.guard.migration, step.request);
     const ending = await body(step);
     const { targetDoubt: doubt = null } = step;
+    const { deleteSource } = step.guard.migration.input.policy;
+    const consequence = deleteSource ? 'no more of the source was deleted' : 'keep the source';
     const facts: StepFacts['finalize'] =
       doubt === null
         ? { survivor: 'good', ...(setting && { warning: setting.measured }) }
         : {
             survivor: 'doubtful',
-            warning: `the target is in doubt, so no more of the source was deleted: ${doubt.slice(0, 500)}`,
+            warning: `the target is in doubt, so ${consequence}: ${doubt.slice(0, 500)}`,
           };
     const allowed = hasOverride(step.request, 'unhealthy-node') && { allowed: 'unhealthy-node' };
     return { ...ending, info: { ...ending.info, ...facts, ...allowed } };
   };
 }
 
-/** An earlier attempt has kept a part of the source, so the rest stays with it. */
-async function isPartlyRetired({ context, guard: { migration } }: Step): Promise<boolean> {
+/** This or an earlier attempt has kept a part of the source, so the rest stays with it. */
+export async function isPartlyRetired({ context, guard: { migration } }: Step): Promise<boolean> {
   for (const path of ownPaths(context.families, migration.source.uris)) {
     if ((await context.files.stat(retiredName(path, migration.id))) !== null) return true;
   }

@@ -32,6 +32,7 @@ import {
   vaultDbDoubt,
   versionOf,
 } from './checks/vault-db-checks.ts';
+import { isPartlyRetired } from './finalize.ts';
 
 export function vaultDbOf({ vaultDb, id }: MigrationState): VaultDbNames | null {
   return vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
@@ -221,10 +222,12 @@ export const ifVaultDbIsThere = before(({ context, guard }, { path }) =>
 );
 
 /** At the end of a migration. The old file is kept only with the log that it belongs to. */
-export async function dropOldVaultDb({ context, guard, phase }: Step): Promise<void> {
+export async function dropOldVaultDb(step: Step): Promise<void> {
+  const { context, guard, phase } = step;
   const names = vaultDbOf(guard.migration);
   const isKept = phase === 'finalize' && !guard.migration.input.policy.deleteSource;
   if (names === null || isKept || !(await holdsData(context.files, names.path))) return;
+  if (phase === 'finalize' && (await isPartlyRetired(step))) return;
   if ((await vaultDbDoubt(context, guard.migration)) === null)
     await remove(context.files, names.retired);
 }

@@ -53,7 +53,6 @@ export async function judgeFinalize(
     await requireSettingKept(context, migration, question);
     return requireGoodTarget(inspection, question);
   }
-  if (!migration.input.policy.deleteSource) return null;
   try {
     await requireTarget(inspection);
     return await requireGoodTarget(inspection, question);

@@ -20,7 +20,7 @@ import { familyPairs, TwoDisks } from './two-disks.ts';
 
 const excused: SiteTerms = { allow: ['unhealthy-node'] };
 
-async function soaking(pair: Pair) {
+async function soaking(pair: Pair, deleteSource = true) {
   const isServer = pair[0] === 'boltdb';
   const machine = await machineWith(pair[0], isServer ? [] : undefined);
   const { directory } = machine;
@@ -28,7 +28,7 @@ async function soaking(pair: Pair) {
     await rm(directory, { recursive: true });
     await rename(await unpack('boltdb-nomad-1.11-killed', `${directory}-sent`), directory);
   }
-  const driver = machine.driver({ input: machine.inputOf('m1', pair, true) });
+  const driver = machine.driver({ input: machine.inputOf('m1', pair, deleteSource) });
   while (driver.memory.view?.phase !== 'soak') await driver.perform(await driver.next());
   const { context, scenario, memory } = driver;
   const token = { lease: 1, step: memory.step + 1 };
@@ -114,16 +114,22 @@ test.each(familyPairs)(
   },
 );
 
-test('a finalize that has begun moves the source aside if the target is damaged since [CUT-18]', async () => {
-  const { directory, finalize, beginFinalize, ended, at } = await soaking(['boltdb', 'boltdb']);
-  const state = await stateAt(at('boltdb'));
-  await beginFinalize();
-  await truncate(join(directory, 'raft.db'), 16_384);
-  await finalize();
-  const source = `${directory}.quorumshift-retired-m1`;
-  expect(await ended()).toMatchObject({ source, warning: expect.stringContaining('raft.db') });
-  expect(await stateAt(families.expand(`boltdb://${source}`))).toEqual(state);
-});
+test.each([true, false])(
+  'a finalize that has begun moves the source aside if the target is damaged since (deleteSource: %s) [CUT-18]',
+  async (deletes) => {
+    const { directory, finalize, beginFinalize, ended, at } = await soaking(
+      ['boltdb', 'boltdb'],
+      deletes,
+    );
+    const state = await stateAt(at('boltdb'));
+    await beginFinalize();
+    await truncate(join(directory, 'raft.db'), 16_384);
+    await finalize();
+    const source = `${directory}.quorumshift-retired-m1`;
+    expect(await ended()).toMatchObject({ source, warning: expect.stringContaining('raft.db') });
+    expect(await stateAt(families.expand(`boltdb://${source}`))).toEqual(state);
+  },
+);
 
 test('a node that fails its probe needs the override, also where checks only warn [CUT-18] [OPS-10]', async () => {
   const { finalize, failingProbe, ended } = await soaking(['local', 'local']);

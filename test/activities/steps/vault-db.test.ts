@@ -3,6 +3,7 @@ import { chmod, cp, readFile, rename, rm, stat, symlink, truncate } from 'node:f
 import { describe, expect, it } from 'vitest';
 
 import type { StepProgress } from '../../../activities/contract.ts';
+import { beginStep } from '../../../storage/binding/migration/step-guard.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
@@ -68,6 +69,22 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     expect([size < 50_000, mode & 0o777]).toEqual([true, 0o640]);
     expect(await vault.left(disk)).toEqual(['vault.db.quorumshift-retired-m1']);
     expect((await store.read())?.format).toBe('quorumshift-binding/1');
+  });
+
+  it('keeps the old file if an interrupted finalize has kept the old log', async () => {
+    const vault = await vaultOnDisk();
+    const driver = await driveTo(vault.driverOn(disk), 'soak');
+    const token = { lease: 1, step: driver.memory.step + 1, attempt: 1 };
+    await beginStep(recordStoreOf(disk, vault.root), {
+      migrationId: 'm1',
+      phase: 'finalize',
+      token,
+    });
+    const log = `${vault.root}/data/raft.quorumshift-retired-m1`;
+    await rename(`${vault.root}/data/raft.quorumshift-m1-source`, log);
+    await driver.perform({ kind: 'step', phase: 'finalize', ...token }, 2);
+    expect(await disk.stat(log)).not.toBeNull();
+    expect(await vault.left(disk)).toEqual(['vault.db.quorumshift-retired-m1']);
   });
 
   it('writes and reads the golden record of format 2', async () => {
