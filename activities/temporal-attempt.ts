@@ -5,7 +5,7 @@ import { Context } from '@temporalio/activity';
 import { ApplicationFailure, CancelledFailure } from '@temporalio/common';
 
 import { QuorumshiftError } from '../core/errors.ts';
-import { systemFailure } from '../storage/files/system-errors.ts';
+import { isOutOfSpace, systemFailure } from '../storage/files/system-errors.ts';
 import type { Attempt } from './agent-context.ts';
 import type { StepProgress } from './contract.ts';
 
@@ -52,7 +52,7 @@ function asFailure(thrown: unknown, signal: AbortSignal): unknown {
     message: error.message,
     type: error.code,
     nonRetryable: !retryable,
-    details: [error.details],
+    details: [error.details, { isOutOfSpace: isOutOfSpace(error) }],
     // With the stacks of its causes it would pass the server's limit (failure-size.ts).
     ...(!retryable && { cause: error }),
   });

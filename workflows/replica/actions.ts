@@ -6,7 +6,13 @@ import { allowing, allowingOnce, hasOverride } from '../../core/migration/overri
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
-import { failureOf, hasFailedWith, requirePassed, type Failure } from '../shared/failures.ts';
+import {
+  failureOf,
+  hasRunOutOfSpace,
+  hasFailedWith,
+  requirePassed,
+  type Failure,
+} from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { unlessExcused } from './excused-probe.ts';
@@ -312,7 +318,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
       // A probe cannot even begin if the state directory is on the disk that has filled.
-      if (reason.includes('ENOSPC') && !state.space) takeSpace(state, { space: { low: null } });
+      if (hasRunOutOfSpace(error) && !state.space) takeSpace(state, { space: { low: null } });
     }
   },
 };

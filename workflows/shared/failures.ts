@@ -68,6 +68,16 @@ export function hasFailedWith(error: unknown, codes: readonly ErrorCode[]): bool
   return cause instanceof ApplicationFailure && codes.some((code) => code === cause.type);
 }
 
+/** Whether an activity has failed for lack of blocks, inodes or quota. */
+export function hasRunOutOfSpace(error: unknown): boolean {
+  const cause = error instanceof ActivityFailure ? error.cause : error;
+  const facts: unknown = cause instanceof ApplicationFailure ? cause.details?.[1] : null;
+  if (typeof facts === 'object' && facts !== null && 'isOutOfSpace' in facts)
+    return facts.isOutOfSpace === true;
+  // Earlier agents and their histories have only the system's name of the error.
+  return messageOf(cause).includes('ENOSPC');
+}
+
 function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure['kind'] {
   if (isCancellation(error)) return 'cancelled';
   if (cause instanceof TimeoutFailure) return 'agent-away';
