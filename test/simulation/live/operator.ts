@@ -78,8 +78,9 @@ export class LiveOperator extends Operator {
     if (this.#troubledLooks === looksFirst) this.#restartHost();
     if (this.#troubledLooks <= looksFirst + 1) return shown.refusal !== '';
     if (await this.#promote(advice)) this.#troubledLooks = 0;
-    else if (!this.#triesAgain)
-      await this.#giveUp(shown.refusal || reason || 'the node does not start');
+    // The promotion may have had its effect, so the node gets another try before the next decision.
+    else if (this.#triesAgain) this.#troubledLooks = looksFirst;
+    else await this.#giveUp(shown.refusal || reason || 'the node does not start');
     return true;
   }
 
