@@ -44,6 +44,8 @@ interface FleetShape {
   readonly withOneLeft?: readonly string[];
   /** Which release's command a process is, by its name; `cli` for the commands of operators. */
   readonly commandOf?: (name: string) => string;
+  /** By default `rocksdb`, whose current format the first releases cannot read. */
+  readonly sourceFamily?: string;
   /** Instead of a development server. */
   readonly server?: FleetServer;
 }
@@ -57,6 +59,7 @@ export class FleetEnvironment extends ProductEnvironment {
   readonly #withPrograms: readonly string[];
   readonly #withOneLeft: readonly string[];
   readonly #commandOf: (name: string) => string;
+  readonly #sourceFamily: string;
   readonly #placed = new Map<string, Record<string, string>>();
   /** Of the last process whose name begins with `api` that was named to {@link run}. */
   apiUrl = '';
@@ -77,6 +80,7 @@ export class FleetEnvironment extends ProductEnvironment {
     this.#withPrograms = given.withPrograms ?? [];
     this.#withOneLeft = given.withOneLeft ?? [];
     this.#commandOf = given.commandOf ?? (() => program);
+    this.#sourceFamily = given.sourceFamily ?? 'rocksdb';
     this.machines = Array.from({ length: given.machines }, (_, i) => `m${i + 1}`);
     const options = { client: this.temporal, identity: 'test' };
     this.client = new FleetClient(options);
@@ -319,7 +323,7 @@ export class FleetEnvironment extends ProductEnvironment {
   async #makeReplica(cluster: string, member: string): Promise<void> {
     const families = defaultFamilies();
     const uri = this.#source(cluster, member);
-    await mkdir(uri.slice('rocksdb://'.length), { recursive: true });
+    await mkdir(uri.replace(/^\w+:\/\//, ''), { recursive: true });
     const context = { files: nodeFileLayer };
     const instance = await families.open(families.expand(uri), 'create', context);
     const batch = batchOf(
@@ -412,7 +416,7 @@ export class FleetEnvironment extends ProductEnvironment {
   /** A database that opens without a thread of its own: a migration opens it many times. */
   #source(cluster: string, member: string): string {
     if (!this.#toMigrate(cluster).includes(member)) return this.target(cluster, member);
-    return `rocksdb://${this.path('data', this.#hostOf(cluster, member), `${cluster}-${member}`)}`;
+    return `${this.#sourceFamily}://${this.path('data', this.#hostOf(cluster, member), `${cluster}-${member}`)}`;
   }
 
   #toMigrate(cluster: string): readonly string[] {

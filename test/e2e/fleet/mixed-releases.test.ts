@@ -31,6 +31,7 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
     environment = await FleetEnvironment.create({
       machines: machines.length,
       clusters,
+      sourceFamily: 'local',
       commandOf: (name) => (today.has(name) ? program : earlier),
     });
     const { client: fleets, clusters: rollouts, migrations } = environment;
