@@ -317,9 +317,7 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
-  /** It cannot begin, and has touched no member. */
-  readonly isBlocked?: true;
-  /** It has ended for that reason. */
+  /** It has ended because it was blocked. */
   readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */
   readonly hosts?: readonly string[];

@@ -19,6 +19,7 @@ import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
+import { finalizeFleet } from '../watch/finalize-fleet.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedFleet } from '../watch/watched-fleet.ts';
@@ -153,7 +154,7 @@ export async function list(options: FleetOptions & { readonly limit: number }): 
 
 export async function finalize(fleet: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(fleet);
-  await steer((client, name) => client.finalize(name), goals.finalize)(fleet, options);
+  await request(finalizeFleet, goals.finalize)(fleet, options);
 }
 
 /** The name in earlier releases. @public */
@@ -163,8 +164,15 @@ function steer(
   call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>,
   goal?: Goal,
 ) {
+  return request(({ fleets }, fleet, options) => call(fleets, fleet, options), goal);
+}
+
+function request(
+  call: (plane: ControlPlane, fleet: string, options: SteerOptions) => Promise<Accepted>,
+  goal?: Goal,
+) {
   return async (fleet: string, options: SteerOptions): Promise<void> => {
-    const accepted = await withControlPlane(options, ({ fleets }) => call(fleets, fleet, options));
+    const accepted = await withControlPlane(options, (plane) => call(plane, fleet, options));
     print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
     if (options.wait !== true) return;
     await withControlPlane(options, async (plane) => {

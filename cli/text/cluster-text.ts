@@ -10,6 +10,7 @@ import type { Reader } from '../../core/text/advice.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import { isAlwaysShown, needsUnsealing, planNotes } from '../../core/view/plan-notes.ts';
+import { doneText } from '../../core/view/run-progress.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
@@ -37,7 +38,7 @@ export function clusterText(report: ClusterReportSeen, options: TextOptions = {}
     const advice = silentRollout(run, `${cluster}/<member>`, unanswered);
     return [...lines, ...unansweredLines(view), ...advice].join('\n');
   }
-  const moved = `${view.moved} of ${countText(view.members.length, 'member')} migrated`;
+  const moved = `${view.moved} of ${countText(view.members.length, 'member')} ${doneText(view.to)}`;
   return [
     ...lines,
     ...aimLines(view),

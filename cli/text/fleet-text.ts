@@ -13,6 +13,7 @@ import {
   type FleetView,
   type WaveView,
 } from '../../core/view/fleet-view.ts';
+import { doneText } from '../../core/view/run-progress.ts';
 import { tallyText } from '../../core/view/wave-view.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { memberTree } from './cluster-text.ts';
@@ -49,7 +50,7 @@ export function fleetText(report: FleetTree, options: TextOptions = {}): string 
     ...aimLines(view),
     `progress ${tallyText(view.total, view.counts)}${when}`,
     ...paceLines(view, status.startedMs),
-    ...treeLines(view.waves.map((wave) => waveLines(wave, { report, ...options }))),
+    ...treeLines(view.waves.map((wave) => waveLines(wave, { ...options, report, to: view.to }))),
     ...waitingLines(view.waiting),
     ...closingLines(view),
   ].join('\n');
@@ -69,6 +70,7 @@ function paceLines({ counts, headline }: FleetView, startedMs: number): string[]
 
 interface TreeOptions extends TextOptions {
   readonly report: FleetTree;
+  readonly to: string | null;
 }
 
 function waveLines({ name, first, last, headline, clusters }: WaveView, options: TreeOptions) {
@@ -81,10 +83,10 @@ function waveLines({ name, first, last, headline, clusters }: WaveView, options:
 
 function clusterLines(
   { cluster, headline, moved, reason }: FleetClusterView,
-  { report, ...options }: TreeOptions,
+  { report, to, ...options }: TreeOptions,
 ): string[] {
   const seen = report.members.find((one) => one.cluster === cluster);
-  const count = moved && `, ${moved.members} of ${countText(moved.of, 'member')} migrated`;
+  const count = moved && `, ${moved.members} of ${countText(moved.of, 'member')} ${doneText(to)}`;
   return [
     `${pc.bold(cluster)} ${headlineText(headline)}${count ?? ''}`,
     ...(reason === null ? [] : [pc.dim(oneLine(reason))]),

@@ -35,6 +35,10 @@ export interface Seen {
   readonly refusal?: Pick<Waiting, 'reason' | 'remedy'> | undefined;
 }
 
+export function refusalAmong(waits: Seen['waits']): Waiting | undefined {
+  return waits.find((wait) => wait && isRefusal(wait)) ?? undefined;
+}
+
 /** @throws `request.refused` */
 export async function requireNotRefused(
   look: () => Promise<Seen>,
@@ -43,7 +47,7 @@ export async function requireNotRefused(
   for (const endMs = Date.now() + withinMs; Date.now() < endMs; await delay(pollMs)) {
     // The request has been accepted, even if the status cannot be read.
     const { waits = [], isPending = false, refusal: own } = (await look().catch(() => null)) ?? {};
-    const refusal = own ?? waits.find((wait) => wait && isRefusal(wait));
+    const refusal = own ?? refusalAmong(waits);
     if (refusal) throw fail('request.refused', { reason: refusal.reason, remedy: refusal.remedy });
     if (!isPending) return;
   }

@@ -2,7 +2,7 @@
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { tallyText } from '../../core/view/wave-view.ts';
-import type { FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
+import type { ClusterReport, FleetStatus, RolloutWaiting } from '../../workflows/messages.ts';
 import { stateText } from '../text/view-text.ts';
 import { rolloutOutcomes, silent, waitingNews } from './watched-cluster.ts';
 import { endingNews, type Watched } from './watched.ts';
@@ -40,7 +40,8 @@ export function watchedFleet(report: FleetReport): Watched {
   return {
     run,
     outcome,
-    needsOperator: waiting?.kind === 'failed' || waiting?.kind === 'budget',
+    needsOperator:
+      waiting?.kind === 'failed' || waiting?.kind === 'budget' || isLeftUnfinalized(status),
     awaitsComplete: waiting?.kind === 'finalize',
     news,
     hasReached: (state) =>
@@ -49,4 +50,15 @@ export function watchedFleet(report: FleetReport): Watched {
       state === waiting?.kind ||
       (state === 'soaking' && (isSoaking || outcome === 'finalized')),
   };
+}
+
+/** Its members have refused to finalize (CUT-19). */
+export function hasRefused({ stage, waiting }: ClusterReport): boolean {
+  return stage === 'soaking' && waiting?.code !== undefined;
+}
+
+/** Only clusters that have refused are left, and the policy does not try again. */
+function isLeftUnfinalized({ waiting, clusters, policy }: FleetStatus): boolean {
+  const isSoaking = waiting?.kind === 'finalize' || waiting?.kind === 'soak';
+  return isSoaking && policy.finalize === 'manual' && clusters.every(hasRefused);
 }

@@ -15,3 +15,11 @@ export function onMachine(words: string): Readonly<Record<Reader, string>> {
 export function adviceText(parts: readonly Advice[], reader: Reader): string {
   return parts.map((part) => (typeof part === 'string' ? part : (part[reader] ?? ''))).join('');
 }
+
+/** A step's remedy for a finalize that was refused before it began, so that nothing can resume. */
+export function beforeFinalize(remedy: string): string {
+  return remedy.replaceAll(
+    /run "quorumshift resume"|(?<= )resume\b(?: (?:the|its) migration)?/g,
+    'finalize again',
+  );
+}

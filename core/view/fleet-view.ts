@@ -31,6 +31,7 @@ interface OpenCluster {
   readonly reason: string | null;
   readonly paused?: boolean;
   readonly wave?: number;
+  readonly isBlocked?: boolean;
 }
 
 interface ReportedFleet extends ReportedStatus, ReportedWaves {
@@ -38,6 +39,11 @@ interface ReportedFleet extends ReportedStatus, ReportedWaves {
   readonly policy: ReportedPolicy & { readonly failureBudget: number | string };
   readonly wave: number;
   readonly clusters: readonly OpenCluster[];
+  readonly skippedClusters?: readonly {
+    readonly cluster: string;
+    readonly wave: number;
+    readonly reason: string | null;
+  }[];
   readonly bytesPerSecond: number | null;
   readonly isLimitRemoved?: boolean;
 }
@@ -157,8 +163,9 @@ function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
   return areFinal && pending === 0 ? stage : 'running';
 }
 
-/** It has failed, or waits for its second step or for another rollout. */
-function isStill({ stage, waiting }: OpenCluster): boolean {
+/** It has failed, cannot begin, or waits for its second step or for another rollout. */
+function isStill({ stage, waiting, isBlocked }: OpenCluster): boolean {
+  if (isBlocked === true && stage !== 'ended') return true;
   return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');
 }
 
@@ -180,13 +187,21 @@ function wavesOf(status: ReportedFleet, details: FleetDetails, isRunning: boolea
     const others = status.clusters
       .filter(({ cluster, wave }) => wave === number && !names.has(cluster))
       .map((one) => openCluster(one, { ...details, isRunning }));
+    const skipped = (status.skippedClusters ?? [])
+      .filter(({ cluster, wave }) => wave === number && !names.has(cluster) && !open.has(cluster))
+      .map(({ cluster, reason }) => ({
+        cluster,
+        members: [],
+        result: { outcome: 'skipped', reason },
+      }))
+      .map((one) => closedCluster(one, { isUnbegun, isRunning }));
     return {
       name,
       first: from + 1,
       last: upTo,
       headline: waveHeadline(status, { number, isRunning }),
       isCurrent: isRunning && number === status.wave,
-      clusters: [...named, ...others],
+      clusters: [...named, ...others, ...skipped],
     };
   });
 }

@@ -25,7 +25,7 @@ export const tallyTones: Readonly<Record<keyof Tally, Tone>> = {
   pending: 'waits',
 };
 
-function doneText(to: string | null): string {
+export function doneText(to: string | null): string {
   return to === sameStorage ? 'compacted' : 'migrated';
 }
 

@@ -118,6 +118,8 @@ export function waitOf({ waiting, paused }: Pick<ReportedStatus, 'waiting' | 'pa
 /** The headline of an open run. */
 export function openHeadline(stage: string, waiting: Wait | null): Headline {
   if (waiting === null) return headlineOf(stage);
+  if (waiting.kind === 'health' && waiting.code === 'preflight.failed')
+    return { ...headlineOf('waiting-health'), text: 'Preflight checks failed' };
   const isUrgent = [...troubles, 'paused'].includes(waiting.kind);
   const isStageFirst = ['rolling-back', 'finalizing'].includes(stage) || waiting.kind === 'member';
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);

@@ -311,8 +311,14 @@ const fleetStatusSchema = z
         paused: z.boolean().exactOptional(),
         /** Counted from 0. */
         wave: count.exactOptional(),
+        /** It cannot begin and has touched no member, so it may be skipped. */
+        isBlocked: z.literal(true).exactOptional(),
       }),
     ),
+    skippedClusters: z
+      .array(z.object({ cluster: z.string(), wave: count, reason: z.string().nullable() }))
+      .exactOptional()
+      .describe('the first 50 clusters that were skipped'),
     waiting: rolloutWaitingSchema.nullable(),
     startedMs: z.number(),
     paused: z.boolean(),

@@ -10,6 +10,7 @@ import { adviceFor } from '../../cli/migrate/text/advice.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
 import { clusterPlanText } from '../../cli/text/cluster-text.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
+import { beforeFinalize } from '../../core/text/advice.ts';
 import { fail } from '../../core/errors.ts';
 import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
 import { futilityText } from '../../core/migration/compaction.ts';
@@ -130,4 +131,15 @@ describe('the plan of five servers', () => {
       [0, 5, 500].map((reclaimableBytes) => futilityText({ usedBytes: 1000, reclaimableBytes })),
     ).toEqual(['a compaction gains nothing', expect.stringContaining('almost nothing'), null]);
   });
+});
+
+test.each([
+  'location.missing',
+  'vault-db.misplaced',
+  'site.refused',
+  'replica.changed-by-hand',
+] as const)('a finalize that is refused with %s is repeated, and not resumed [CUT-19]', (code) => {
+  const remedy = beforeFinalize(errorRegistry[code].remedy);
+  expect(remedy).toContain('finalize again');
+  expect(remedy).not.toContain('resume');
 });

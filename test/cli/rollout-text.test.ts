@@ -58,6 +58,18 @@ test("an abandoned fleet's counts are not given as current", () => {
   expect(text).toContain('1 not started, when it was abandoned');
 });
 
+test('the members of a compaction are counted as compacted', () => {
+  const report = { cluster: 'kv', rolloutId: 'r1', seq: 1, moved: 1, total: 3, wave: 0 };
+  const status: FleetStatus = {
+    ...fleet(null),
+    policy: parsePolicy(defaultFamilies(), 'compact: true', 'policy.yaml'),
+    waves: [{ name: 'canary', upTo: 1, state: 'running' }],
+    clusters: [{ ...report, stage: 'moving', waiting: null, outcome: null, reason: null }],
+  };
+  const text = fleetText({ ...seen, fleet: 'prod', run: 'running', members: [], status });
+  expect(text).toContain('1 of 3 members compacted');
+});
+
 function fleet(waiting: RolloutWaiting | null): FleetStatus {
   const counts = { begun: 0, moving: 0, soaking: 0, finalized: 0, rolledBack: 0 };
   return {

@@ -1,7 +1,7 @@
 /** The rollout of a fleet: its clusters by wave, with each member's state. */
 import { countText } from '../../core/text/amount-text.ts';
 import type { FleetClusterView, FleetView, WaveView } from '../../core/view/fleet-view.ts';
-import { fleetProgress, tallyTones } from '../../core/view/run-progress.ts';
+import { doneText, fleetProgress, tallyTones } from '../../core/view/run-progress.ts';
 import { isOpen } from '../../core/view/run-view.ts';
 import { tallyTexts, type Tally } from '../../core/view/wave-view.ts';
 import { Actions } from '../actions/actions.tsx';
@@ -105,7 +105,7 @@ function Status({
           {counts !== null && <Counts counts={counts} hasEnded={hasEnded} />}
           <ol class="waves">
             {waves.map((wave) => (
-              <Wave key={wave.name} wave={wave} />
+              <Wave key={wave.name} wave={wave} done={doneText(summary.to)} />
             ))}
           </ol>
         </Panel>
@@ -129,7 +129,7 @@ function Counts({ counts, hasEnded }: { readonly counts: Tally; readonly hasEnde
   );
 }
 
-function Wave({ wave }: { readonly wave: WaveView }) {
+function Wave({ wave, done }: { readonly wave: WaveView; readonly done: string }) {
   const { name, headline, isCurrent, clusters } = wave;
   const unnamed = sizeOf(wave) - clusters.length;
   return (
@@ -141,7 +141,7 @@ function Wave({ wave }: { readonly wave: WaveView }) {
       </div>
       <ul class="tiles">
         {clusters.map((cluster) => (
-          <Tile key={cluster.cluster} view={cluster} />
+          <Tile key={cluster.cluster} view={cluster} done={done} />
         ))}
       </ul>
       {unnamed > 0 && <small>{countText(unnamed, 'cluster is', 'clusters are')} not shown.</small>}
@@ -149,7 +149,7 @@ function Wave({ wave }: { readonly wave: WaveView }) {
   );
 }
 
-function Tile({ view }: { readonly view: FleetClusterView }) {
+function Tile({ view, done }: { readonly view: FleetClusterView; readonly done: string }) {
   const { cluster, headline, reason, members, moved } = view;
   // Such a cluster has no page, or that of an earlier rollout.
   const hasPage = !['pending', 'skipped'].includes(headline.state);
@@ -169,7 +169,7 @@ function Tile({ view }: { readonly view: FleetClusterView }) {
       </ul>
       {isCounted && (
         <small>
-          {moved.members} of {countText(moved.of, 'member')} migrated
+          {moved.members} of {countText(moved.of, 'member')} {done}
         </small>
       )}
       {headline.tone !== 'soaking' && reason !== null && <small class="reason">{reason}</small>}

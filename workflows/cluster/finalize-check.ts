@@ -6,6 +6,7 @@ import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/work
 
 import { contractVersion } from '../../core/ids.ts';
 import { allowingOnce } from '../../core/migration/overrides.ts';
+import { beforeFinalize } from '../../core/text/advice.ts';
 import { waitFor } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf, type Failure } from '../shared/failures.ts';
@@ -86,7 +87,7 @@ async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle
 function repairOf({ kind, code, remedy }: Obstacle): string {
   if (kind === 'agent-away') return 'Start that agent, and finalize again.';
   if (code === 'record.reverted' || code?.startsWith('finalize.')) return remedy;
-  return `${remedy} No step has begun, so finalize again instead of resuming.`;
+  return code === undefined ? 'See the agent’s log, and finalize again.' : beforeFinalize(remedy);
 }
 
 function dueMembers(state: ClusterState): Member[] {

@@ -47,7 +47,12 @@ export async function preflight(state: ClusterState): Promise<void> {
   if (rolloutOf(state).policy.skipBlockedAfterSeconds !== undefined && isUntouched(state)) {
     const remedy = 'fix the listed problems; otherwise this rollout skips the cluster';
     state.problem = {
-      waiting: { kind: 'health', reason, remedy },
+      waiting: {
+        kind: 'health',
+        reason,
+        remedy,
+        ...(rules.namesRefusedPreflight() && { code: 'preflight.failed' }),
+      },
       untilMs: Date.now() + refusedMs,
     };
     return;

@@ -64,7 +64,9 @@ function isAboutToRetry(state: ClusterState): boolean {
  */
 function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
   if (waiting === null || waiting.kind === 'member') return null;
-  return waiting.kind === 'health' ? [waiting.kind] : [waiting.kind, waiting.reason];
+  const { kind, reason, code } = waiting;
+  if (kind !== 'health') return [kind, reason];
+  return code === 'preflight.failed' ? [kind, code] : [kind];
 }
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */

@@ -60,6 +60,7 @@ export const rules = {
   notesImpossibleTransfer: (): boolean => patched('impossible-transfer'),
   waitsForRoom: (): boolean => patched('low-space-holds'),
   countsStepDowns: (): boolean => patched('counted-step-downs'),
+  namesRefusedPreflight: (): boolean => patched('refused-preflight-is-named'),
   skipsMigratedMember: (): boolean => patched('moved-already'),
   awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),
   recallsAgain: (): boolean => patched('recall-is-retried'),

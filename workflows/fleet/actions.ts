@@ -16,7 +16,7 @@ import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
-  countInWave,
+  noteEnded,
   hasBegun,
   leaveOut,
   passPosition,
@@ -212,13 +212,13 @@ async function readPage(
   const results = await untilStored(state, () =>
     storeCalls().endedClusters({ fleet, rolloutId, clusters: names }),
   );
-  const outcomes = new Map(results.map(({ cluster, outcome }) => [cluster, outcome]));
+  const byName = new Map(results.map((result) => [result.cluster, result]));
   const clusters = listed.filter(({ cluster, position }) => {
-    const outcome = outcomes.get(cluster);
-    if (outcome === undefined) return true;
+    const result = byName.get(cluster);
+    if (result === undefined) return true;
     passPosition(state, position);
-    countEnded(state, outcome);
-    countInWave(state, position, outcome);
+    countEnded(state, result.outcome);
+    noteEnded(state, position, result);
     return false;
   });
   return { clusters, next: page.next };

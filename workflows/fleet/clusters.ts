@@ -91,16 +91,18 @@ export function pack(member: FleetCluster, letters: number): PackedCluster {
     return { ...kept, report: shortened(report, letters) };
   }
   const isIdle = standing === 'soaking' || standing === 'soaked';
-  return isIdle && !rollingBack && !finalizes && !counts
+  return isIdle && !rollingBack && !finalizes && !counts && !member.hasRefused
     ? [position, cluster, begun, standing]
     : kept;
 }
 
+export function cut(text: string, letters: number): string {
+  return text.length <= letters ? text : `${Array.from(text).slice(0, letters).join('')}…`;
+}
+
 function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number): ClusterReport {
-  const cut = (text: string) =>
-    text.length <= letters ? text : `${Array.from(text).slice(0, letters).join('')}…`;
-  const waits = waiting && { ...waiting, reason: cut(waiting.reason) };
-  return { ...rest, waiting: waits, reason: reason && cut(reason) };
+  const waits = waiting && { ...waiting, reason: cut(waiting.reason, letters) };
+  return { ...rest, waiting: waits, reason: reason && cut(reason, letters) };
 }
 
 /**

@@ -4,7 +4,7 @@ import { totalEffect } from '../../core/migration/compaction.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
-import { clusterNamed, countInWave, deadlineMsOf, notify, type FleetState } from './state.ts';
+import { clusterNamed, deadlineMsOf, noteEnded, notify, type FleetState } from './state.ts';
 
 /** It is over for this rollout, once its result is recorded. */
 export function endCluster(
@@ -12,9 +12,10 @@ export function endCluster(
   member: FleetCluster,
   { outcome, reason }: Pick<ClusterResult, 'outcome' | 'reason'>,
 ): void {
-  countInWave(state, member.position, outcome);
+  const result = { cluster: member.cluster, outcome, reason };
+  noteEnded(state, member.position, result);
   Object.assign(member, { standing: 'ended', counts: false });
-  state.endings = [...state.endings, { cluster: member.cluster, outcome, reason }];
+  state.endings = [...state.endings, result];
   state.news += 1;
 }
 

@@ -38,6 +38,7 @@ export const rules = {
   countsLossOnce: (): boolean => patched('loss-counts-once'),
   keepsEndWhileFinding: (): boolean => patched('ends-while-found'),
   asksOncePerWave: (): boolean => patched('wave-asks-once'),
+  asksOnceToFinalize: (): boolean => patched('finalize-asks-once'),
   endsSkippedCluster: (): boolean => patched('skipped-cluster-ends'),
   verifiesSkippedName: (): boolean => patched('skipped-name-is-verified'),
   removesThrottle: (): boolean => patched('limit-is-removed'),

@@ -11,6 +11,7 @@ import type {
   Allowance,
   Decision,
   FleetCounts,
+  FleetStatus,
   MigrateFleetRequest,
   RolloutOutcome,
   RolloutWaiting,
@@ -19,6 +20,7 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
+  cut,
   pack,
   unpack,
   type FleetCluster,
@@ -97,6 +99,8 @@ export class FleetState extends ReplayedRules {
   };
   /** The same by wave, for the status. State from earlier releases has only the totals. */
   endedByWave?: Readonly<Record<number, Partial<Record<Ending, number>>>>;
+  /** For the status. */
+  skippedClusters?: FleetStatus['skippedClusters'];
   /** The furthest that {@link waveNumber} has been, for the status. */
   reachedWave?: number;
   /** A cluster has ended with some of its members finalized. It is counted as skipped. */
@@ -105,6 +109,8 @@ export class FleetState extends ReplayedRules {
   hasSoaked?: boolean;
   /** The wave whose need of an approval was notified last. */
   askedWave?: number;
+  /** The end of the soak was notified, and no cluster has moved or failed since. */
+  hasAskedToFinalize?: true;
   /** Of the clusters that have ended. */
   effect?: Effect;
   /** Skipped by name before they began. */
@@ -210,7 +216,7 @@ const endings = {
   skipped: 'skipped',
 } as const satisfies Record<ClusterResult['outcome'], Ending>;
 
-/** Counts the end of the cluster at this position for its wave. */
+/** Counts the end of the cluster at this position for its wave. @public */
 export function countInWave(
   state: FleetState,
   position: number,
@@ -221,6 +227,26 @@ export function countInWave(
   const name = endings[outcome];
   const counted = { ...counts, [name]: (counts[name] ?? 0) + 1 };
   state.endedByWave = { ...state.endedByWave, [wave]: counted };
+}
+
+/** These bound the size of a status. */
+const namedSkips = 50;
+const skipReasonLetters = 400;
+
+/** Keeps what the status shows of a cluster that has ended. */
+export function noteEnded(
+  state: FleetState,
+  position: number,
+  { cluster, outcome, reason }: ClusterResult,
+): void {
+  countInWave(state, position, outcome);
+  const { skippedClusters: named = [] } = state;
+  if (endings[outcome] !== 'skipped' || named.length >= namedSkips) return;
+  const wave = wavesOf(state).findIndex(({ to }) => position < to);
+  state.skippedClusters = [
+    ...named,
+    { cluster, wave, reason: reason && cut(reason, skipReasonLetters) },
+  ];
 }
 
 export function deadlineMsOf({ request, startedMs }: FleetState): number {
@@ -288,9 +314,9 @@ export function leaveOut(state: FleetState): void {
   for (const { cluster, position } of state.candidates) {
     if (!state.skip.includes(cluster)) continue;
     passPosition(state, position);
-    countInWave(state, position, 'skipped');
-    const reason = 'an operator skipped it';
-    state.endings = [...state.endings, { cluster, outcome: 'skipped', reason }];
+    const result = { cluster, outcome: 'skipped', reason: 'an operator skipped it' } as const;
+    noteEnded(state, position, result);
+    state.endings = [...state.endings, result];
   }
 }
 

@@ -5,7 +5,7 @@ import type { Tally } from '../../core/view/wave-view.ts';
 import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
-import { isPaused, isUnread, reportOf, type Standing } from './clusters.ts';
+import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { rules } from './rules.ts';
 import {
   clustersAt,
@@ -46,19 +46,22 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     counts: countsOf(state),
     ...(state.effect && { effect: state.effect }),
     clusters: clusters
-      .toSorted((a, b) => rank(a.standing) - rank(b.standing) || a.position - b.position)
+      .toSorted((a, b) => rank(a) - rank(b) || a.position - b.position)
       .slice(0, namedClusters)
       .map((member) => ({
         ...reportOf(member, rolloutId),
         wave: waves.findIndex(({ to }) => member.position < to),
+        ...((member.isBlocked === true || isUnread(member)) && { isBlocked: true as const }),
       })),
+    ...(state.skippedClusters && { skippedClusters: state.skippedClusters }),
     waiting: waitingOf(state, nowMs),
     actions: actionsOf(state),
   };
 }
 
 /** Clusters that need an operator come first. */
-function rank(standing: Standing): number {
+function rank({ standing, hasRefused }: FleetCluster): number {
+  if (hasRefused) return 0;
   return ['failed', 'foreign', 'under-way', 'between-steps', 'ended'].indexOf(standing) >>> 0;
 }
 

@@ -139,12 +139,22 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
   state.waiting = waiting;
+  if (clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0)
+    delete state.hasAskedToFinalize;
   if (!isNew) return;
   const { kind, reason, remedy } = waiting;
   if (kind === 'wave-approval') {
     // Another wait, such as that for the store, may have interrupted it.
     if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
     state.askedWave = waveNumber(state);
+  }
+  if (kind === 'finalize') {
+    // A pause or a refused finalize interrupts this wait. A cluster notifies of its own refusal.
+    const isOrdered = clustersAt(state, 'soaked').every(
+      ({ report }) => report?.stage === 'finalizing',
+    );
+    if ((state.hasAskedToFinalize === true || isOrdered) && rules.asksOnceToFinalize()) return;
+    state.hasAskedToFinalize = true;
   }
   if (notifiedWaits.includes(kind)) notify(state, 'waiting', `${reason} (${remedy})`);
   if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));

@@ -5,6 +5,7 @@
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
 import type { Refusal } from '../../../core/raft/quorum.ts';
+import { beforeFinalize } from '../../../core/text/advice.ts';
 import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
@@ -87,9 +88,7 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   return [
     ...ofSite,
     ...ofMembers,
-    ...(refusal
-      ? [refusal.reason, ...adviceLines({ ...refusal, kind: 'failed', sinceMs: null })]
-      : []),
+    ...(refusal ? refusalLines({ ...refusal, kind: 'failed', sinceMs: null }) : []),
     ...(isOwn ? [`stopped: ${waiting.reason}`, ...adviceLines(waiting)] : []),
   ];
 }
@@ -97,6 +96,15 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
 /** A rollout keeps the last report of a member that an earlier release ran. */
 function isEarlier(wait: Wait | null = null): boolean {
   return wait !== null && codeOfWait(wait) !== wait.code;
+}
+
+/** Only a member whose machine was reverted has a migration to resume after a refused finalize. */
+function refusalLines(refusal: Wait): string[] {
+  const advice = adviceLines(refusal);
+  return [
+    refusal.reason,
+    ...(refusal.code === 'record.reverted' ? advice : advice.map(beforeFinalize)),
+  ];
 }
 
 function adviceLines(wait: Wait): string[] {

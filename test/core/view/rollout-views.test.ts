@@ -226,6 +226,15 @@ describe('the view of a fleet', () => {
     expect([limit([]), limit([set({ isLimitRemoved: true })])]).toEqual([1000, null]);
   });
 
+  test('names its skipped clusters without the store [ROLL-7]', () => {
+    const status = statusAfter([begin(0, 'soaked'), skipRest]);
+    const skipped = { headline: { state: 'skipped' }, reason: 'an operator skipped it' };
+    expect(fleetView({ run: 'completed', status }).waves[1]?.clusters).toMatchObject([
+      { cluster: 'c1', ...skipped },
+      { cluster: 'c2', ...skipped },
+    ]);
+  });
+
   test('that rolls back offers neither approve nor finalize', () => {
     const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
     expect(fleetView({ run: 'running', status }).actions).toEqual([

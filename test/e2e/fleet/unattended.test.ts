@@ -1,6 +1,9 @@
 /** A fleet that nobody watches: clusters that cannot begin, and a control worker that is gone. */
+import { stripVTControlCharacters } from 'node:util';
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { fleetView } from '../../../core/view/fleet-view.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { enforceSigning, signedCli } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/eventually.ts';
@@ -52,8 +55,23 @@ describe.skipIf(missing('temporal'))('without attention', { timeout: 600_000 }, 
     await fleet.changeViews('a', { changePending: true });
     await start('unhealthy', {}, 'a');
     await untilWaiting('health');
+    const { actions, waves } = fleetView(await fleet.client.status('f'));
+    expect([actions.includes('skip'), waves[0]?.clusters[0]?.canSkip]).toEqual([true, true]);
     await fleet.client.skip('f', 'a');
     expect(await fleet.outcome('f')).toBe('partly');
+
+    await start(
+      'patient',
+      { target: 'rocksdb:///not-allowed/{member}', skipBlockedAfterSeconds: '1h' },
+      'a',
+    );
+    await untilWaiting('health');
+    expect(await fleet.cli('fleet', 'status', 'f')).toContain('preflight checks failed');
+    await fleet.client.skip('f', 'a');
+    expect(await fleet.outcome('f')).toBe('partly');
+    expect(stripVTControlCharacters(await fleet.cli('fleet', 'status', 'f'))).toMatch(
+      / a skipped\n.*an operator skipped it/,
+    );
   });
 
   test('a blocked cluster is reported, and the next one is rescued and retried [ROLL-7] [AVAIL-6]', async () => {

@@ -63,7 +63,8 @@ export async function laterEvents(
   const health = await shell.attempt('quorumshift fleet health --check');
   expect(health.text).toMatch(/catalog.*boltdb.*payments +healthy.*boltdb/is);
   const partly = await nextRun(shell);
-  for (const text of ['1 finalized', '1 skipped']) expect(partly).toContain(text);
+  for (const text of ['1 finalized', '1 skipped', 'catalog skipped'])
+    expect(partly).toContain(text);
   await spare.run('grep finalized /var/lib/quorumshift/replicas/payments/*/binding.json');
   await stopped.run('systemctl start consul');
   await consul.untilHealthy();

@@ -54,11 +54,17 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     await fleet.until('f', 'it has found a', ({ counts }) => counts.failed === 1);
     await cli('fleet', 'resume', 'f');
     await untilSoaked('f');
+    await fleet.breakProbe('a');
+    await expect(cli('fleet', 'finalize', 'f', '--yes')).rejects.toThrow(
+      /Cluster a has refused.*no member was finalized/s,
+    );
+    await fleet.mend('a');
     await cli('fleet', 'finalize', 'f', '--yes');
     expect(await fleet.outcome('f')).toBe('finalized');
     await fleet.untilNotified(/^fleet\/f ended: .*finalized/);
     const own = (await fleet.notices()).filter((one) => one.startsWith('cluster/a'));
     expect(own).toHaveLength(2);
+    expect((await fleet.notices()).filter((one) => one.includes('has soaked'))).toHaveLength(1);
   });
 
   test('without Temporal’s database, a scheduled run and a migration continue, and the schedule runs again', async () => {
