@@ -336,7 +336,7 @@ export class FleetEnvironment extends ProductEnvironment {
     );
     await instance.apply({
       entries: { after: 0n, batches: [batch] },
-      meta: { term: 3n, votedFor: Buffer.from('n1') },
+      meta: { term: 3n, votedFor: Buffer.from('127.0.0.1:8100:0:0') },
     });
     await instance.close();
   }
