@@ -1,9 +1,9 @@
 /**
  * The holder file names a replica's owner: its storage host, or its process, which then opens the
- * storage itself. The storage host writes this file, under the replica's lock. A process writes only
- * the first one of a replica that it creates, its claim (CUT-21). Processes of other programs and
- * releases read it when no storage host is running, so it is lines of `<key> <value>`; unknown keys
- * are ignored. In values, `%` and line breaks are written as in URIs: `%25`, `%0A`, `%0D`.
+ * storage itself. The storage host writes this file, under the replica's lock. A process writes it
+ * only as the claim of a replica that it creates (CUT-21). Processes of other programs and releases
+ * read it when no storage host is running, so it is lines of `<key> <value>`; unknown keys are
+ * ignored. In values, `%` and line breaks are written as in URIs: `%25`, `%0A`, `%0D`.
  */
 import { fail } from '../../../core/errors.ts';
 import type { InstanceUris } from '../../contracts.ts';

@@ -1,4 +1,4 @@
-/** A process of integrations/braft/test/counters.cc, on a machine whose storage host does not run. */
+/** A process of integrations/braft/test/counters.cc, on a machine without a storage host. */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
