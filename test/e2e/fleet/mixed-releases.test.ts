@@ -82,7 +82,8 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
     for (const cluster of ['under-way', 'fleet1', 'fleet2', 'later']) {
       expect(await environment.primaries(cluster)).toEqual(environment.targets(cluster));
     }
-    expect(await environment.primaries('back')).toEqual(environment.sources('back'));
+    const logs = environment.sources('back').map((uri) => `${uri}/log`);
+    expect(await environment.primaries('back')).toEqual(logs);
     const { taskQueue } = await environment.workflow(clusterWorkflowId('later')).describe();
     expect(taskQueue).toBe(today.has('control') ? controlTaskQueue : releasedTaskQueue);
   });
