@@ -42,8 +42,8 @@ class RocksDbStore {
   /// Creates an empty instance, and fails if one exists. A crash may leave a part of it, so a node
   /// uses OwnStorage::Means::create, which also records that the replica has state.
   static Status create(const std::string& directory);
-  /// Limits the write buffers of all stores of the process together. The default is 32 MiB. Writes
-  /// do not wait for the flush, so they exceed the limit while it lasts.
+  /// Limits the write buffers of all stores of the process together. The default is 32 MiB. Beyond
+  /// it, buffers are flushed in the background. At twice as much, the busiest writers wait.
   static void set_write_buffer_budget(uint64_t bytes);
 
   virtual ~RocksDbStore() = default;

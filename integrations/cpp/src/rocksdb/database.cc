@@ -154,7 +154,8 @@ Status Database::write(const DatabaseWrite& write) {
   }
   size_t bytes = 0;
   rocksdb_writebatch_data(write.batch_.get(), &bytes);
-  WriteBuffers::of_process().add(this, bytes + kRowBytes);
+  // A failed flush does not undo the write. RocksDB reports it at the next one.
+  if (WriteBuffers::of_process().add(this, bytes + kRowBytes)) flush();
   // Not every RocksDB syncs the name of a new write-ahead log with the first write to it.
   uint64_t version = 0;
   rocksdb_property_int(db_.get(), "rocksdb.current-super-version-number", &version);

@@ -1,6 +1,7 @@
 #include "write_buffers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "database.h"
 
@@ -16,26 +17,28 @@ void WriteBuffers::set_budget(uint64_t bytes) {
   budget_ = bytes;
 }
 
-void WriteBuffers::add(Database* database, uint64_t bytes) {
+bool WriteBuffers::add(Database* database, uint64_t bytes) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  uint64_t& size = sizes_[database];
-  total_ -= size;
+  Bytes& own = sizes_[database];
   // RocksDB flushes a full buffer by itself.
-  size = std::min(size + bytes, kWriteBufferBytes);
-  total_ += size;
-  while (total_ > budget_) {
-    const auto largest = std::max_element(sizes_.begin(), sizes_.end(), [](auto one, auto other) {
-      return one.second < other.second;
-    });
+  const uint64_t added = std::min(bytes, kWriteBufferBytes - own.held);
+  for (Bytes* sum : {&own, &total_}) *sum = {sum->held + added, sum->active + added};
+  const auto is_smaller = [](auto one, auto other) {
+    return one.second.active < other.second.active;
+  };
+  while (total_.active > budget_) {
+    const auto largest = std::max_element(sizes_.begin(), sizes_.end(), is_smaller);
     largest->first->flush_soon();
-    total_ -= largest->second;
-    sizes_.erase(largest);
+    total_.active -= std::exchange(largest->second.active, 0);
   }
+  // A group that writes little does not wait for those that write much.
+  return total_.held / 2 > budget_ && own.held >= total_.held / sizes_.size();
 }
 
 void WriteBuffers::forget(Database* database) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  total_ -= sizes_[database];
+  const Bytes own = sizes_[database];
+  total_ = {total_.held - own.held, total_.active - own.active};
   sizes_.erase(database);
 }
 

@@ -17,14 +17,21 @@ class WriteBuffers {
   static WriteBuffers& of_process();
 
   void set_budget(uint64_t bytes);
-  void add(Database* database, uint64_t bytes);
+  // True if the background is a whole budget behind, so that this writer must flush by itself.
+  bool add(Database* database, uint64_t bytes);
   // Its buffer is being flushed, or it is being closed.
   void forget(Database* database);
 
  private:
+  struct Bytes {
+    // `active` is the part of `held` whose flush has not been requested.
+    uint64_t held = 0, active = 0;
+  };
+
   std::mutex mutex_;
-  std::map<Database*, uint64_t> sizes_;
-  uint64_t total_ = 0, budget_ = 32 << 20;
+  std::map<Database*, Bytes> sizes_;
+  Bytes total_;
+  uint64_t budget_ = 32 << 20;
 };
 
 }  // namespace quorumshift
