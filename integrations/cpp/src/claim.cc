@@ -29,7 +29,7 @@ bool is_vacant(const std::string& path) {
 
 bool has_text(const std::string& path, const std::string& text) {
   std::string found;
-  return read_file(path, &found).ok() && found == text;
+  return read_file(path, &found, text.size()).ok() && found == text;
 }
 
 // Whoever made the directories may not have synced their names.

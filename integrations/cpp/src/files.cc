@@ -46,18 +46,19 @@ bool has_descriptors(int count) {
   return probe.is_open() ? has_descriptors(count - 1) : errno != EMFILE && errno != ENFILE;
 }
 
-Status read_file(const std::string& path, std::string* bytes) {
+Status read_file(const std::string& path, std::string* bytes, size_t enough) {
   const FileDescriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.is_open()) return io_failed("open", path, errno);
   bytes->clear();
-  for (std::string piece(64 << 10, 0);;) {
+  for (std::string piece(64 << 10, 0); bytes->size() <= enough;) {
     const ssize_t got = read(file.get(), &piece[0], piece.size());
-    if (got == 0) return Status();
+    if (got == 0) break;
     if (got > 0)
       bytes->append(piece, 0, static_cast<size_t>(got));
     else if (errno != EINTR)
       return io_failed("read", path, errno);
   }
+  return Status();
 }
 
 Status make_durable(const std::string& path) {

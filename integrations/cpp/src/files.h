@@ -19,7 +19,8 @@ bool has_files(const std::string& path);
 std::string parent_of(const std::string& path);
 // Whether the process can open so many more files.
 bool has_descriptors(int count);
-Status read_file(const std::string& path, std::string* bytes);
+// Stops reading once it has more than `enough` bytes.
+Status read_file(const std::string& path, std::string* bytes, size_t enough = std::string::npos);
 // Syncs a file, or the names in a directory.
 Status make_durable(const std::string& path);
 // A crash leaves the old or the new content.

@@ -92,8 +92,9 @@ std::string fence_text(const std::string& replica, const std::string& path) {
 }
 
 bool is_fence_of(const std::string& replica, const std::string& path) {
+  const std::string opening = fence_opening(replica);
   std::string text;
-  return read_file(path, &text).ok() && begins_with(text, fence_opening(replica));
+  return read_file(path, &text, opening.size()).ok() && begins_with(text, opening);
 }
 
 }  // namespace quorumshift
