@@ -11,6 +11,7 @@ import {
   type AllowedRoots,
 } from '../../storage/binding/locations/allowed-roots.ts';
 import { firstRecord } from '../../storage/binding/record/first-record.ts';
+import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import { readHolder, type Holder } from '../../storage/binding/record/holder-file.ts';
 import { appendJournal } from '../../storage/binding/record/journal.ts';
 import { knownReplicas, type NamedPlaces } from '../../storage/binding/record/named-instances.ts';
@@ -45,7 +46,7 @@ export async function adoptAll(adopting: Adopting, log: Log): Promise<void> {
 
 /**
  * Call it before anything else is done with a replica that a process names.
- * @throws `path.not-allowed`, `instance.named-by-record`
+ * @throws `path.not-allowed`, `instance.named-by-record`, `record.corrupt`, `record.stamp-newer`
  */
 export function adopt(adopting: Adopting, replica: ReplicaName): Promise<void> {
   const { hosted } = adopting;
@@ -54,6 +55,8 @@ export function adopt(adopting: Adopting, replica: ReplicaName): Promise<void> {
     if ((await store.files.stat(store.directory.deleted)) !== null)
       await adoptDeletion(adopting, store);
     if ((await openClaim(adopting, store)) === null) return;
+    // If only the record was lost, a first record would overwrite its copy.
+    await store.repair(`storage host (pid ${process.pid})`);
     await hosted.naming((named) => adoptClaim(adopting, { store, named }));
   });
 }
@@ -104,6 +107,7 @@ function adoptClaim(
     if (record === null) {
       await requireUnderRoots(places, [uris, registered]);
       await named.claim(replica, uris);
+      await requireNotNewer({ ...places, replica, record, named: [uris] });
       await write({ next: firstRecord(replica, uris), audit: { event: 'create', by } });
     }
     await hosted.add({ replica, uris: () => registered, create: false });

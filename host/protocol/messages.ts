@@ -31,7 +31,7 @@ export const protocolMajor = 1;
  * the end of a session, deletion. 3: a process hands its storage over to the storage host, and
  * takes it back. 5: where the replicas' directories are. 6: write connections. 7: a process says
  * why it cannot hand over yet. 8: a snapshot's whole tree. 9: a running process takes its
- * storage back, and opens databases.
+ * storage back, and opens databases. 10: a process creates and deletes replicas by itself.
  */
 export const protocolMinor = 10;
 
