@@ -133,7 +133,7 @@ export class ProcessReplicas {
       if (holder?.by === 'process') {
         this.#hosted.refuse(name, withProcess(name));
         const uris = record?.primary.uris ?? holder.uris;
-        if (!(await this.#isUncreated(name))) await requireStorage(hands, uris);
+        if (!(await this.#isUncreated(name))) await this.#requireOwnStorage(name, uris);
         // An operator may have released storage that only a storage host can open.
         const canOpen = whyUnopenable(this.#families, uris, schemes) === null;
         if (canOpen && sameUris(uris, holder.uris)) return given(holder.uris);
@@ -167,6 +167,16 @@ export class ProcessReplicas {
         .then(() => this.#giveOrServe(name, { served, opens: schemes }))
         .then(given, (error: unknown) => ({ served: messageOf(error) }));
     });
+  }
+
+  /** The status reports a loss until the next start, so that it need not read a disk that hangs. */
+  async #requireOwnStorage(name: string, uris: InstanceUris): Promise<void> {
+    try {
+      await requireStorage(this.#handsOf(name), uris);
+    } catch (cause) {
+      this.#hosted.refuse(name, Object.assign(withProcess(name), { cause }));
+      throw cause;
+    }
   }
 
   /** A process that had the storage open may have deleted it since it sent its call. */

@@ -85,6 +85,9 @@ export async function followLocation(locating: Locating, given: InstanceUris): P
 const bothHaveState =
   'both locations have state. If the registered one was a mistake, move its directories aside and start the node again, which gives up the votes and entries stored there';
 
+/** A database beside the node's own URIs is not followed, because the node cannot name it. */
+const neitherHasState = 'its log is at neither path. If its directory was renamed, rename it back';
+
 async function followLog(locating: Locating, change: Move, { hasState }: { hasState: boolean }) {
   const refusal = (actual: string) =>
     fail('replica.other-location', {
@@ -93,9 +96,9 @@ async function followLog(locating: Locating, change: Move, { hasState }: { hasSt
       known: instanceText(change.from),
       actual,
     });
-  if (!hasState) throw refusal('the new location has no state');
-  const isCopy = (await missingStorage(locating.places, change.from)) === null;
-  const actual = isCopy ? bothHaveState : await tryMove(locating, change);
+  const isStillThere = (await missingStorage(locating.places, change.from)) === null;
+  if (!hasState) throw refusal(isStillThere ? 'the new location has no state' : neitherHasState);
+  const actual = isStillThere ? bothHaveState : await tryMove(locating, change);
   if (actual !== null) throw refusal(actual);
 }
 

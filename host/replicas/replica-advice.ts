@@ -17,6 +17,8 @@ export interface Advised {
   readonly holdsProof: boolean;
   /** Describes what its primary has lost while being served. */
   readonly loss?: string | null;
+  /** Whether its process has begun a deletion, and has not finished it. */
+  readonly hasTombstone?: boolean;
 }
 
 export interface Advice {
@@ -31,6 +33,9 @@ export interface Advice {
 export function adviceFor(advised: Advised): Advice {
   const { record, refusal } = advised;
   const alarms = alarmsOf(record);
+  if (advised.hasTombstone === true) return halfDeleted(advised);
+  if (hasCode(refusal, 'replica.with-process') && hasCode(refusal.cause, 'replica.storage-lost'))
+    return refusedStart(refusal.cause);
   if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
   if (advised.loss) {
     return { ...damaged(advised), alarms: [`primary damaged: ${advised.loss}`, ...alarms] };
@@ -51,6 +56,22 @@ function alarmsOf(record: BindingRecord | null): string[] {
 
 function command({ name }: Advised, verb: string, rest = ''): string {
   return `quorumshift replica ${verb} ${name} ${rest}`.trimEnd();
+}
+
+function halfDeleted(advised: Advised): Advice {
+  return {
+    situation: 'Its process has begun to delete it. If that was interrupted, delete it again.',
+    next: [command(advised, 'delete', '--reason "…"')],
+    alarms: ['deletion unfinished: its node cannot start'],
+  };
+}
+
+function refusedStart({ details, definition }: QuorumshiftError): Advice {
+  return {
+    situation: `The last start of its node was refused. ${definition.remedy}`,
+    next: [],
+    alarms: [`storage missing: ${details['actual']}`],
+  };
 }
 
 const withoutMirror =
@@ -123,7 +144,10 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   const { record } = advised;
   if (hasCode(refusal, 'replica.with-process')) {
     const next = [command(advised, 'mirror', '<uri>')];
-    return { situation: `Nothing is wrong: ${refusal.details['actual']}.`, next };
+    return {
+      situation: `This is normal: ${refusal.details['actual']}. The storage host does not watch its storage meanwhile.`,
+      next,
+    };
   }
   const remedy = refusal instanceof QuorumshiftError ? refusal.definition.remedy : '';
   const reopen = hasCode(refusal, 'instance.locked') ? ' Then restart the storage host.' : '';

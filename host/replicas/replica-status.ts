@@ -1,6 +1,7 @@
 /** The status of a replica, for operators and agents. */
 import { assert, hasCode } from '../../core/errors.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { isHalfDeleted } from '../handover/handover.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
 import type { HostStatus, ReplicaStatus } from '../proto/gen/storage_host_admin.ts';
 import type { HostedReplicas } from './hosted-replicas.ts';
@@ -28,7 +29,8 @@ async function refusedStatus(
   const store = hosted.recordOf(name);
   const record = await store.read().catch(() => null);
   const log = (record?.primary.uris ?? (await knownLocation(store).catch(() => null)))?.log;
-  const advice = adviceFor({ name, record, refusal, holdsProof: false });
+  const hasTombstone = await isHalfDeleted(store).catch(() => false);
+  const advice = adviceFor({ name, record, refusal, holdsProof: false, hasTombstone });
   const named = record === null ? {} : recordParts(record);
   const withProcess = hasCode(refusal, 'replica.with-process');
   return {

@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import { beforeAll, describe, expect, test } from 'vitest';
 
+import { writeStamp } from '../../../storage/binding/record/generation-stamp.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
@@ -25,6 +26,10 @@ async function migrate(operator: Operator, target: string): Promise<void> {
   await operator.prove();
   await operator.cutOver();
   await operator.ask((admin, n1) => admin.finalize({ ...n1, deletes: true }));
+}
+
+async function listOf({ adminSocket }: { adminSocket: string }): Promise<string> {
+  return String((await runCli(['replica', 'list', '--socket', adminSocket])).stdout);
 }
 
 async function expectWait(command: string, reason: string): Promise<void> {
@@ -61,8 +66,7 @@ describe.skipIf(missing('cpp'))(
       }
 
       const host = await started(place);
-      const listed = await runCli(['replica', 'list', '--socket', place.adminSocket]);
-      expect(String(listed.stdout)).toContain(`its process, on rocksdb://${data}/n1/log.rocksdb`);
+      expect(await listOf(place)).toContain(`its process, on rocksdb://${data}/n1/log.rocksdb`);
       const node = await StoreDriver.start();
       expect(await node.ok(open())).toBe('process 1');
       await operator.mirror(`sqlite://${data}/mirror`);
@@ -125,6 +129,14 @@ describe.skipIf(missing('cpp'))(
         expect(await node.ask(open('n2')), file).toMatch('instance.not-empty: ');
         await rm(`${data}/n2`, { recursive: true });
       }
+      // A file where a fence could be is not read in full.
+      await mkdir(`${data}/n2`);
+      await writeFile(`${data}/n2/log`, '');
+      await truncate(`${data}/n2/log`, 1 << 30);
+      expect(await node.ask(open('n2'))).toMatch('instance.not-empty: ');
+      const io = await readFile(`/proc/${node.pid}/io`, 'utf8');
+      expect(Number(/rchar: (\d+)/.exec(io)?.[1])).toBeLessThan(1 << 30);
+      await rm(`${data}/n2`, { recursive: true });
       for (const [command, code] of [
         [open('n2', `rocksdb://${data}/n1/log.rocksdb`), 'instance.not-empty'],
         [open('n2', `rocksdb://${data}/../outside`), 'path.not-allowed'],
@@ -136,6 +148,36 @@ describe.skipIf(missing('cpp'))(
       }
       expect(await readdir(data)).toEqual(['n1']);
       expect(await node.ok(open())).toBe('process 1');
+    });
+
+    test('has its lost storage reported, and its lost record restored or refused [CUT-2] [CUT-14]', async () => {
+      const { place, data, state, open } = await loneMachine();
+      const node = await StoreDriver.start();
+      for (const command of [open(), 'append-to-node n1 1', 'close-node n1'])
+        await node.ok(command);
+      await started(place);
+      await rename(`${data}/n1`, `${data}/renamed`);
+      expect(await node.ask(open())).toMatch('replica.storage-lost: ');
+      expect(await listOf(place)).toContain(
+        `ALARM  kv/n1: storage missing: ${data}/n1/log.rocksdb`,
+      );
+      expect(await node.ask(open().replaceAll(`${data}/n1`, `${data}/renamed`))).toContain(
+        'rename it back',
+      );
+      await rename(`${data}/renamed`, `${data}/n1`);
+
+      await rm(`${state}/n1/binding.json`);
+      expect(await node.ok(open())).toBe('process 1');
+      expect(await listOf(place)).not.toContain('ALARM');
+      const journal = await readJournal(nodeFileLayer, `${state}/n1/journal.jsonl`);
+      expect(journal).toMatchObject([{ event: 'create' }, { event: 'repair' }]);
+      await node.ok('close-node n1');
+
+      // The state directory is as if restored from before a migration.
+      const replica = { cluster: 'kv', member: 'n1' };
+      await writeStamp(nodeFileLayer, `${data}/n1/log.rocksdb`, { replica, generation: 3 });
+      for (const name of ['binding.json', 'binding.copy.json']) await rm(`${state}/n1/${name}`);
+      expect(await node.ask(open())).toMatch('record.stamp-newer: ');
     });
 
     test('deletes nothing that a migration has, and an operator can finish its deletion [CUT-22]', async () => {
@@ -167,6 +209,7 @@ describe.skipIf(missing('cpp'))(
       expect(await next.ask(remove('n2'))).toMatch('io.failed: ');
       expect(existsSync(`${data}/n2/log.rocksdb/db`)).toBe(true);
       await started(place);
+      expect(await listOf(place)).toContain('ALARM  kv/n2: deletion unfinished');
       expect(await next.ask(open('n2'))).toContain('its deletion was interrupted');
       await operator.ask((admin, n1) =>
         admin.delete({ ...n1, replica: 'kv/n2', reason: 'a test' }),
