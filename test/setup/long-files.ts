@@ -259,7 +259,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
-  'e2e/machines/migrate-upgrade.test.ts': 'Builds an earlier release, and boots three clusters',
+  'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':

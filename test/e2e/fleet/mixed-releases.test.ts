@@ -21,11 +21,13 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
 
   afterEach(async () => environment?.close());
 
-  test.each([
-    { what: 'today’s control worker with agents of before', upgraded: ['control', 'cli'] },
-    { what: 'agents of today with a control worker of before', upgraded: machines },
-  ])('$what: a migration, a cluster and a fleet', long, async ({ upgraded }) => {
-    const earlier = await earlierRelease();
+  test.each(
+    ['d4c7126', '0764423'].flatMap((release) => [
+      { release, old: 'agents', upgraded: ['control', 'cli'] },
+      { release, old: 'a control worker', upgraded: machines },
+    ]),
+  )('$old of $release: a migration, a cluster and a fleet', long, async ({ release, upgraded }) => {
+    const earlier = await earlierRelease(release);
     const today = new Set<string>();
     const clusters = ['single', 'under-way', 'fleet1', 'fleet2', 'later', 'back'];
     environment = await FleetEnvironment.create({
@@ -85,6 +87,7 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
     const logs = environment.sources('back').map((uri) => `${uri}/log`);
     expect(await environment.primaries('back')).toEqual(logs);
     const { taskQueue } = await environment.workflow(clusterWorkflowId('later')).describe();
-    expect(taskQueue).toBe(today.has('control') ? controlTaskQueue : releasedTaskQueue);
+    const hasFirstQueue = release === 'd4c7126' && !today.has('control');
+    expect(taskQueue).toBe(hasFirstQueue ? releasedTaskQueue : controlTaskQueue);
   });
 });

@@ -1,4 +1,4 @@
-/** Continues what `migrate` of 6acfd42 left open, on Vault servers that are unsealed by hand. */
+/** Continues what an earlier `migrate` left open, on Vault servers that are unsealed by hand. */
 import { expect, onTestFinished, test } from 'vitest';
 
 import { earlierRelease } from '../../setup/earlier-release.ts';
@@ -10,14 +10,16 @@ import { expectUninstalled, patienceMs, startMigrate } from './migrate-journey.t
 const command = 'vault --to wal --ssh admin@vault-1 --token-file token --soak 1 --yes';
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for([
-  [1, 'finalize', 'finalized'],
-  [2, 'rollback', 'rolled-back'],
-  [3, 'finalize', 'finalized'],
+  [1, '6acfd42', 'finalize', 'finalized'],
+  [2, '6acfd42', 'rollback', 'rolled-back'],
+  [3, '6acfd42', 'finalize', 'finalized'],
+  [3, '0764423', 'finalize', 'finalized'],
+  [1, '0764423', 'rollback', 'rolled-back'],
 ] as const)(
-  '%i servers continue, and %s',
+  '%i servers continue after %s, and %s',
   { timeout: 1_500_000 },
-  async ([size, decision, outcome]) => {
-    const bin = await earlierRelease('6acfd42');
+  async ([size, release, decision, outcome]) => {
+    const bin = await earlierRelease(release);
     const cluster = await InstalledCluster.start('vault', { size, isPlain: true });
     onTestFinished(() => cluster.network.close());
     const earlier = startMigrate(cluster, command, { bin });
