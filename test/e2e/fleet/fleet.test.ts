@@ -296,7 +296,8 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const [moved = '', unwell = '', never = ''] = nightly;
       expect(await environment.outcome('night')).toBe('partly');
       const { begun, finalized, skipped, failed } = (await client.result('night')).counts;
-      expect([skipped, failed]).toEqual([0, 0]);
+      // The deadline skips the second cluster, which is unhealthy and untouched (ROLL-7).
+      expect([skipped, failed]).toEqual([begun - 1, 0]);
       const { closedAt } = await client.status('night');
       const endedMs = Date.parse(closedAt ?? '');
       expect(endedMs).toBeGreaterThanOrEqual(deadlineMs);
