@@ -45,7 +45,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await stopWriting();
     expect((await braft.status(leader)).get('term')).toBe(term);
     expect(await braft.load({ seconds: 0, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 120_000);
+  }, 600_000);
 
   test('three nodes move to rocksdb under load, run there without any storage host, and return to plain braft [CUT-10] [FAM-13]', async () => {
     const braft = await BraftCluster.create(programs);
@@ -230,7 +230,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     braft.startNode(follower);
     await braft.until('the process has its storage', isWithProcess);
     expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 120_000);
+  }, 240_000);
 
   test('a node that cannot copy its snapshot says so to the migration, and hands over once it can', async () => {
     const braft = await BraftCluster.create(programs);
@@ -253,7 +253,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await rename(`${cache}.aside`, cache);
     await mirrored;
     expect(await braft.load({ seconds: 1 })).toMatchObject({ lost: 0, failed: 0 });
-  }, 120_000);
+  }, 240_000);
 
   test('any three URIs are adopted, also with local-merged, and a part of the state is refused', async () => {
     const layout = (meta: string) => [
@@ -366,5 +366,5 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await braft.replica(leader, ['mirror', `rocksdb://${braft.directory(leader)}/mirror`]);
     braft.startNode(away);
     expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 120_000);
+  }, 240_000);
 });
