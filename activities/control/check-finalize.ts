@@ -1,4 +1,4 @@
-/** Tells a rollout whether a member could be finalized now, and changes nothing (CUT-19). */
+/** Tells a rollout whether a member could be finalized now (CUT-19). */
 import { fail } from '../../core/errors.ts';
 import { mayBegin } from '../../core/phases.ts';
 import {

@@ -24,6 +24,7 @@ import {
   type Inspection,
 } from './copy-findings.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import { noteDamage, pastDamage } from './past-damage.ts';
 import { adoptionOffer, changedByHand, signOfRepair } from './repair-checks.ts';
 import { survivorDoubt } from './survivor-check.ts';
 import { requireCurrentVaultDb, requireReadableVaultDb } from './vault-db-checks.ts';
@@ -36,7 +37,7 @@ export interface FinalizeQuestion extends WithSiteTerms {
 const longestFinding = 500;
 
 /**
- * Makes every check of finalize, and changes nothing.
+ * Makes every check of finalize, and changes nothing but the journal.
  * @returns why the source must be kept, whatever the policy says; null if the target is good
  * @throws as {@link requireFinalizable}; `finalize.target-damaged`, `finalize.node-unhealthy`,
  *   `site.refused`, `vault-db.misplaced`
@@ -62,7 +63,7 @@ export async function judgeFinalize(
   }
 }
 
-/** @returns the doubt that an operator has accepted; null if there is none */
+/** @returns the doubt that an operator has accepted or an earlier check has left; else null */
 async function requireGoodTarget(
   inspection: Inspection,
   question: FinalizeQuestion,
@@ -82,6 +83,8 @@ async function requireGoodTarget(
     replica: replicaText(replica),
     found: found.slice(0, longestFinding),
   });
+  if (doubt?.kind === 'behind' || doubt?.kind === 'unreadable')
+    await noteDamage(inspection, doubt.found.slice(0, longestFinding));
   if (doubt !== null && doubt.kind !== 'behind')
     throw fail('finalize.target-damaged', details(doubt.found));
   if (doubt !== null && !hasAccepted(migration, 'target-behind'))
@@ -89,7 +92,7 @@ async function requireGoodTarget(
   await requireCurrentVaultDb(context, migration);
   if (!serves) await requireReadableVaultDb(context, migration);
   if (failure !== null) throw fail('finalize.node-unhealthy', details(failure));
-  return doubt?.found ?? stampDoubt(inspection, 'target');
+  return doubt?.found ?? (await stampDoubt(inspection, 'target')) ?? pastDamage(inspection);
 }
 
 /** The adapter answers first, because a probe may wait minutes for a node that is down. */

@@ -131,6 +131,19 @@ test.each([true, false])(
   },
 );
 
+test('the source is kept if the target was damaged at an earlier check [CUT-18]', async () => {
+  const { directory, finalize, ended } = await soaking(['local', 'local']);
+  const segment = await fileIn(directory, /^log\/log_(inprogress|\d)/);
+  await rename(segment, `${directory}.away`);
+  await expect(finalize()).rejects.toThrow(/The target (cannot be read|has gone backwards)/);
+  await rename(`${directory}.away`, segment);
+  await finalize();
+  expect(await ended()).toMatchObject({
+    source: expect.stringContaining('quorumshift-retired-m1'),
+    warning: expect.stringContaining('an earlier check found it damaged'),
+  });
+});
+
 test('a node that fails its probe needs the override, also where checks only warn [CUT-18] [OPS-10]', async () => {
   const { finalize, failingProbe, ended } = await soaking(['local', 'local']);
   await expect(finalize(warningTerms, failingProbe)).rejects.toMatchObject({

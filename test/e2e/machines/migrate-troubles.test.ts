@@ -120,7 +120,9 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
     expect(await migrate('--finalize --allow unhealthy-node').ended).toMatchObject({
       code: 8,
       out: expect.stringContaining('"outcome": "finalized"'),
+      text: expect.stringContaining('an earlier check found it damaged'),
     });
+    await third.run('find /opt/consul -name "*-retired-*" | grep .');
     for (const server of [second, third]) await server.run('systemctl start --no-block consul');
     await cluster.untilHealthy();
     await expect.poll(() => cluster.lostKeys()).toEqual([]);
