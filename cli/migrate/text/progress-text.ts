@@ -95,10 +95,13 @@ export function progressEvents(progress: Progress): ProgressEvent[] {
     ...reached.flatMap((record) => troubleOf(record, machineOf(progress.job, record.member)) ?? []),
     ...(progress.report === null ? [] : failureLines(progress.report)),
   ];
+  const unsealed = reached
+    .filter(({ condition }) => ['up', 'denied', 'silent'].includes(condition.kind))
+    .map(({ member }) => member);
   return [
     ...ordinary.map((text) => ({ text, isInTable: true })),
     ...troubles.map((text) => ({ text })),
-    ...(progress.report === null ? [] : soakEvents(progress.report)),
+    ...(progress.report === null ? [] : soakEvents(progress.report, unsealed)),
   ];
 }
 
