@@ -12,6 +12,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf, type Failure } from '../shared/failures.ts';
 import type { ClusterAction } from './action.ts';
 import { isOpen, isSoaking, type Member } from './members.ts';
+import { rules } from './rules.ts';
 import { membersAt, rolloutOf, sendOrder, siteTermsOf, type ClusterState } from './state.ts';
 
 /** A decision that nobody is there to repeat is tried again, at growing intervals. */
@@ -56,7 +57,11 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   if (first === undefined) return false;
   // Such a member may have no probes by which to find that out itself. Its machine refuses this.
   for (const { member, code } of obstacles)
-    if (code === 'record.reverted') sendOrder(state, member, { order: 'complete', by });
+    if (
+      code === 'record.reverted' ||
+      (code === 'record.superseded' && rules.tellsSupersededMember())
+    )
+      sendOrder(state, member, { order: 'complete', by });
   const reasons = obstacles.map(({ member, kind, reason }) =>
     kind === 'agent-away' ? `the agent of ${member.spec.member} does not answer` : reason,
   );

@@ -76,6 +76,7 @@ export const rules = {
   keepsShowingHold: (): boolean => patched('hold-stays-shown'),
   checksBeforeFinalize: (): boolean => patched('finalize-checks-all'),
   keepsFailedPreflight: (): boolean => patched('failed-preflight-is-kept'),
+  tellsSupersededMember: (): boolean => patched('superseded-member-is-told'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */
