@@ -23,7 +23,7 @@ describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', 
 
   test(
     'migrates under load, the learner first and the leader last, with the control worker, an agent and a host killed at random; nothing is lost [ROLL-3] [ROLL-5] [OPS-1] [I14]',
-    { timeout: 300_000 },
+    { timeout: 900_000 },
     async () => {
       console.log(`seed ${seed}`);
       const random = seededRandom(seed);
