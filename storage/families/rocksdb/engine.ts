@@ -22,13 +22,11 @@
  * (write-ahead-log.ts).
  */
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 
 import type RocksDb from '@salto-io/rocksdb';
 import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
 import { fail, messageOf } from '../../../core/errors.ts';
-import { withTimeLimit } from '../../../core/time/time-limit.ts';
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { prefetch } from '../../bulk/prefetch.ts';
 import { parseChunk } from '../../engines/chunk-cutting.ts';
@@ -51,9 +49,11 @@ import {
   type ChunkValue,
 } from './chunk-value.ts';
 import { offerFastChecksum } from './fast-checksum.ts';
+import { closeInTime } from './hung-closes.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
 import { refuseNewerTables } from './newer-tables.ts';
 import { SpaceReclaimer } from './reclaim-space.ts';
+import { requireIntactTables } from './table-metadata.ts';
 import { withoutFailedEdit } from './torn-manifest-edit.ts';
 import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
 
@@ -80,15 +80,6 @@ const maxOpenFiles = 64;
  * microsecond.
  */
 const versionProperty = 'rocksdb.current-super-version-number';
-
-/**
- * After a write has found the disk full, RocksDB recovers by itself as soon as there is room. If it
- * is closed during that recovery, it can hang forever (about one close in ten), so it gets this
- * time first.
- */
-const recoveryMs = 1000;
-/** A close takes milliseconds, or a flush of 8 MiB; beyond this it hangs. */
-const maxCloseMs = 30_000;
 
 const chunkKeyBytes = 9;
 const beyondIndexes = 2n ** 63n;
@@ -120,6 +111,7 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
   if (!create) await refuseNewerTables(options.path);
+  if (!create) await requireIntactTables(options.path);
   if (present) await restoreManifest(options.path);
   // An import may have holes, because only what its checkpoint made durable counts.
   if (!create && !options.bulk) await requireIntactLogs(options.path);
@@ -358,12 +350,10 @@ class RocksDbStore implements ChunkStore {
   }
 
   async #closeNow(): Promise<void> {
-    if (this.#foundFull) await setTimeout(recoveryMs);
     try {
-      await withTimeLimit(this.#closeDatabase(), maxCloseMs, () => {
-        const cause = new Error('RocksDB does not shut down, so stop this process');
-        throw storeError(cause, 'close', this.#path);
-      });
+      if (await closeInTime(() => this.#closeDatabase(), { foundFull: this.#foundFull })) return;
+      const cause = new Error('RocksDB does not shut down, so stop this process');
+      throw storeError(cause, 'close', this.#path);
     } finally {
       await this.#release();
     }

@@ -12,7 +12,7 @@ import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
 /** The file has about 7 KB for each column family. */
 const maxOptionsBytes = 16 * 1024 * 1024;
 /** The checksum's type, two block handles, the format's version (u32), and a magic number (u64). */
-const footerBytes = 53;
+export const footerBytes = 53;
 const newest = { checksum: 3, version: 5 };
 
 const newerFooter = /^ +(format_version=([6-9]|\d\d)|checksum=kXXH3)$/m;

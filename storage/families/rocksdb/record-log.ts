@@ -212,7 +212,7 @@ function recordAt(block: Buffer, at: number, logNumber: number): LogRecord | nul
 }
 
 /** Unmasked: RocksDB rotates it by 15 bits and adds a constant. */
-function checksumAt(block: Buffer, at: number): number {
+export function checksumAt(block: Buffer, at: number): number {
   const rotated = (block.readUInt32LE(at) - 0xa282ead8) >>> 0;
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }

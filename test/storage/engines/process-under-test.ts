@@ -7,11 +7,12 @@ import { readFileSync, writeSync } from 'node:fs';
 
 import { QuorumshiftError } from '../../../core/errors.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
+import { hasHungClose } from '../../../storage/families/rocksdb/hung-closes.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
 import { loadedShim } from './fault-shim.ts';
-import { allEnded, type ToldFailure, type TracedCase } from './traced-case.ts';
+import { allEnded, needsRestart, type ToldFailure, type TracedCase } from './traced-case.ts';
 import {
   convert,
   growthMutations,
@@ -89,8 +90,9 @@ async function main(library: string, caseFile: string): Promise<void> {
     await run(given, subject);
     tell(shim.faultHappened() ? 'the fault has happened' : 'no fault has happened');
     shim.end();
+    if (hasHungClose()) break;
   }
-  tell(allEnded);
+  tell(hasHungClose() ? needsRestart : allEnded);
   // Engines that a case has left open end with the process; an exit would wait for their threads.
   process.kill(process.pid, 'SIGKILL');
 }

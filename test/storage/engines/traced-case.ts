@@ -24,3 +24,6 @@ export interface ToldFailure {
 
 /** The last thing told. */
 export const allEnded = 'all cases have ended';
+
+/** The remaining cases need a new process, as the error of a hung close says. */
+export const needsRestart = 'a database does not close';

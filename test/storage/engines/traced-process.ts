@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { compileShim, type EngineFault } from './fault-shim.ts';
 import { parseTrace, type TraceRecord } from './operation-trace.ts';
-import { allEnded, type TracedCase } from './traced-case.ts';
+import { allEnded, needsRestart, type TracedCase } from './traced-case.ts';
 
 const script = fileURLToPath(new URL('./process-under-test.js', import.meta.url));
 
@@ -79,6 +79,13 @@ export class TracedProcesses {
   /** All in one process, in order; each ends before the next begins. */
   async run(cases: readonly CaseOptions[]): Promise<TracedRun[]> {
     const given = cases.map((options) => this.#caseOf(options));
+    await this.#runCases(given);
+    return given.map(({ root, uri, trace }) => {
+      return { root, uri, records: parseTrace(readFileSync(trace)) };
+    });
+  }
+
+  async #runCases(given: readonly TracedCase[]): Promise<void> {
     const caseFile = join(this.#directory, 'cases.json');
     writeFileSync(caseFile, JSON.stringify(given));
     const env = { ...process.env, LD_PRELOAD: this.#library, UV_USE_IO_URING: '0' };
@@ -89,14 +96,11 @@ export class TracedProcesses {
         resolve(stdout + stderr);
       });
     });
-    if (!told.includes(allEnded)) {
-      const ended = told.split('\n').filter((line) => line.endsWith('has happened')).length;
-      const at = JSON.stringify(given[ended]);
-      throw new Error(`the process died or hung in case ${at}\ntold: ${told.slice(-2000)}`);
-    }
-    return given.map(({ root, uri, trace }) => {
-      return { root, uri, records: parseTrace(readFileSync(trace)) };
-    });
+    if (told.includes(allEnded)) return;
+    const ended = told.split('\n').filter((line) => line.endsWith('has happened')).length;
+    if (told.includes(needsRestart)) return this.#runCases(given.slice(ended));
+    const at = JSON.stringify(given[ended]);
+    throw new Error(`the process died or hung in case ${at}\ntold: ${told.slice(-2000)}`);
   }
 
   #caseOf({ scheme, largeBytes = 0, fault, root: given, ...rest }: CaseOptions): TracedCase {

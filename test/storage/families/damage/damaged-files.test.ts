@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -37,8 +37,8 @@ afterAll(async () => {
   await rm(root, { recursive: true, force: true });
 });
 
-async function endedLife(scheme: string, end: LifeEnd): Promise<string> {
-  const place = join(root, `${scheme}-${end}`);
+async function endedLife(scheme: string, end: LifeEnd, name = `${scheme}-${end}`): Promise<string> {
+  const place = join(root, name);
   const script = fileURLToPath(new URL('./ended-life.js', import.meta.url));
   const life = spawn(process.execPath, [script, `${scheme}://${place}`, `${seed}`, '0', end], {
     stdio: 'inherit',
@@ -101,4 +101,20 @@ describe.each(['rocksdb', 'sqlite', 'local'])('a %s instance', (scheme) => {
     deepStrictEqual(lost.wrong, [], `a lost part, seed ${seed}`);
     ok(lost.refused > 0, 'no lost part was noticed');
   });
+});
+
+test('a flipped bit in the metadata of a RocksDB table is refused, unless no manifest lists it [FAM-11]', async () => {
+  const place = await endedLife('rocksdb', 'stopped', 'tables');
+  const state = dumpModel(finalModel(damagedLife(seed, 0)));
+  const table = join(place, (await filesBelow(place)).find((name) => name.endsWith('.sst')) ?? '');
+  const whole = await readFile(table);
+  const flipped = (at: number): Uint8Array => whole.map((byte, i) => (i === at ? byte ^ 8 : byte));
+  const [properties, footer] = [whole.indexOf('rocksdb.block.based'), whole.length - 53];
+  for (let at = footer + 3; at >= properties; at -= at > footer - 90 ? 1 : 23) {
+    await writeFile(table, flipped(at));
+    ok((await opened(`rocksdb://${place}`, 'read-only')) instanceof Error, `byte ${at}`);
+  }
+  await writeFile(table, whole);
+  await writeFile(join(place, 'db', '000999.sst'), flipped(properties));
+  deepStrictEqual(await opened(`rocksdb://${place}`, 'read-write'), state);
 });
