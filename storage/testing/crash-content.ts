@@ -79,8 +79,15 @@ export class CrashContent {
   }
 
   sync(): void {
-    for (const change of this.#pending) if (!change.lost) this.#durable.apply(change);
-    this.#pending = this.#pending.filter((change) => change.lost);
+    let lost: Change[] = [];
+    for (const change of this.#pending) {
+      if (change.lost) lost.push(change);
+      else {
+        this.#durable.apply(change);
+        lost = lost.map((earlier) => overwritten(earlier, change));
+      }
+    }
+    this.#pending = lost;
   }
 
   /** As Linux: after a failed fsync the dirty pages count as clean, and the next fsync succeeds. */
@@ -106,6 +113,16 @@ export class CrashContent {
     this.#seen.apply(change);
     this.#pending.push(change);
   }
+}
+
+/** A lost change may have reached the disk, but only before a later write that was synced. */
+function overwritten(lost: Change, synced: Change): Change {
+  if (synced.kind === 'truncate') return lost;
+  const end = synced.position + synced.bytes.length;
+  if (lost.kind === 'truncate') return { ...lost, size: Math.max(lost.size, end) };
+  const from = Math.max(lost.position, synced.position);
+  if (from < end) synced.bytes.copy(lost.bytes, from - lost.position, from - synced.position);
+  return lost;
 }
 
 /** Pages reach the disk in any order: whole, in part, as a hole of zeros, or not at all. */
