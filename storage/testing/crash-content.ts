@@ -84,7 +84,7 @@ export class CrashContent {
       if (change.lost) lost.push(change);
       else {
         this.#durable.apply(change);
-        lost = lost.map((earlier) => overwritten(earlier, change));
+        lost = lost.flatMap((earlier) => overwritten(earlier, change));
       }
     }
     this.#pending = lost;
@@ -115,14 +115,17 @@ export class CrashContent {
   }
 }
 
-/** A lost change may have reached the disk, but only before a later write that was synced. */
-function overwritten(lost: Change, synced: Change): Change {
-  if (synced.kind === 'truncate') return lost;
+/** A lost change may have reached the disk, but only before a later one that was synced. */
+function overwritten(lost: Change, synced: Change): Change[] {
+  if (synced.kind === 'truncate') {
+    if (lost.kind === 'truncate' || lost.position >= synced.size) return [];
+    return [{ ...lost, bytes: lost.bytes.subarray(0, synced.size - lost.position) }];
+  }
   const end = synced.position + synced.bytes.length;
-  if (lost.kind === 'truncate') return { ...lost, size: Math.max(lost.size, end) };
+  if (lost.kind === 'truncate') return [{ ...lost, size: Math.max(lost.size, end) }];
   const from = Math.max(lost.position, synced.position);
   if (from < end) synced.bytes.copy(lost.bytes, from - lost.position, from - synced.position);
-  return lost;
+  return [lost];
 }
 
 /** Pages reach the disk in any order: whole, in part, as a hole of zeros, or not at all. */

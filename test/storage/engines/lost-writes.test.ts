@@ -13,4 +13,7 @@ test('a write whose sync failed may be lost, but never replaces bytes that were 
   const random = seededRandom(1);
   const left = Array.from({ length: 100 }, () => String(content.survivor(random)));
   expect(new Set(left)).toEqual(new Set(['acc', 'bcc']));
+  content.truncate(0);
+  content.sync();
+  expect(left.map(() => content.survivor(random)).join('')).toBe('');
 });
