@@ -17,6 +17,7 @@ import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 400 : 8;
+const timeoutMs = Math.max(600_000, lives * 10_000);
 const hostsInALife = 4;
 
 /** One replica through hosts that are stopped at any moment, while operators ask for anything. */
@@ -134,17 +135,21 @@ async function untilClosed(work: () => Promise<never>): Promise<void> {
 }
 
 describe('a host that is stopped while operators ask for anything', () => {
-  test(`${lives} seeds from seed ${firstSeed}, each with ${hostsInALife} hosts: nothing acknowledged is missing, and the record is true [I1] [I2] [I8] [DUAL-3] [CUT-2]`, async () => {
-    let ended = 0;
-    for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
-      const life = new Life(seed);
-      try {
-        await life.run();
-      } catch (cause) {
-        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+  test(
+    `${lives} seeds from seed ${firstSeed}, each with ${hostsInALife} hosts: nothing acknowledged is missing, and the record is true [I1] [I2] [I8] [DUAL-3] [CUT-2]`,
+    async () => {
+      let ended = 0;
+      for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
+        const life = new Life(seed);
+        try {
+          await life.run();
+        } catch (cause) {
+          throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+        }
+        ended += life.ended;
       }
-      ended += life.ended;
-    }
-    expect(ended).toBeGreaterThan(lives);
-  }, 600_000);
+      expect(ended).toBeGreaterThan(lives);
+    },
+    timeoutMs,
+  );
 });

@@ -27,6 +27,7 @@ import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 200 : 3;
+const timeoutMs = Math.max(600_000, lives * 10_000);
 const hostsInALife = 4;
 
 /** Not of syncs: what a disk drops after one that failed shows at the next power loss only. */
@@ -226,16 +227,20 @@ class Life {
 }
 
 describe('a live replica whose disks fail and whose machine stops', () => {
-  test(`${lives} seeds from seed ${firstSeed}: all that was acknowledged is there whenever it opens, and nothing but what was in flight besides [I1] [I2] [I3] [I4] [I19] [DUAL-4] [DUAL-8] [CUT-2]`, async () => {
-    for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
-      const life = new Life(seed);
-      try {
-        await life.run();
-      } catch (cause) {
-        throw new Error(`seed ${seed}: ${String(cause)}\n${life.done.slice(-30).join('\n')}`, {
-          cause,
-        });
+  test(
+    `${lives} seeds from seed ${firstSeed}: all that was acknowledged is there whenever it opens, and nothing but what was in flight besides [I1] [I2] [I3] [I4] [I19] [DUAL-4] [DUAL-8] [CUT-2]`,
+    async () => {
+      for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
+        const life = new Life(seed);
+        try {
+          await life.run();
+        } catch (cause) {
+          throw new Error(`seed ${seed}: ${String(cause)}\n${life.done.slice(-30).join('\n')}`, {
+            cause,
+          });
+        }
       }
-    }
-  }, 600_000);
+    },
+    timeoutMs,
+  );
 });

@@ -26,6 +26,7 @@ import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 1000 : 8;
+const timeoutMs = Math.max(600_000, lives * 10_000);
 const cutovers = 4;
 const restlessTries = 5;
 const restingTurns = 50;
@@ -167,13 +168,17 @@ async function life(seed: number): Promise<number> {
 }
 
 describe('a live migration while a client writes without a pause', () => {
-  test(`${lives} seeds from seed ${firstSeed}, each with ${cutovers} cutovers: no write fails, both sides end equal to what was written [DUAL-3] [DUAL-9] [EQ-5] [CUT-4] [I9]`, async () => {
-    for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
-      try {
-        expect(await life(seed)).toBeGreaterThan(20);
-      } catch (cause) {
-        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+  test(
+    `${lives} seeds from seed ${firstSeed}, each with ${cutovers} cutovers: no write fails, both sides end equal to what was written [DUAL-3] [DUAL-9] [EQ-5] [CUT-4] [I9]`,
+    async () => {
+      for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
+        try {
+          expect(await life(seed)).toBeGreaterThan(20);
+        } catch (cause) {
+          throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+        }
       }
-    }
-  }, 600_000);
+    },
+    timeoutMs,
+  );
 });

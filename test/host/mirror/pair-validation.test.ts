@@ -17,6 +17,7 @@ import { ValidatedPair, type Change, type Step } from '../support/validated-pair
 import { isExhaustive } from '../../setup/sampling.ts';
 
 const runs = process.env['QUORUMSHIFT_LONG'] === '1' ? 5000 : isExhaustive ? 150 : 50;
+const timeoutMs = Math.max(600_000, runs * 1000);
 
 const back = integer({ min: 0, max: 250 });
 const count = integer({ min: 1, max: 150 });
@@ -73,21 +74,25 @@ const first: readonly Step[] = [{ kind: 'append', count: 300 }];
 /** Each life ends with a full validation. */
 const last: readonly Step[] = [{ kind: 'age' }, whole];
 
-test(`${runs} random lives: an incremental validation says what a full one says, whatever was changed, cut off or altered behind its back, and reads no more than it must [EQ-3] [EQ-5]`, async () => {
-  let differences = 0;
-  const lives = array(steps, { minLength: 3, maxLength: 15 });
-  const life = asyncProperty(lives, async (taken) => {
-    const pair = await ValidatedPair.open();
-    try {
-      for (const step of [...first, ...taken.flat(), ...last]) {
-        if (await pair.take(step)) continue;
-        differences += 1;
-        return;
+test(
+  `${runs} random lives: an incremental validation says what a full one says, whatever was changed, cut off or altered behind its back, and reads no more than it must [EQ-3] [EQ-5]`,
+  async () => {
+    let differences = 0;
+    const lives = array(steps, { minLength: 3, maxLength: 15 });
+    const life = asyncProperty(lives, async (taken) => {
+      const pair = await ValidatedPair.open();
+      try {
+        for (const step of [...first, ...taken.flat(), ...last]) {
+          if (await pair.take(step)) continue;
+          differences += 1;
+          return;
+        }
+      } finally {
+        await pair.close();
       }
-    } finally {
-      await pair.close();
-    }
-  });
-  await assert(life, { numRuns: runs });
-  expect(differences).toBeGreaterThan(runs / 10);
-}, 600_000);
+    });
+    await assert(life, { numRuns: runs });
+    expect(differences).toBeGreaterThan(runs / 10);
+  },
+  timeoutMs,
+);

@@ -32,6 +32,7 @@ const pair: PairFamilyOptions = {
 const uris: InstanceUris = { log: 'pair:', meta: 'pair:', snapshot: 'pair:' };
 /** Lives of a pair, each of several crashes. */
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 2000 : 60;
+const timeoutMs = Math.max(600_000, lives * 1000);
 const crashesInALife = 6;
 
 /** One pair through mutations and crashes; `model` is what was acknowledged. */
@@ -123,13 +124,17 @@ class Life {
 }
 
 describe('a pair through random mutations and crashes', () => {
-  test(`${lives} lives from seed ${firstSeed}: after each crash both sides are equal, all that was acknowledged is there, and nothing but what was in flight besides [I1] [I2] [I4] [I19] [DUAL-4] [DUAL-5] [DUAL-6]`, async () => {
-    for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
-      try {
-        await new Life(seed).run();
-      } catch (cause) {
-        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+  test(
+    `${lives} lives from seed ${firstSeed}: after each crash both sides are equal, all that was acknowledged is there, and nothing but what was in flight besides [I1] [I2] [I4] [I19] [DUAL-4] [DUAL-5] [DUAL-6]`,
+    async () => {
+      for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
+        try {
+          await new Life(seed).run();
+        } catch (cause) {
+          throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+        }
       }
-    }
-  }, 600_000);
+    },
+    timeoutMs,
+  );
 });
