@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import { rmSync } from 'node:fs';
 
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 
@@ -116,6 +117,25 @@ async function eachRemainder(
   });
 }
 
+/** Each import leaves about 20 MB in memory until it has been checked. */
+const runsAtOnce = 40;
+
+async function* runsOf(
+  subject: { scheme: string; workload: 'life' | 'import' },
+  faults: readonly EngineFault[],
+): AsyncGenerator<TracedRun & { fault: EngineFault }> {
+  for (let first = 0; first < faults.length; first += runsAtOnce) {
+    const some = faults.slice(first, first + runsAtOnce);
+    const runs = await processes.run(some.map((fault) => ({ ...subject, seed, fault })));
+    for (const [i, run] of runs.entries()) {
+      const fault = some[i];
+      if (fault === undefined) throw new Error('each run has its fault');
+      yield { ...run, fault };
+      for (const path of [run.root, `${run.root}.trace`]) rmSync(path, { recursive: true });
+    }
+  }
+}
+
 async function eachFault(
   options: {
     scheme: string;
@@ -127,11 +147,8 @@ async function eachFault(
   const { scheme, workload } = options;
   const undisturbed = await processes.runOne({ scheme, workload, seed });
   const faults = faultsOf(undisturbed, options.places);
-  const cases = faults.map((fault) => ({ scheme, workload, seed, fault }));
   let happened = 0;
-  for (const [i, run] of (await processes.run(cases)).entries()) {
-    const fault = faults[i];
-    if (fault === undefined) throw new Error('each run has its fault');
+  for await (const { fault, ...run } of runsOf({ scheme, workload }, faults)) {
     const told = toldIn(run.records);
     if (told.includes('the fault has happened')) happened += 1;
     const checkOne = () => check({ ...run, fault, told });
