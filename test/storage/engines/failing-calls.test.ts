@@ -105,9 +105,14 @@ function allowedAfterLife(
 /** Looks at what is there now, and at what a power loss would leave of it. */
 async function eachRemainder(
   scheme: string,
-  run: TracedRun,
-  look: (uri: string) => Promise<void>,
+  run: TracedRun & { fault: EngineFault },
+  check: (uri: string) => Promise<void>,
 ): Promise<void> {
+  const dead = scheme === 'rocksdb' && run.fault.kind === 'sync' && run.fault.always;
+  const look = async (uri: string): Promise<void> => {
+    if (dead && (await lacksManifest(uri))) nameOlderManifest(uri);
+    await check(uri);
+  };
   const disk = new TracedDisk(run.root);
   disk.play(run.records);
   await inPlace('the disk as it is', () => look(run.uri));
@@ -164,9 +169,7 @@ describe.skipIf(missing('cc')).each(['rocksdb', 'sqlite'])('a failing call under
     const options = { scheme, workload: 'life', places: { perCode: 2, syncs: 6 } } as const;
     await eachFault(options, async (run) => {
       const allowed = allowedAfterLife(run.fault, run.told, models);
-      const dead = scheme === 'rocksdb' && run.fault.kind === 'sync' && run.fault.always;
       await eachRemainder(scheme, run, async (uri) => {
-        if (dead && (await lacksManifest(uri))) nameOlderManifest(uri);
         if (allowed === null) await expectUnfinishedCreation(uri, emptyModel);
         else expectOneOf(await openedAt(uri), allowed);
       });
