@@ -47,8 +47,11 @@ async function changeOfSide(
   try {
     const found = await families.familyOf(uris).stateOnDisk?.(uris, { files });
     // A follower's log can be truncated and rewritten up to the same index, in a term that it
-    // already knew.
-    const isSameEntry = last?.index !== found?.lastIndex || last?.term === found?.lastTerm;
+    // already knew. An empty log has no last entry to compare.
+    const isSameEntry =
+      known.lastIndex < known.firstIndex ||
+      last?.index !== found?.lastIndex ||
+      last?.term === found?.lastTerm;
     if (found && !(isSameEntry && textOf(found) === textOf(known))) {
       return isBehind(found, known, last) ? 'replaced' : 'written';
     }

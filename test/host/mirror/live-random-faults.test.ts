@@ -244,3 +244,9 @@ describe('a live replica whose disks fail and whose machine stops', () => {
     timeoutMs,
   );
 });
+
+test('a log that its own client has emptied is not taken for the work of another process', async () => {
+  const life = new Life(568_179);
+  await life.run();
+  expect(life.done.join()).not.toContain('another process has written');
+});
