@@ -129,6 +129,18 @@ export function parseMessage(bytes: Uint8Array): { fields: WireField[]; whole: b
   return { fields, whole: true };
 }
 
+/** Up to `count` varints without tags; fewer if one is malformed. */
+export function leadingVarints(bytes: Buffer, count: number): number[] {
+  const reader = new WireReader(bytes);
+  const values: number[] = [];
+  while (values.length < count) {
+    const value = reader.varint();
+    if (value === null) break;
+    values.push(Number(value));
+  }
+  return values;
+}
+
 /** The last value of the int64 field `number` (the last one wins); undefined when absent. */
 export function lastInt64(fields: readonly WireField[], number: number): bigint | undefined {
   const field = fields.findLast((f) => f.number === number && f.kind === 'varint');

@@ -111,8 +111,8 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   const create = options.mode === 'create';
   const present = options.mode === 'read-write';
   if (!create) await refuseNewerTables(options.path);
-  if (!create) await requireIntactTables(options.path);
   if (present) await restoreManifest(options.path);
+  if (!create) await requireIntactTables(options.path);
   // An import may have holes, because only what its checkpoint made durable counts.
   if (!create && !options.bulk) await requireIntactLogs(options.path);
   const manifest = present ? await namedManifest(options.path) : null;

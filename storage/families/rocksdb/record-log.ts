@@ -65,19 +65,17 @@ export interface WalkedLog {
   readonly failedAt: number | null;
 }
 
-/** The first bytes of a record, at most this many. */
-const maxHeadBytes = 1024;
-
 /**
  * Reads the log through, a block at a time.
- * @param seen is given the beginning of each record
+ * @param seen is given the first `headBytes` of each record
  * @throws `data.corrupt` for damage that no crash leaves, `format.newer`
  */
 export async function walkLog(
   path: string,
   seen: (head: Buffer) => void = () => {},
+  headBytes = 1024,
 ): Promise<WalkedLog> {
-  const walk = new LogWalk(path, seen);
+  const walk = new LogWalk(path, seen, headBytes);
   const file = await nodeFileLayer.open(path, 'read');
   try {
     for (let at = 0; ; at += blockBytes) {
@@ -123,6 +121,7 @@ class LogWalk {
   readonly #path: string;
   readonly #logNumber: number;
   readonly #seen: (head: Buffer) => void;
+  readonly #headBytes: number;
   /** The record whose fragments are being read. */
   #open: { readonly at: number; head: Buffer } | null = null;
   #hasRecords = false;
@@ -130,10 +129,11 @@ class LogWalk {
   /** The one intact record after the torn one that is still to be compared with it. */
   repeated: RepeatedWrite | null = null;
 
-  constructor(path: string, seen: (head: Buffer) => void) {
+  constructor(path: string, seen: (head: Buffer) => void, headBytes: number) {
     this.#path = path;
     this.#logNumber = Number.parseInt(basename(path), 10) % 2 ** 32;
     this.#seen = seen;
+    this.#headBytes = headBytes;
   }
 
   result(): WalkedLog {
@@ -180,7 +180,7 @@ class LogWalk {
     }
     const head = begins ? Buffer.alloc(0) : this.#open?.head;
     if (head === undefined) throw damagedLog(this.#path, position);
-    const more = payload.subarray(0, maxHeadBytes - head.length);
+    const more = payload.subarray(0, this.#headBytes - head.length);
     this.#open = { at: this.#open?.at ?? position, head: Buffer.concat([head, more]) };
     if (type === first || type === middle) return;
     this.#seen(this.#open.head);

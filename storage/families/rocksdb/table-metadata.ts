@@ -6,12 +6,14 @@
 import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
+import { leadingVarints } from '../../braft-payloads/protobuf.ts';
 import { crc32c } from '../../bulk/native-packages.ts';
-import { isErrno, readWhole } from '../../files/durable-files.ts';
+import { isErrno } from '../../files/durable-files.ts';
 import type { FileHandle } from '../../files/file-layer.ts';
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
+import { namedManifest } from './lost-manifest.ts';
 import { footerBytes } from './newer-tables.ts';
-import { checksumAt } from './record-log.ts';
+import { checksumAt, walkLog } from './record-log.ts';
 
 const magicNumber = 0x88e241b785f4cff7n;
 const crc32cType = 1;
@@ -19,8 +21,6 @@ const crc32cType = 1;
 const trailerBytes = 5;
 /** Each of the two blocks has about 1 KB at most. */
 const maxBlockBytes = 1 << 20;
-/** RocksDB begins a new manifest at 1 GiB. */
-const maxManifestBytes = 1.5 * 2 ** 30;
 /** In a manifest, it is followed by the table's level, number and size. */
 const newTableTag = 103;
 /** The end of the key whose value locates the properties. Keys share their prefixes. */
@@ -29,9 +29,6 @@ const propertiesKey = 'properties';
 /** @throws `data.corrupt` */
 export async function requireIntactTables(directory: string): Promise<void> {
   const names = await files.list(directory);
-  const manifests = names
-    .filter((one) => /^MANIFEST-\d+$/.test(one))
-    .map((one) => join(directory, one));
   for (const name of names.filter((one) => /^\d+\.sst$/.test(one))) {
     const file = join(directory, name);
     const bytes = await sizeIfDamaged(file).catch((error: unknown) => {
@@ -40,7 +37,7 @@ export async function requireIntactTables(directory: string): Promise<void> {
       throw error;
     });
     // A crash may leave a torn table, which no manifest lists.
-    if (bytes === null || !(await isListed(manifests, { number: parseInt(name, 10), bytes })))
+    if (bytes === null || !(await isListed(directory, { number: parseInt(name, 10), bytes })))
       continue;
     const reason = 'the metadata at the end of this table has a wrong checksum';
     throw fail('data.corrupt', { file, offset: bytes - footerBytes, reason });
@@ -71,35 +68,27 @@ async function readBlock(
   handle: Buffer,
   fileBytes: number,
 ): Promise<Buffer | null> {
-  const [offset = Infinity, length = 0] = varints(handle);
+  const [offset = Infinity, length = 0] = leadingVarints(handle, 2);
   if (length > maxBlockBytes || offset + length + trailerBytes > fileBytes) return null;
   const block = Buffer.alloc(length + trailerBytes);
   await file.read(block, 0, block.length, offset);
   return crc32c(block.subarray(0, length + 1)) === checksumAt(block, length + 1) ? block : null;
 }
 
-/** Misses an entry that spans two 32 KiB blocks of a manifest. */
+/** False without a manifest, which RocksDB reports itself. */
 async function isListed(
-  manifests: readonly string[],
+  directory: string,
   table: { number: number; bytes: number },
 ): Promise<boolean> {
-  for (const path of manifests) {
-    const edits = (await readWhole(files, path, maxManifestBytes)) ?? Buffer.of();
-    for (let at = edits.indexOf(newTableTag); at >= 0; at = edits.indexOf(newTableTag, at + 1)) {
-      const [, number, bytes] = varints(edits.subarray(at + 1));
-      if (number === table.number && bytes === table.bytes) return true;
+  const manifest = await namedManifest(directory);
+  if (manifest === null || !(await files.list(directory)).includes(manifest)) return false;
+  let isFound = false;
+  const search = (edit: Buffer): void => {
+    for (let at = edit.indexOf(newTableTag); at >= 0; at = edit.indexOf(newTableTag, at + 1)) {
+      const [, number, bytes] = leadingVarints(edit.subarray(at + 1), 3);
+      isFound ||= number === table.number && bytes === table.bytes;
     }
-  }
-  return false;
-}
-
-function* varints(bytes: Buffer): Generator<number> {
-  let [value, weight] = [0, 1];
-  for (const byte of bytes) {
-    value += (byte & 0x7f) * weight;
-    weight *= 128;
-    if (byte >= 0x80) continue;
-    yield value;
-    [value, weight] = [0, 1];
-  }
+  };
+  await walkLog(join(directory, manifest), search, Infinity);
+  return isFound;
 }

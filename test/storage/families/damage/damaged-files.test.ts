@@ -9,6 +9,9 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { afterAll, beforeAll, describe, test } from 'vitest';
 
+import { crc32c } from '../../../../storage/bulk/native-packages.ts';
+import { namedManifest } from '../../../../storage/families/rocksdb/lost-manifest.ts';
+import { walkLog } from '../../../../storage/families/rocksdb/record-log.ts';
 import type { StateDump } from '../../../../storage/testing/state-dump.ts';
 import { dumpModel } from '../../../../storage/testing/state-model.ts';
 import { isLong } from '../../../setup/long.ts';
@@ -103,10 +106,29 @@ describe.each(['rocksdb', 'sqlite', 'local'])('a %s instance', (scheme) => {
   });
 });
 
+/** Cuts each record of a short manifest into fragments of one byte, as the end of a block might. */
+async function fragmentManifest(directory: string): Promise<void> {
+  const path = join(directory, (await namedManifest(directory)) ?? '');
+  const edits: Buffer[] = [];
+  await walkLog(path, (edit) => edits.push(edit), Infinity);
+  const [first, middle, last] = [2, 3, 4];
+  const fragments = edits.flatMap((edit) =>
+    [...edit].map((byte, at) => {
+      const later = at === edit.length - 1 ? last : middle;
+      const fragment = Buffer.of(0, 0, 0, 0, 1, 0, at === 0 ? first : later, byte);
+      const crc = crc32c(fragment.subarray(6));
+      fragment.writeUInt32LE((((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0);
+      return fragment;
+    }),
+  );
+  await writeFile(path, Buffer.concat(fragments));
+}
+
 test('a flipped bit in the metadata of a RocksDB table is refused, unless no manifest lists it [FAM-11]', async () => {
   const place = await endedLife('rocksdb', 'stopped', 'tables');
   const state = dumpModel(finalModel(damagedLife(seed, 0)));
   const table = join(place, (await filesBelow(place)).find((name) => name.endsWith('.sst')) ?? '');
+  await fragmentManifest(join(place, 'db'));
   const whole = await readFile(table);
   const flipped = (at: number): Uint8Array => whole.map((byte, i) => (i === at ? byte ^ 8 : byte));
   const [properties, footer] = [whole.indexOf('rocksdb.block.based'), whole.length - 53];
