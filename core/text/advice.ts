@@ -7,8 +7,6 @@ export type Reader = 'installed' | 'migrate';
 /** Text for everyone, or for each reader. A reader without a text gets none. */
 export type Advice = string | Readonly<Partial<Record<Reader, string>>>;
 
-export const sealedText = 'it is sealed: unseal it with "vault operator unseal"';
-
 /** A command that works on the replica's machine without Temporal. */
 export function onMachine(words: string): Readonly<Record<Reader, string>> {
   return { installed: `"quorumshift ${words}"`, migrate: `"${migrateLauncher} ${words}"` };

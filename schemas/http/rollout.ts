@@ -119,6 +119,8 @@ const memberReportSchema = z.object({
   proof: proofNameSchema.nullable(),
   /** The problem that the last probe or comparison found, or null. Absent in older reports. */
   soakProblem: z.string().nullable().exactOptional(),
+  /** Set if that problem is a sealed server. */
+  isSealed: z.boolean().exactOptional(),
   /** Set while its disk is low in the soak. `mayTrim`: "trim-source" can still free space. */
   lowSpace: z.object({ reason: z.string(), mayTrim: z.boolean() }).exactOptional(),
   outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),

@@ -8,6 +8,7 @@ import { checkServer } from '../../activities/preflight/server-checks.ts';
 import type { Finding } from '../../activities/contract.ts';
 import { adviceFor } from '../../cli/migrate/text/advice.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
+import { soakEvents } from '../../cli/migrate/text/wait-text.ts';
 import { clusterPlanText } from '../../cli/text/cluster-text.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { beforeFinalize } from '../../core/text/advice.ts';
@@ -18,11 +19,27 @@ import { Peer } from '../../remote/peer.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
+import { clusterStatus } from '../../workflows/cluster/status.ts';
 import { standIn, vault } from '../activities/members/stand-in-server.ts';
-import { migration } from '../workflows/situations.ts';
+import { reports } from '../workflows/cluster-rows.ts';
+import { cluster, migration, nowMs } from '../workflows/situations.ts';
 
 describe('a user of migrate', () => {
   const wait = { kind: 'failed', reason: '', remedy: 'Run "quorumshift rollback".', sinceMs: 0 };
+
+  test('is warned of a seal only until the server itself reports its end', () => {
+    const state = cluster();
+    reports(state, 'n1', { phase: 'soak', soakProblem: 'sealed', isSealed: true });
+    reports(state, 'n2', { phase: 'soak', soakProblem: 'sealed', isSealed: true });
+    reports(state, 'n3', { phase: 'soak', soakProblem: 'the probe has failed' });
+    for (const member of state.members) member.stage = 'soaking';
+    const events = soakEvents({ status: clusterStatus(state, nowMs) }, ['n1', 'n3']);
+    expect(events.map(({ text }) => text).toSorted()).toEqual([
+      'n1: the warning of its soak no longer applies',
+      'n2: warning: sealed',
+      'n3: warning: the probe has failed',
+    ]);
+  });
 
   test('gets the remedy of the code, with commands that the servers have', () => {
     expect(adviceFor({ ...wait, code: 'record.corrupt' })).toContain(

@@ -56,7 +56,8 @@ export async function readNode(
   const reason = sight.hasAdapter ? whyNotServing(sight) : null;
   if (reason === null) delete node.seal;
   else if (sight.absence === 'sealed' || node.seal !== undefined) {
-    node.seal = { reason, sinceMs: node.seal?.sinceMs ?? node.readMs };
+    const isCurrent = sight.absence === 'sealed';
+    node.seal = { reason, sinceMs: node.seal?.sinceMs ?? node.readMs, isCurrent };
   }
   return sight;
 }

@@ -71,6 +71,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     waiting,
     proof: view?.proof ?? null,
     soakProblem: soakProblemOf(state),
+    ...(state.soak.problem === null && state.node.seal?.isCurrent && { isSealed: true }),
     ...(lowSpace && { lowSpace }),
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),

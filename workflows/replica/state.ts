@@ -191,7 +191,12 @@ export interface NodeState {
   /** When the node was last asked. */
   readMs?: number;
   /** It was found sealed, and has not served since. */
-  seal?: { readonly reason: string; readonly sinceMs: number };
+  seal?: {
+    readonly reason: string;
+    readonly sinceMs: number;
+    /** It was still sealed when it was last asked. */
+    readonly isCurrent?: boolean;
+  };
   verdict?: StopVerdict & { readonly atMs: number };
 }
 

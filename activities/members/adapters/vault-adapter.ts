@@ -10,7 +10,6 @@ import { z } from 'zod';
 
 import type { Release } from '../../../core/raft/programs.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
-import { sealedText } from '../../../core/text/advice.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { Obstacle, type Warning } from '../../preflight/findings.ts';
 import { StatusError } from './http-call.ts';
@@ -111,7 +110,7 @@ export async function askVault(api: ServerApi) {
   const health = await healthOf(api);
   if (health.removed_from_cluster === true) throw new Error('it was removed from its cluster');
   if (!health.initialized) throw new Error('it is not initialized');
-  if (health.sealed) throw new Sealed(sealedText);
+  if (health.sealed) throw new Sealed('it is sealed: unseal it with "vault operator unseal"');
   const leader = await api.get('sys/leader', leaderSchema);
   const { data } = await api.get('sys/storage/raft/configuration', configurationSchema);
   return { version: health.version, leader, servers: data.config.servers };

@@ -96,7 +96,7 @@ export function progressEvents(progress: Progress): ProgressEvent[] {
     ...(progress.report === null ? [] : failureLines(progress.report)),
   ];
   const unsealed = reached
-    .filter(({ condition }) => ['up', 'denied', 'silent'].includes(condition.kind))
+    .filter(({ condition }) => condition.kind === 'up' || condition.kind === 'denied')
     .map(({ member }) => member);
   return [
     ...ordinary.map((text) => ({ text, isInTable: true })),

@@ -5,7 +5,7 @@
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
 import type { Refusal } from '../../../core/raft/quorum.ts';
-import { beforeFinalize, sealedText } from '../../../core/text/advice.ts';
+import { beforeFinalize } from '../../../core/text/advice.ts';
 import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
@@ -62,13 +62,13 @@ function healthText(refusals: readonly Refusal[]): string {
 
 /** @param unsealed as the servers report it now. A migration asks them less often */
 export function soakEvents(
-  { status }: ClusterReportSeen,
+  { status }: Pick<ClusterReportSeen, 'status'>,
   unsealed: readonly string[] = [],
 ): ProgressEvent[] {
   return (status?.members ?? []).flatMap(({ member, stage, report }): ProgressEvent[] => {
     if (stage !== 'soaking' || report === null) return [];
     const topic = `soak ${member}`;
-    const isOutdated = report.soakProblem === sealedText && unsealed.includes(member);
+    const isOutdated = report.isSealed === true && unsealed.includes(member);
     if (report.soakProblem && !isOutdated)
       return [{ text: `${member}: warning: ${report.soakProblem}`, topic }];
     return [{ text: `${member}: the warning of its soak no longer applies`, clears: topic }];
