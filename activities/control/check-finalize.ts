@@ -1,5 +1,5 @@
 /** Tells a rollout whether a member could be finalized now (CUT-19). */
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { mayBegin } from '../../core/phases.ts';
 import {
   checkAddressee,
@@ -27,5 +27,11 @@ export async function checkFinalize(
     const actual = 'it is no longer in its soak';
     throw fail('record.superseded', { step: 'finalize', migration: migrationId, actual });
   }
-  await judgeFinalize(contextOf(context, own), own, { ...request, signal });
+  try {
+    await judgeFinalize(contextOf(context, own), own, { ...request, signal });
+  } catch (error) {
+    // It may only have a new workflow, but to a rollout this error means that the soak is over.
+    if (!hasCode(error, 'record.superseded')) throw error;
+    await checkFinalize(context, request, { signal });
+  }
 }
