@@ -20,6 +20,7 @@ const refusals: readonly ErrorCode[] = [
   'rollback.refused',
   'site.refused',
   'finalize.target-damaged',
+  'finalize.damage-unrecorded',
   'finalize.node-unhealthy',
   'record.reverted',
 ];

@@ -7,6 +7,13 @@ export const afterCutoverErrors = {
     message: 'Cannot finalize {replica}, because its source may be the last good copy. {found}',
     remedy: 'Nothing was deleted. Restore the target’s files, then finalize again.',
   },
+  'finalize.damage-unrecorded': {
+    ...needsOperator,
+    message:
+      'Cannot finalize {replica}, because its target is damaged, and the journal cannot be written to record that. {found}',
+    remedy:
+      'Nothing was deleted. The node’s next snapshot may hide the damage from a later finalize, so restore the target’s files before that, or replace the member. The agent’s log says what is wrong with its state directory.',
+  },
   'finalize.node-unhealthy': {
     ...needsOperator,
     message: 'Cannot finalize {replica}, because its node does not serve: {found}',

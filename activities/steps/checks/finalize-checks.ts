@@ -40,7 +40,7 @@ const longestFinding = 500;
  * Makes every check of finalize, and changes nothing but the journal.
  * @returns why the source must be kept, whatever the policy says; null if the target is good
  * @throws as {@link requireFinalizable}; `finalize.target-damaged`, `finalize.node-unhealthy`,
- *   `site.refused`, `vault-db.misplaced`
+ *   `finalize.damage-unrecorded`, `site.refused`, `vault-db.misplaced`
  */
 export async function judgeFinalize(
   context: AgentContext,
@@ -83,8 +83,10 @@ async function requireGoodTarget(
     replica: replicaText(replica),
     found: found.slice(0, longestFinding),
   });
-  if (doubt?.kind === 'behind' || doubt?.kind === 'unreadable')
-    await noteDamage(inspection, doubt.found.slice(0, longestFinding));
+  if (doubt?.kind === 'behind' || doubt?.kind === 'unreadable') {
+    const isNoted = await noteDamage(inspection, doubt.found.slice(0, longestFinding));
+    if (!isNoted) throw fail('finalize.damage-unrecorded', details(doubt.found));
+  }
   if (doubt !== null && doubt.kind !== 'behind')
     throw fail('finalize.target-damaged', details(doubt.found));
   if (doubt !== null && !hasAccepted(migration, 'target-behind'))

@@ -5,29 +5,26 @@
  */
 import { messageOf } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
-import { appendJournal, findLastLine } from '../../../storage/binding/record/journal.ts';
+import { findLastLine } from '../../../storage/binding/record/journal.ts';
 import { recordStore } from '../../agent-context.ts';
 import type { Inspection } from './copy-findings.ts';
 
 const event = 'target-damaged';
 
-/** A failure is only logged, because the operator must still learn of the damage. */
-export async function noteDamage(inspection: Inspection, reason: string): Promise<void> {
+/** @returns whether the journal has it. The operator must learn of the damage either way */
+export async function noteDamage(inspection: Inspection, reason: string): Promise<boolean> {
   const { context, migration } = inspection;
   const store = recordStore(context, migration.input);
   try {
-    await store.locked(async ({ record, confirm }) => {
+    await store.locked(async ({ record, note }) => {
       if (record?.migration?.id !== migration.id || (await pastDamage(inspection)) !== null) return;
-      // A repair of the record expects its copy to have the revision of the last line.
-      await confirm();
-      const { revision, generation } = record;
-      const { id, claim, phase } = record.migration;
-      const line = { event, by: claim, revision, generation, migration: id, phase, reason };
-      await appendJournal(store.files, store.directory.journal, { at: store.now(), ...line });
+      await note({ event, by: record.migration.claim, details: { reason } });
     });
+    return true;
   } catch (error) {
     const replica = replicaText(store.replica);
     context.log(`the damage could not be recorded: ${messageOf(error)}`, { replica }, 'warn');
+    return false;
   }
 }
 

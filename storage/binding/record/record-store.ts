@@ -55,6 +55,8 @@ export interface PreparedRecord {
 export interface LockedRecord {
   readonly record: BindingRecord | null;
   readonly write: (change: RecordChange) => Promise<BindingRecord>;
+  /** Appends a line to the journal, and leaves the record as it is. There must be a record. */
+  readonly note: (audit: AuditNote) => Promise<void>;
   /**
    * Makes the record that was read and its copy durable, for a response that involves no write. The
    * process that wrote it may have been killed between the rename and the sync of the directory.
@@ -189,6 +191,7 @@ export class RecordStore {
       return await section({
         record,
         write: (change) => this.#write(record, change),
+        note: (audit) => this.#note(record, audit),
         confirm: () => this.#confirm(),
       });
     } finally {
@@ -305,6 +308,13 @@ export class RecordStore {
     }
     if (before?.migration != null && record.migration === null) await releaseReserve(this);
     return record;
+  }
+
+  async #note(record: BindingRecord | null, audit: AuditNote): Promise<void> {
+    assert(record !== null, 'a note is about a record');
+    // A repair of the record expects its copy to have the revision of the last line.
+    await this.#withReserve(() => this.#confirm());
+    await this.#withReserve(() => this.#journal(record, audit));
   }
 
   /** Repeats a write that has found the disk full, in the space of the reserve. */

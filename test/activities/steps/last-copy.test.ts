@@ -10,6 +10,8 @@ import { contractVersion } from '../../../core/ids.ts';
 import { warningTerms, type SiteTerms } from '../../../core/migration/overrides.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import { beginStep } from '../../../storage/binding/migration/step-guard.ts';
+import { readJournal } from '../../../storage/binding/record/journal.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { appendOf } from '../../../storage/testing/conformance-env.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
@@ -59,6 +61,17 @@ async function fileIn(directory: string, pattern: RegExp): Promise<string> {
     directory,
     (await readdir(directory, { recursive: true })).find((name) => pattern.test(name)) ?? 'none',
   );
+}
+
+/** The real disk, on which `happen` comes before each opening of a file. */
+function beforeOpening(happen: (path: string, mode: string) => Promise<void>): FileLayer {
+  return {
+    ...files,
+    open: async (path, mode, ...rest) => {
+      await happen(path, mode);
+      return files.open(path, mode, ...rest);
+    },
+  };
 }
 
 async function overwriteMiddle(path: string): Promise<void> {
@@ -141,6 +154,47 @@ test('the source is kept if the target was damaged at an earlier check [CUT-18]'
   expect(await ended()).toMatchObject({
     source: expect.stringContaining('quorumshift-retired-m1'),
     warning: expect.stringContaining('an earlier check found it damaged'),
+  });
+});
+
+test.for([
+  ['ENOSPC', 'finalize.target-damaged', 1],
+  ['EIO', 'finalize.damage-unrecorded', 0],
+] as const)(
+  'damage is recorded in the reserve, or the refusal says that it is not (%s) [CUT-18]',
+  async ([errno, code, lines]) => {
+    const { directory, driver, finalize } = await soaking(['boltdb', 'boltdb']);
+    const { root, journal } = recordStore(driver.context, { replica }).directory;
+    const reserve = join(root, 'reserve');
+    expect(await files.stat(reserve)).not.toBeNull();
+    const failing = beforeOpening(async (path, mode) => {
+      if (path === journal && mode !== 'read' && (await files.stat(reserve)) !== null)
+        throw Object.assign(new Error(errno), { code: errno });
+    });
+    await truncate(join(directory, 'raft.db'), 16_384);
+    await expect(finalize(warningTerms, { files: failing })).rejects.toMatchObject({ code });
+    const noted = (await readJournal(files, journal)).filter(
+      ({ event }) => event === 'target-damaged',
+    );
+    expect(noted).toHaveLength(lines);
+  },
+);
+
+test('a member that gets a new workflow during the check of its rollout is checked again [CUT-19]', async () => {
+  const { directory, driver, failingProbe } = await soaking(['local', 'local']);
+  const store = recordStore(driver.context, { replica });
+  const replacing = beforeOpening(async (path) => {
+    if (!path.startsWith(directory)) return;
+    await store.locked(async ({ record, write }) => {
+      if (record?.migration == null || record.migration.claim === 'next') return;
+      const next = { ...record, migration: { ...record.migration, claim: 'next' } };
+      await write({ next, audit: { event: 'adopt', by: 'test' } });
+    });
+  });
+  const context = { ...driver.context, ...failingProbe, files: replacing };
+  const request = { contractVersion, agentId: null, replica, migrationId: 'm1' };
+  await expect(checkFinalize(context, request, new AbortController())).rejects.toMatchObject({
+    code: 'finalize.node-unhealthy',
   });
 });
 
