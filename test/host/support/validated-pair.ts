@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 
 import { hasCode } from '../../../core/errors.ts';
 import { PairValidation } from '../../../host/mirror/pair-validation.ts';
-import type { Instance, Mutation } from '../../../storage/contracts.ts';
+import type { Instance, InstanceUris, Mutation } from '../../../storage/contracts.ts';
 import { batchOf, entryAt, entryHeaderBytes, type LogEntry } from '../../../storage/entry-batch.ts';
 import { compareInstances } from '../../../storage/equivalence/compare.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
@@ -14,7 +14,7 @@ import { copyState } from '../../../storage/image/copy-state.ts';
 import type { Pair } from '../../../storage/replication/open-pair.ts';
 import { withPinned, type PinnedPair } from '../../../storage/replication/pinned-pair.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
-import { openPairAt } from '../../../storage/testing/pair-family.ts';
+import { openPairAt, sidesOf } from '../../../storage/testing/pair-family.ts';
 
 /** So large that a read of the comparison holds one leaf: it can be cut off at each. */
 const entryBytes = 16 * 1024;
@@ -59,6 +59,8 @@ let pairs = 0;
 
 export class ValidatedPair {
   readonly #pair: Pair;
+  /** A memory instance keeps its entries until it is withdrawn. */
+  readonly #instances: InstanceUris[];
   readonly #validation: PairValidation;
   #nowMs = 0;
   #made = 0;
@@ -70,7 +72,8 @@ export class ValidatedPair {
   /** What was altered, and whether it was where nothing had been read. */
   #altered: { readonly mustBeFound: boolean } | null = null;
 
-  private constructor(pair: Pair) {
+  private constructor(pair: Pair, instances: InstanceUris[]) {
+    this.#instances = instances;
     this.#pair = pair;
     const clockMs = () => this.#nowMs;
     this.#validation = new PairValidation({ fullEverySeconds, now: () => 'now', clockMs });
@@ -82,11 +85,15 @@ export class ValidatedPair {
     const pair = { primary: memoryFamily, mirror: memoryFamily, directory: () => directory };
     const uris = { log: directory, meta: directory, snapshot: directory };
     const context = { files: new CrashFileLayer(1) };
-    return new ValidatedPair(await openPairAt(pair, uris, { mode: 'create', context }));
+    const { primary, mirror } = sidesOf(pair, uris);
+    const opened = await openPairAt(pair, uris, { mode: 'create', context });
+    return new ValidatedPair(opened, [primary, mirror]);
   }
 
-  close(): Promise<void> {
-    return this.#pair.instance.close();
+  async close(): Promise<void> {
+    await this.#pair.instance.close();
+    const context = { files: new CrashFileLayer(1) };
+    for (const uris of this.#instances) await memoryFamily.withdraw?.(uris, context);
   }
 
   /** False once a difference was found: there is nothing to go on with then. */
@@ -236,6 +243,7 @@ export class ValidatedPair {
     const { instance, engine } = this.#pair;
     pairs += 1;
     const uris = memoryFamily.expand(`memory://validated-mirror-${pairs}`);
+    this.#instances.push(uris);
     const context = { files: new CrashFileLayer(1) };
     await instance.runExclusive(async () => {
       await engine.detach().close();
