@@ -158,12 +158,16 @@ export function underWrites(cluster: InstalledCluster) {
     cluster.program === 'vault' ? 'sys/health?standbyok=true&haunhealthycode=200' : 'status/leader';
   const ending = new AbortController();
   const serving: number[] = [];
+  const silences: string[] = [];
   const writing = (async () => {
     for (; !ending.signal.aborted; await delay(1_000)) {
+      const asked = new Date().toISOString();
       const answers = await Promise.all(
         cluster.servers.map(({ name }) => cluster.call(name, path)),
       );
-      serving.push(answers.filter((answer) => answer !== null).length);
+      const silent = cluster.servers.filter((_, i) => answers[i] === null).map(({ name }) => name);
+      serving.push(answers.length - silent.length);
+      if (silent.length > 0) silences.push(`${asked} ${cluster.program} on ${silent.join(', ')}`);
       await cluster.write();
     }
   })();
@@ -171,7 +175,7 @@ export function underWrites(cluster: InstalledCluster) {
   return async () => {
     ending.abort();
     await writing;
-    expect(Math.min(...serving)).toBe(2);
+    expect(Math.min(...serving), `no answer:\n${silences.join('\n')}`).toBe(2);
     expect(cluster.acknowledged.length).toBeGreaterThan(10);
     await expect.poll(() => cluster.lostKeys(), { timeout: 60_000 }).toEqual([]);
   };

@@ -13,6 +13,7 @@ import { formatOf, opened, unpack } from './raft-directories.ts';
 import { seed } from '../../../setup/sampling.ts';
 
 const rounds = isLong ? 10_000 : 250;
+const timeout = Math.max(240_000, rounds * 180);
 
 /** The state, or the code of its refusal. */
 async function outcome(uri: string, mode: 'read-only' | 'read-write' = 'read-only') {
@@ -50,7 +51,7 @@ function forge(bytes: Buffer, random: SeededRandom): void {
   if (at + 4 <= bytes.length) bytes.writeUInt32LE(values[random.below(values.length)] ?? 0, at);
 }
 
-describe(`forged numbers (seed ${seed})`, () => {
+describe(`forged numbers (seed ${seed})`, { timeout }, () => {
   test.each([
     ['boltdb-nomad-1.11-killed', 'raft.db'],
     ['wal-cut-tail-0.4.0', 'wal/wal-meta.db'],
@@ -141,7 +142,7 @@ describe('raft.db', () => {
   });
 });
 
-describe('wal', () => {
+describe('wal', { timeout }, () => {
   test(`a flipped bit in any segment: the same state, or refused (seed ${seed}) [FAM-11]`, async () => {
     const directory = await unpack('wal-cut-tail-0.4.0');
     const uri = `wal://${directory}`;
