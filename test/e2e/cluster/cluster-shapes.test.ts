@@ -195,7 +195,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
       await client.throttle('kv', null);
       const away = await environment.until(
         'nobody knows of the window',
-        ({ waiting }) => waiting?.reason.includes('the store does not answer') === true,
+        ({ waiting }) => waiting?.reason.includes('the control plane’s store') === true,
       );
       expect(stagesOf(away)[first]).toBe('moving');
       await environment.kill('control');
