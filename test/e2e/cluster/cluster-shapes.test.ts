@@ -1,3 +1,6 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { ClusterStatus } from '../../../workflows/messages.ts';
@@ -266,7 +269,11 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     { timeout: 240_000 },
     async () => {
       const { client, members } = environment;
-      for (const member of members) await environment.putNextProgram(member);
+      // An earlier test may have left it running. A new file would fail the first stage's probes.
+      for (const member of members) {
+        const isThere = existsSync(join(environment.kv.directory(member), 'program-next'));
+        if (!isThere) await environment.putNextProgram(member);
+      }
       const rollout = await environment.rollout({
         shape: 'staged',
         soakSeconds: 3600,
