@@ -35,7 +35,7 @@ describe.skipIf(missing('temporal')).each(ways)('kill -9 at every phase boundary
 
   test.each(killed)(
     'of the %s, with a replica in each phase of its part: each ends as without [OPS-1] [CUT-5] [I9]',
-    { timeout: 300_000 },
+    { timeout: isLong ? 900_000 : 300_000 },
     async (who) => {
       const held = await holdSubjects(partOf(subjects, killed.indexOf(who)));
       const victims: readonly Victim[] = who === 'agent' ? fleet.machines : [who];
