@@ -21,6 +21,8 @@ const crc32cType = 1;
 const trailerBytes = 5;
 /** Each of the two blocks has about 1 KB at most. */
 const maxBlockBytes = 1 << 20;
+/** An edit has about 100 bytes for each table. The rest of a longer one is not searched. */
+const maxEditBytes = 16 << 20;
 /** In a manifest, it is followed by the table's level, number and size. */
 const newTableTag = 103;
 /** The end of the key whose value locates the properties. Keys share their prefixes. */
@@ -89,6 +91,6 @@ async function isListed(
       isFound ||= number === table.number && bytes === table.bytes;
     }
   };
-  await walkLog(join(directory, manifest), search, Infinity);
+  await walkLog(join(directory, manifest), search, maxEditBytes);
   return isFound;
 }
