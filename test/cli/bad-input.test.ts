@@ -226,6 +226,7 @@ describe.skipIf(missing('python3'))('the question of complete, on a terminal', (
   ])('answered by %s finalizes nothing, and says so', async (_what, typed, said) => {
     const command = [process.execPath, program, 'complete', 'kv/n1'];
     const child = spawn('python3', ['-c', onTerminal, typed, ...command], {
+      stdio: ['pipe', 'pipe', 'inherit'],
       env: { ...process.env, ...noTemporal },
     });
     let shown = '';

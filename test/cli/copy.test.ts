@@ -161,7 +161,7 @@ test('a copy that is killed does not open, and the same command completes it [BO
   writeBraftDirectory({ directory: join(directory, 'large'), ...log });
   const both = [at('local', 'large'), at('rocksdb', 'b')];
   const env = { ...process.env, ...environment() };
-  const child = spawn(process.execPath, [program, 'copy', ...both], { env });
+  const child = spawn(process.execPath, [program, 'copy', ...both], { env, stdio: 'ignore' });
   const ended = once(child, 'exit');
   const names = async () => (await readdir(directory, { recursive: true })).join();
   await expect.poll(names, { interval: 2, timeout: 60_000 }).toContain('checkpoint.json');

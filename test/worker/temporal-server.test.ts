@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
@@ -84,6 +84,15 @@ describe.skipIf(missing('temporal'))('a development server', () => {
     expect(listed).toMatchObject({ code: 0, stderr: '' });
     expect(listed.stdout.toString()).toMatch(/^no migrations/);
   });
+});
+
+test('a server that prints more than a pipe holds continues, and its last words are reported', async () => {
+  const bin = join(scratch, 'talkative');
+  const script = '#!/bin/sh\nseq 200000; seq 200000 >&2; echo the schema is too new >&2\n';
+  await writeFile(bin, script, { mode: 0o755 });
+  await expect(startTemporalServer({ bin, dbFile: `${bin}.db` })).rejects.toThrow(
+    /the process has exited.*the schema is too new/s,
+  );
 });
 
 test('a program that is not there fails to start at once, by name', async () => {

@@ -98,6 +98,7 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
     ? await spawnPrivately([options.bin, ...args], { port, outputFd: output.fd })
     : spawn(options.bin, args, {
         detached: true,
+        stdio: ['ignore', output.fd, output.fd],
       });
   let spawnProblem = '';
   const exited = new Promise<void>((resolve) => {

@@ -109,7 +109,7 @@ export class ControlShell {
     const relay = 'exec 3<>/dev/tcp/127.0.0.1/8240; cat <&3 & exec >&-; cat >&3; kill $!';
     const [program, ...args] = this.machine.command('bash', '--norc', '-c', relay);
     const server = createServer((socket) => {
-      const { stdin, stdout } = spawn(program, args);
+      const { stdin, stdout } = spawn(program, args, { stdio: ['pipe', 'pipe', 'ignore'] });
       for (const stream of [socket, stdin]) stream.on('error', () => socket.destroy());
       stdout.pipe(socket).pipe(stdin);
     });

@@ -56,7 +56,9 @@ test('it ends with a host that was killed: what it held open is free again [OPS-
   const { uris, instance } = await instanceOf('rocksdb');
   await instance.close();
   const program = resolve('dist/host/disk-checks/digest-process.js');
-  const child = spawn(process.execPath, [program, JSON.stringify(uris)]);
+  const child = spawn(process.execPath, [program, JSON.stringify(uris)], {
+    stdio: ['pipe', 'ignore', 'inherit'],
+  });
   const ended = once(child, 'exit');
   // What the end of the host does to its pipes.
   child.stdin.destroy();

@@ -25,7 +25,12 @@ describe.each(['local', 'rocksdb', 'sqlite'])('an instance of %s', (scheme) => {
       root = await mkdtemp(join(tmpdir(), 'quorumshift-read-only-'));
       uri = `${scheme}://${root}/a`;
       const script = fileURLToPath(new URL('./damage/ended-life.js', import.meta.url));
-      await once(spawn(process.execPath, [script, uri, '1', '0', end]), 'exit');
+      await once(
+        spawn(process.execPath, [script, uri, '1', '0', end], {
+          stdio: ['pipe', 'ignore', 'inherit'],
+        }),
+        'exit',
+      );
     });
     afterAll(() => rm(root, { recursive: true, force: true }));
 

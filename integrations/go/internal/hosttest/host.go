@@ -109,7 +109,10 @@ func (h *Host) Run() {
 	h.mu.Unlock()
 	go func() {
 		defer close(ended)
-		for scanner := bufio.NewScanner(output); scanner.Scan(); {
+		scanner := bufio.NewScanner(output)
+		// At a longer line, the scanner stops, and the host blocks on the full pipe.
+		scanner.Buffer(nil, 1<<30)
+		for scanner.Scan() {
 			h.mu.Lock()
 			h.lines = append(h.lines, scanner.Text())
 			h.mu.Unlock()
