@@ -41,7 +41,7 @@ export function clientsOf(
     migrations: new MigrationClient({ client, identity, knownHosts, keyDir }),
     clusters: new ClusterClient({ client, identity, keyDir }),
     fleets: new FleetClient({ client, identity, keyDir }),
-    schedules: new ScheduleClient({ client }),
+    schedules: new ScheduleClient({ client, identity }),
     machines: new MachineClient(client),
     keyDir,
   });

@@ -278,7 +278,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
           does: {
             digests: [],
             run: async () => {
-              const run = await does.run(clients(by).schedules, schedule, reason ?? by);
+              const run = await does.run(clients(by).schedules, schedule, reason ?? '');
               return kept(context, { schedule, run });
             },
           },

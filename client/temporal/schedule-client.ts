@@ -276,12 +276,17 @@ export class ScheduleClient {
 
   /** No new run starts, but a run in progress continues. @throws `schedule.not-found` */
   async pause(schedule: string, note: string): Promise<void> {
-    await this.#found(schedule, (handle) => handle.pause(note));
+    await this.#found(schedule, (handle) => handle.pause(this.#noteOf('paused', note)));
   }
 
   /** @throws `schedule.not-found` */
   async resume(schedule: string, note: string): Promise<void> {
-    await this.#found(schedule, (handle) => handle.unpause(note));
+    await this.#found(schedule, (handle) => handle.unpause(this.#noteOf('resumed', note)));
+  }
+
+  /** Replaces an empty note, because Temporal ignores a pause or a resume that has none. */
+  #noteOf(done: 'paused' | 'resumed', note: string): string {
+    return note || `${done} by ${this.#identity}`;
   }
 
   /** Starts a run now, subject to the overlap policy. @throws `schedule.not-found` */

@@ -88,6 +88,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       expect(paused).toMatch(/a freeze/);
       await expect.poll(() => environment.cli('schedule', 'list')).toMatch(/often\s+two\s+paused/);
       await schedules.resume('often', '');
+      expect(await schedules.describe('often')).toMatchObject({ paused: false });
       await schedules.delete('often');
       const again = schedules.describe('often');
       await expect(again).rejects.toMatchObject({ code: 'schedule.not-found' });
