@@ -1,18 +1,16 @@
 /** Rollouts of single clusters. */
+import { clusterRequests } from '../../client/steering-requests.ts';
 import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { assert } from '../../core/errors.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
   clusterPageSchema,
   clusterParamsSchema,
   clusterSchema,
-  rollbackClusterSchema,
   rolloutFilterSchema,
-  skipMemberSchema,
   startClusterOperationSchema,
   startClusterSchema,
   type StartCluster,
@@ -24,14 +22,22 @@ import { rolloutsOf } from '../requests/rollout-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { shownMigration } from './migrations.ts';
-import { allowing, steering } from './steering.ts';
+import { addSteering } from './steering.ts';
 
 const tags = ['clusters'];
 
 export function addClusters(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addStart(app, context);
-  addSteering(app, context);
+  addSteering(app, context, {
+    url: '/v1/clusters/:cluster',
+    kind: 'cluster',
+    tags,
+    params: clusterParamsSchema,
+    requests: clusterRequests,
+    subject: ({ cluster }) => cluster,
+    workflowId: clusterWorkflowId,
+  });
 }
 
 function addReads(app: ApiApp, context: ApiContext): void {
@@ -144,72 +150,4 @@ function addStart(app: ApiApp, context: ApiContext): void {
     assert(rollout !== undefined, 'a selection that is not refused has a cluster');
     return rollout;
   }
-}
-
-function addSteering(app: ApiApp, context: ApiContext): void {
-  const steer = steering(app, context, {
-    url: '/v1/clusters/:cluster',
-    kind: 'cluster',
-    tags,
-    params: clusterParamsSchema,
-    workflowId: ({ cluster }) => clusterWorkflowId(cluster),
-  });
-  steer('pause', {
-    role: 'operate',
-    summary: 'Start no further step, and suspend copies immediately',
-    body: mayReasonSchema,
-    run: ({ clusters }, { cluster }, { options }) => clusters.pause(cluster, options),
-  });
-  steer('resume', {
-    role: 'operate',
-    summary: 'Continue after a pause, and retry what failed',
-    body: mayReasonSchema,
-    run: ({ clusters }, { cluster }, { options }) => clusters.resume(cluster, options),
-  });
-  steer('allow', {
-    ...allowing,
-    run: ({ clusters }, { cluster }, { options, body }) =>
-      clusters.allow(cluster, body.allow, options),
-  });
-  steer('throttle', {
-    role: 'operate',
-    summary: 'Limit the rate of each member’s copies and comparisons',
-    body: throttleSchema,
-    run: ({ clusters }, { cluster }, { options, body }) =>
-      clusters.throttle(cluster, body.bytesPerSecond, options),
-  });
-  steer('approve', {
-    role: 'approve',
-    summary: 'Approve the cutovers',
-    body: mayReasonSchema,
-    run: ({ clusters }, { cluster }, { options }) => clusters.approve(cluster, options),
-  });
-  steer('skip', {
-    role: 'approve',
-    summary: 'Skip a member that is not in progress',
-    body: skipMemberSchema,
-    run: ({ clusters }, { cluster }, { options, body }) =>
-      clusters.skip(cluster, body.member, options),
-  });
-  steer('rollback', {
-    role: 'approve',
-    summary: 'Roll back one member, or all members, the most recent first',
-    body: rollbackClusterSchema,
-    run: ({ clusters }, { cluster }, { options, body }) =>
-      clusters.rollback(cluster, body, options),
-  });
-  steer('finalize', {
-    formerName: 'complete',
-    role: 'approve',
-    summary: 'Finalize all soaking members',
-    body: mayReasonSchema,
-    run: ({ clusters }, { cluster }, { options }) => clusters.finalize(cluster, options),
-  });
-  steer('abandon', {
-    role: 'approve',
-    summary: "End the rollout; its members' migrations continue independently",
-    body: mustReasonSchema,
-    run: ({ clusters }, { cluster }, { options, body }) =>
-      clusters.abandon(cluster, body.reason, options),
-  });
 }

@@ -1,17 +1,16 @@
 /** Rollouts of fleets. */
+import { fleetRequests } from '../../client/steering-requests.ts';
 import { pinForStart } from '../../control/rollouts/pin-for-start.ts';
 import { assert } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
-import { mayReasonSchema, mustReasonSchema, throttleSchema } from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
   fleetPageSchema,
   fleetParamsSchema,
   fleetSchema,
   rolloutFilterSchema,
-  skipClusterSchema,
   startFleetOperationSchema,
   startFleetSchema,
   type StartFleet,
@@ -24,14 +23,22 @@ import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
-import { allowing, steering } from './steering.ts';
+import { addSteering } from './steering.ts';
 
 const tags = ['fleets'];
 
 export function addFleets(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addStart(app, context);
-  addSteering(app, context);
+  addSteering(app, context, {
+    url: '/v1/fleets/:fleet',
+    kind: 'fleet',
+    tags,
+    params: fleetParamsSchema,
+    requests: fleetRequests,
+    subject: ({ fleet }) => fleet,
+    workflowId: fleetWorkflowId,
+  });
 }
 
 function addReads(app: ApiApp, context: ApiContext): void {
@@ -158,74 +165,4 @@ function addStart(app: ApiApp, context: ApiContext): void {
       },
     };
   }
-}
-
-function addSteering(app: ApiApp, context: ApiContext): void {
-  const steer = steering(app, context, {
-    url: '/v1/fleets/:fleet',
-    kind: 'fleet',
-    tags,
-    params: fleetParamsSchema,
-    workflowId: ({ fleet }) => fleetWorkflowId(fleet),
-  });
-  steer('stop', {
-    role: 'operate',
-    summary: 'Emergency stop: start nothing and pause everything until resume',
-    body: mustReasonSchema,
-    run: ({ fleets }, { fleet }, { options, body }) => fleets.stop(fleet, body.reason, options),
-  });
-  steer('pause', {
-    role: 'operate',
-    summary: 'Start no further step, and suspend copies immediately',
-    body: mayReasonSchema,
-    run: ({ fleets }, { fleet }, { options }) => fleets.pause(fleet, options),
-  });
-  steer('resume', {
-    role: 'operate',
-    summary: 'Continue after a pause or a stop, and retry what failed',
-    body: mayReasonSchema,
-    run: ({ fleets }, { fleet }, { options }) => fleets.resume(fleet, options),
-  });
-  steer('allow', {
-    ...allowing,
-    run: ({ fleets }, { fleet }, { options, body }) => fleets.allow(fleet, body.allow, options),
-  });
-  steer('throttle', {
-    role: 'operate',
-    summary: 'Limit the rate of each member’s copies and comparisons',
-    body: throttleSchema,
-    run: ({ fleets }, { fleet }, { options, body }) =>
-      fleets.throttle(fleet, body.bytesPerSecond, options),
-  });
-  steer('approve', {
-    role: 'approve',
-    summary: 'Approve the next wave',
-    body: mayReasonSchema,
-    run: ({ fleets }, { fleet }, { options }) => fleets.approve(fleet, options),
-  });
-  steer('skip', {
-    role: 'approve',
-    summary: 'Skip a cluster that has not started or has failed',
-    body: skipClusterSchema,
-    run: ({ fleets }, { fleet }, { options, body }) => fleets.skip(fleet, body.cluster, options),
-  });
-  steer('rollback', {
-    role: 'approve',
-    summary: 'Roll back every cluster that is not finalized, the most recent first',
-    body: mustReasonSchema,
-    run: ({ fleets }, { fleet }, { options, body }) => fleets.rollback(fleet, body.reason, options),
-  });
-  steer('finalize', {
-    formerName: 'complete',
-    role: 'approve',
-    summary: 'Finalize all soaking clusters',
-    body: mayReasonSchema,
-    run: ({ fleets }, { fleet }, { options }) => fleets.finalize(fleet, options),
-  });
-  steer('abandon', {
-    role: 'approve',
-    summary: 'End the rollout; clusters that have started continue independently',
-    body: mustReasonSchema,
-    run: ({ fleets }, { fleet }, { options, body }) => fleets.abandon(fleet, body.reason, options),
-  });
 }

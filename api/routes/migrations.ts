@@ -1,9 +1,9 @@
 /** Migrations of single replicas. */
+import { migrationRequests } from '../../client/steering-requests.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import {
-  approveMigrationSchema,
   migrationFilterSchema,
   migrationPageSchema,
   migrationProofSchema,
@@ -14,12 +14,6 @@ import {
   startOperationSchema,
   type StartMigration,
 } from '../../schemas/http/migration.ts';
-import {
-  acceptLossSchema,
-  mayReasonSchema,
-  mustReasonSchema,
-  throttleSchema,
-} from '../../schemas/http/operation.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
@@ -29,7 +23,7 @@ import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { migrationInput } from '../requests/migration-input.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
-import { allowing, steering } from './steering.ts';
+import { addSteering } from './steering.ts';
 
 const tags = ['migrations'];
 
@@ -39,7 +33,15 @@ const comparing = new Set(['validate', 'soak-validate', 'rollback-validate', 'ro
 export function addMigrations(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addStarts(app, context);
-  addSteering(app, context);
+  addSteering(app, context, {
+    url: '/v1/migrations/:cluster/:member',
+    kind: 'migration',
+    tags,
+    params: replicaParamsSchema,
+    requests: migrationRequests,
+    subject: (replica) => replica,
+    workflowId: replicaWorkflowId,
+  });
 }
 
 function addReads(app: ApiApp, context: ApiContext): void {
@@ -184,85 +186,4 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
       },
     };
   }
-}
-
-/**
- * Adds the requests to a running migration. Each operation is done when the workflow has accepted
- * the request.
- */
-function addSteering(app: ApiApp, context: ApiContext): void {
-  const steer = steering(app, context, {
-    url: '/v1/migrations/:cluster/:member',
-    kind: 'migration',
-    tags,
-    params: replicaParamsSchema,
-    workflowId: replicaWorkflowId,
-  });
-  steer('pause', {
-    role: 'operate',
-    summary: 'Stop before the next step, and suspend copies immediately',
-    body: mayReasonSchema,
-    run: ({ migrations }, replica, { options }) => migrations.pause(replica, options),
-  });
-  steer('resume', {
-    role: 'operate',
-    summary: 'Continue after a pause, or retry a failed step',
-    body: mayReasonSchema,
-    run: ({ migrations }, replica, { options }) => migrations.resume(replica, options),
-  });
-  steer('allow', {
-    ...allowing,
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.allow(replica, body.allow, options),
-  });
-  steer('throttle', {
-    role: 'operate',
-    summary: 'Limit the rate of copies and comparisons',
-    body: throttleSchema,
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.throttle(replica, body.bytesPerSecond, options),
-  });
-  steer('approve', {
-    role: 'approve',
-    summary: 'Approve the cutover, based on the proof that the status shows',
-    body: approveMigrationSchema,
-    digests: ({ proof }) => [proof.digest],
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.approve(replica, body.proof, options),
-  });
-  steer('rollback', {
-    role: 'approve',
-    summary: 'Return to the source without losing writes',
-    body: mustReasonSchema,
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.rollback(replica, body.reason, options),
-  });
-  steer('cancel-rollback', {
-    role: 'approve',
-    summary: 'Cancel the rollback of a stopped replica; it stays on the target',
-    body: mustReasonSchema,
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.cancelRollback(replica, body.reason, options),
-  });
-  steer('accept', {
-    role: 'approve',
-    summary: 'Accept a loss that the status offers after a disk was lost, wiped or restored',
-    body: acceptLossSchema,
-    audited: ({ loss, reason }) => `${loss}: ${reason}`,
-    run: ({ migrations }, replica, { options, body }) => migrations.accept(replica, body, options),
-  });
-  steer('finalize', {
-    formerName: 'complete',
-    role: 'approve',
-    summary: 'Keep the target and move the source aside; no rollback is possible afterwards',
-    body: mayReasonSchema,
-    run: ({ migrations }, replica, { options }) => migrations.finalize(replica, options),
-  });
-  steer('abandon', {
-    role: 'approve',
-    summary: 'End the workflow and leave the machine unchanged; resume --from-record continues it',
-    body: mustReasonSchema,
-    run: ({ migrations }, replica, { options, body }) =>
-      migrations.abandon(replica, body.reason, options),
-  });
 }

@@ -4,7 +4,7 @@ import {
   updateSchedule,
   withDeclarations,
 } from '../../client/schedules/edit-schedule.ts';
-import type { ScheduleClient } from '../../client/temporal/schedule-client.ts';
+import { scheduleRequests, type ScheduleRequest } from '../../client/steering-requests.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import { mayReasonSchema } from '../../schemas/http/operation.ts';
@@ -26,6 +26,7 @@ import { limits } from '../limits.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
 import { conditionalHeaders, problemAnswer, tagsIn } from '../route-schemas.ts';
+import { summaryOf } from './steering.ts';
 
 const tags = ['schedules'];
 
@@ -227,45 +228,18 @@ async function kept<Result extends { schedule: string }>(
 
 function addSteering(app: ApiApp, context: ApiContext): void {
   const { changes, clients } = context;
-  act('POST', 'pause', {
-    summary: 'Start no further run; a run in progress continues',
-    body: mayReasonSchema,
-    run: (schedules, schedule, reason) => schedules.pause(schedule, reason),
-  });
-  act('POST', 'resume', {
-    summary: 'Start scheduled runs again',
-    body: mayReasonSchema,
-    run: (schedules, schedule, reason) => schedules.resume(schedule, reason),
-  });
-  act('POST', 'trigger', {
-    summary: 'Start a run now, subject to the overlap policy',
-    body: mayReasonSchema,
-    run: (schedules, schedule) => schedules.runNow(schedule),
-  });
-  act('DELETE', 'delete', {
-    summary: 'Delete the schedule; rollouts that it has started continue',
-    run: (schedules, schedule) => schedules.delete(schedule),
-  });
-
-  function act(
-    method: 'POST' | 'DELETE',
-    name: string,
-    does: {
-      readonly summary: string;
-      readonly body?: typeof mayReasonSchema;
-      readonly run: (client: ScheduleClient, schedule: string, reason: string) => Promise<unknown>;
-    },
-  ): void {
+  for (const [name, does] of Object.entries<ScheduleRequest>(scheduleRequests)) {
+    const method = name === 'delete' ? 'DELETE' : 'POST';
     app.route({
       method,
       url: `/v1/schedules/:schedule${method === 'DELETE' ? '' : `/${name}`}`,
       config: { role: 'admin' },
       schema: {
         tags,
-        summary: does.summary,
+        summary: summaryOf(does),
         operationId: `${name}Schedule`,
         params: scheduleParamsSchema,
-        ...(does.body !== undefined && { body: does.body }),
+        ...(method === 'POST' && { body: mayReasonSchema }),
         response: { 202: scheduleOperationSchema },
       },
       handler: async (request, reply) => {
@@ -278,7 +252,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
           does: {
             digests: [],
             run: async () => {
-              const run = await does.run(clients(by).schedules, schedule, reason ?? '');
+              const run = await does.send(clients(by).schedules, schedule, reason ?? '');
               return kept(context, { schedule, run });
             },
           },

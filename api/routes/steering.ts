@@ -4,8 +4,14 @@
  */
 import type { z } from 'zod';
 
+import {
+  allowRequest,
+  type SteeringRequest,
+  type SteeringRequests,
+} from '../../client/steering-requests.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { allowSchema, steeringSchema } from '../../schemas/http/operation.ts';
+import { steeringBodies } from '../../schemas/http/steering.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
 
 interface Steered<Params extends z.ZodType> {
@@ -18,14 +24,45 @@ interface Steered<Params extends z.ZodType> {
   readonly workflowId: (params: z.output<Params>) => string;
 }
 
-/** What the routes `allow` have in common. */
-export const allowing = {
-  role: 'approve',
-  summary: 'Override these refusals from now on; a resume then retries',
-  body: allowSchema,
-  audited: ({ allow, reason }: z.output<typeof allowSchema>) =>
-    [allow.join(', '), reason].filter(Boolean).join(': '),
-} as const;
+interface SteeredTable<Params extends z.ZodType, Subject> extends Omit<
+  Steered<Params>,
+  'workflowId'
+> {
+  readonly requests: SteeringRequests<Subject>;
+  readonly subject: (params: z.output<Params>) => Subject;
+  readonly workflowId: (subject: Subject) => string;
+}
+
+/** Adds a route for each request of a table. */
+export function addSteering<Params extends z.ZodType, Subject>(
+  app: ApiApp,
+  context: ApiContext,
+  { requests, subject, workflowId, ...steered }: SteeredTable<Params, Subject>,
+): void {
+  const add = steering(app, context, {
+    ...steered,
+    workflowId: (params) => workflowId(subject(params)),
+  });
+  for (const [name, request] of Object.entries<SteeringRequest<Subject>>(requests)) {
+    add(name, {
+      ...request,
+      summary: summaryOf(request),
+      body: steeringBodies[request.body],
+      run: (clients, params, { body, options }) =>
+        request.send(clients, subject(params), body, options),
+    });
+  }
+}
+
+export function summaryOf({
+  summary,
+  description,
+}: Pick<SteeringRequest<never>, 'summary' | 'description'>): string {
+  return summary ?? description.replace(/^./, (first) => first.toUpperCase());
+}
+
+/** The route `allow` as earlier releases exported it. @public */
+export const allowing = { ...allowRequest, summary: summaryOf(allowRequest), body: allowSchema };
 
 type ReasonBody = z.ZodType<{ readonly reason?: string }>;
 

@@ -1,9 +1,9 @@
 /** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 
-import type { Clusters } from '../../client/control-plane.ts';
+import type { Clusters, ControlPlane } from '../../client/control-plane.ts';
+import { clusterRequests as requests } from '../../client/steering-requests.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { assert } from '../../core/errors.ts';
-import type { Override } from '../../core/migration/overrides.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
@@ -13,9 +13,10 @@ import { clusterPlanText, clusterText, isRefused } from '../text/cluster-text.ts
 import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
-import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
+import { goals } from '../watch/after-request.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
+import { rolloutSteering, type SteerOptions } from '../watch/steer-rollout.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedCluster } from '../watch/watched-cluster.ts';
 
@@ -24,13 +25,6 @@ interface ClusterOptions extends ConnectionOptions {
 }
 
 type InputOptions = ClusterOptions & RolloutInputOptions;
-
-interface SteerOptions extends ClusterOptions, WaitOptions {
-  readonly reason: string;
-  readonly member?: string;
-  readonly yes?: boolean;
-  readonly allow?: readonly Override[];
-}
 
 /** The polling interval of a watched status. */
 const watchIntervalMs = 1_000;
@@ -129,16 +123,14 @@ export async function list(options: ClusterOptions & { readonly limit: number })
 
 export async function finalize(cluster: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(cluster);
-  await steer(finalizeMembers, goals.finalize)(cluster, options);
+  await steer({ send: finalizeMembers }, goals.finalize)(cluster, options);
 }
 
 async function finalizeMembers(
-  client: Clusters,
+  { clusters: client }: ControlPlane,
   cluster: string,
-  { allow }: SteerOptions,
 ): Promise<Accepted> {
   const earlierMs = (await client.status(cluster)).status?.finalizeRefusal?.atMs;
-  if (allow !== undefined) await client.allow(cluster, allow);
   const accepted = await client.finalize(cluster);
   await requireNotRefused(async () => {
     const { members = [], finalizeRefusal } = (await client.status(cluster)).status ?? {};
@@ -152,36 +144,22 @@ async function finalizeMembers(
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-function steer(
-  call: (client: Clusters, cluster: string, options: SteerOptions) => Promise<Accepted>,
-  goal?: Goal,
-) {
-  return async (cluster: string, options: SteerOptions): Promise<void> => {
-    const accepted = await withClusters(options, (client) => call(client, cluster, options));
-    const paused = accepted.paused === true ? `; it is paused: "cluster resume ${cluster}"` : '';
-    print(options.output, { t: 'accepted', ...accepted }, () => `accepted${paused}`);
-    if (options.wait !== true) return;
-    await withClusters(options, async (client) => {
-      await untilTakenUp(async () => watchedCluster(await client.status(cluster)));
-      await watchCluster(client, cluster, { ...goal, ...options });
-    });
-  };
-}
+const steer = rolloutSteering({
+  kind: 'cluster',
+  look: async ({ clusters }, name) => watchedCluster(await clusters.status(name)),
+  watch: ({ clusters }, name, options) => watchCluster(clusters, name, options),
+});
 
-export const pause = steer((client, name) => client.pause(name));
-export const resume = steer(async (client, name, { allow }) => {
-  if (allow !== undefined) await client.allow(name, allow);
-  return client.resume(name);
-}, goals.resume);
-export const approve = steer((client, name) => client.approve(name));
-export const rollback = steer(
-  (client, name, { member = null, reason }) => client.rollback(name, { member, reason }),
-  goals.rollback,
-);
-export const abandon = steer((client, name, { reason }) => client.abandon(name, reason));
+export const pause = steer(requests.pause);
+export const resume = steer(requests.resume, goals.resume);
+export const approve = steer(requests.approve);
+export const abandon = steer(requests.abandon);
+export function rollback(name: string, options: SteerOptions): Promise<void> {
+  return steer(requests.rollback, goals.rollback)(name, { member: null, ...options });
+}
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {
-  return steer((client, of) => client.throttle(of, bytes))(name, options);
+  return steer(requests.throttle)(name, { ...options, bytesPerSecond: bytes });
 }
 export function skip(name: string, member: string, options: SteerOptions): Promise<void> {
-  return steer((client, of) => client.skip(of, member))(name, options);
+  return steer(requests.skip)(name, { ...options, member });
 }

@@ -1,13 +1,12 @@
 /** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 
-import type { ControlPlane, Fleets } from '../../client/control-plane.ts';
+import type { ControlPlane } from '../../client/control-plane.ts';
+import { fleetRequests as requests } from '../../client/steering-requests.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
-import type { Override } from '../../core/migration/overrides.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { planFleet } from '../fleet-estimate.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
@@ -18,20 +17,15 @@ import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts'
 import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
-import { goals, untilTakenUp, type Goal, type WaitOptions } from '../watch/after-request.ts';
+import { goals } from '../watch/after-request.ts';
 import { finalizeFleet } from '../watch/finalize-fleet.ts';
 import { forOutput } from '../watch/fit-lines.ts';
+import { rolloutSteering, type SteerOptions } from '../watch/steer-rollout.ts';
 import { watchToEnd, type WatchOptions } from '../watch/watch.ts';
 import { watchedFleet } from '../watch/watched-fleet.ts';
 
 interface FleetOptions extends ConnectionOptions {
   readonly output: OutputFormat;
-}
-
-interface SteerOptions extends FleetOptions, WaitOptions {
-  readonly reason: string;
-  readonly yes?: boolean;
-  readonly allow?: readonly Override[];
 }
 
 type InputOptions = FleetOptions & RolloutInputOptions & SelectionOptions & DiscoveryOptions;
@@ -154,49 +148,27 @@ export async function list(options: FleetOptions & { readonly limit: number }): 
 
 export async function finalize(fleet: string, options: SteerOptions): Promise<void> {
   if (options.yes !== true) await confirmName(fleet);
-  await request(finalizeFleet, goals.finalize)(fleet, options);
+  await steer({ send: finalizeFleet }, goals.finalize)(fleet, options);
 }
 
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-function steer(
-  call: (client: Fleets, fleet: string, options: SteerOptions) => Promise<Accepted>,
-  goal?: Goal,
-) {
-  return request(({ fleets }, fleet, options) => call(fleets, fleet, options), goal);
-}
+const steer = rolloutSteering({
+  kind: 'fleet',
+  look: async ({ fleets }, name) => watchedFleet(await fleets.status(name)),
+  watch: watchFleet,
+});
 
-function request(
-  call: (plane: ControlPlane, fleet: string, options: SteerOptions) => Promise<Accepted>,
-  goal?: Goal,
-) {
-  return async (fleet: string, options: SteerOptions): Promise<void> => {
-    const accepted = await withControlPlane(options, (plane) => call(plane, fleet, options));
-    print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
-    if (options.wait !== true) return;
-    await withControlPlane(options, async (plane) => {
-      await untilTakenUp(async () => watchedFleet(await plane.fleets.status(fleet)));
-      await watchFleet(plane, fleet, { ...goal, ...options });
-    });
-  };
-}
-
-export const pause = steer((client, name) => client.pause(name));
-export const resume = steer(async (client, name, { allow }) => {
-  if (allow !== undefined) await client.allow(name, allow);
-  return client.resume(name);
-}, goals.resume);
-export const approve = steer((client, name) => client.approve(name));
-export const stop = steer((client, name, { reason }) => client.stop(name, reason));
-export const rollback = steer(
-  (client, name, { reason }) => client.rollback(name, reason),
-  goals.rollback,
-);
-export const abandon = steer((client, name, { reason }) => client.abandon(name, reason));
+export const pause = steer(requests.pause);
+export const resume = steer(requests.resume, goals.resume);
+export const approve = steer(requests.approve);
+export const abandon = steer(requests.abandon);
+export const stop = steer(requests.stop);
+export const rollback = steer(requests.rollback, goals.rollback);
 export function throttle(name: string, bytes: number | null, options: SteerOptions): Promise<void> {
-  return steer((client, of) => client.throttle(of, bytes))(name, options);
+  return steer(requests.throttle)(name, { ...options, bytesPerSecond: bytes });
 }
 export function skip(name: string, cluster: string, options: SteerOptions): Promise<void> {
-  return steer((client, of) => client.skip(of, cluster))(name, options);
+  return steer(requests.skip)(name, { ...options, cluster });
 }

@@ -1,6 +1,10 @@
 /** `quorumshift schedule`: fleet rollouts that start automatically. */
 
 import type { ScheduleChange, ScheduleGiven, Schedules } from '../../client/control-plane.ts';
+import {
+  scheduleRequests as requests,
+  type ScheduleRequest,
+} from '../../client/steering-requests.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
@@ -212,29 +216,26 @@ export async function show(schedule: string, options: ScheduleOptions): Promise<
   print(options.output, report, () => scheduleText(report));
 }
 
-function steer(
-  done: string,
-  call: (client: Schedules, schedule: string, options: ScheduleOptions) => Promise<void>,
-) {
+function steer(done: string, request: ScheduleRequest) {
   return async (schedule: string, options: ScheduleOptions): Promise<void> => {
-    await withSchedules(options, (client) => call(client, schedule, options));
+    await withSchedules(options, (client) => request.send(client, schedule, options.note));
     print(options.output, { t: done, schedule }, () => `${done} schedule ${schedule}`);
   };
 }
 
-export const pause = steer('paused', (client, name, options) => client.pause(name, options.note));
-export const resume = steer('resumed', (client, name, options) =>
-  client.resume(name, options.note),
-);
-export const remove = steer('deleted', async (client, name, options) => {
-  await client.delete(name);
+export const pause = steer('paused', requests.pause);
+export const resume = steer('resumed', requests.resume);
+
+export async function remove(schedule: string, options: ScheduleOptions): Promise<void> {
+  await steer('deleted', requests.delete)(schedule, options);
   // Otherwise the store worker does this a little later.
-  await withLocalStore(options, (store) => store.schedules.declare(name, null));
-});
+  await withLocalStore(options, (store) => store.schedules.declare(schedule, null));
+}
 
 export async function trigger(schedule: string, options: ScheduleOptions): Promise<void> {
   const t =
-    (await withSchedules(options, async (client) => client.runNow?.(schedule))) ?? 'triggered';
+    (await withSchedules(options, async (client) => requests.trigger.send(client, schedule))) ??
+    'triggered';
   const texts = {
     triggered: `triggered schedule ${schedule}`,
     skipped: `skipped this run of schedule ${schedule}, because a rollout of its fleet is in progress`,

@@ -1,8 +1,8 @@
 /** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 import type { Command } from 'commander';
 
-import { overrideNames } from '../../core/migration/overrides.ts';
-import { outputOption, parseListLimit, parseLimit } from '../text/output.ts';
+import { clusterRequests } from '../../client/steering-requests.ts';
+import { outputOption, parseListLimit } from '../text/output.ts';
 import { clusterStates } from '../watch/watched-cluster.ts';
 import { onDemand } from './on-demand.ts';
 import {
@@ -10,10 +10,11 @@ import {
   addControlStoreOptions,
   addRolloutInput,
   addWatchOptions,
-  allowOption,
 } from './shared-options.ts';
+import { addSteering } from './steering.ts';
 
-const run = onDemand(() => import('../commands/cluster.ts'));
+const load = () => import('../commands/cluster.ts');
+const run = onDemand(load);
 
 export function addCommands(program: Command): void {
   const cluster = program
@@ -28,8 +29,6 @@ export function addCommands(program: Command): void {
       '<cluster>',
       'the cluster’s name in the inventory',
     );
-  const awaited = (name: string, description: string, rest = '') =>
-    addWatchOptions(onCluster(name, description, rest), { flags: '--wait', states: clusterStates });
   const files = '--inventory inventory.yaml --policy policy.yaml';
   const withInput = (name: string, description: string) =>
     addControlStoreOptions(addRolloutInput(onCluster(name, description, files))).option(
@@ -55,32 +54,5 @@ export function addCommands(program: Command): void {
   command('list', 'list cluster rollouts: running ones first, then the last to end', '--limit 10')
     .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
-  onCluster('pause', 'start no further member or cutover, and suspend copies').action(
-    run(({ pause }) => pause),
-  );
-  awaited('resume', 'continue after a pause, or retry what failed')
-    .addOption(allowOption(overrideNames))
-    .action(run(({ resume }) => resume));
-  onCluster('approve', 'approve the cutovers').action(run(({ approve }) => approve));
-  onCluster('throttle', 'limit the rate of copies and comparisons', '50MiB')
-    .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
-    .action(run(({ throttle }) => throttle));
-  onCluster('skip', 'skip a member', 'n2')
-    .argument('<member>')
-    .action(run(({ skip }) => skip));
-  awaited('rollback', 'roll back all members, the most recent first', '--reason "too slow"')
-    .option(
-      '--member <name>',
-      'roll back only this member; the rollout then waits for your decision',
-    )
-    .option('--reason <text>', 'reason to record in the audit log', 'operator')
-    .action(run(({ rollback }) => rollback));
-  awaited('finalize', 'finalize all soaking members; no rollback is possible afterwards')
-    .alias('complete')
-    .addOption(allowOption(['unhealthy-node', 'reverted-setting']))
-    .option('--yes', 'do not ask for confirmation')
-    .action(run(({ finalize }) => finalize));
-  onCluster('abandon', 'end the rollout; its members’ migrations continue independently')
-    .option('--reason <text>', 'reason to record in the audit log', 'operator')
-    .action(run(({ abandon }) => abandon));
+  addSteering(clusterRequests, { declare: onCluster, states: clusterStates, load });
 }

@@ -1,7 +1,8 @@
 /** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 import type { Command } from 'commander';
 
-import { outputOption, parseCount, parseListLimit, parseLimit } from '../text/output.ts';
+import { fleetRequests } from '../../client/steering-requests.ts';
+import { outputOption, parseCount, parseListLimit } from '../text/output.ts';
 import { fleetStates } from '../watch/watched-fleet.ts';
 import { addDiscovery } from './discovery.ts';
 import { onDemand } from './on-demand.ts';
@@ -11,11 +12,12 @@ import {
   addRolloutInput,
   addSelection,
   addWatchOptions,
-  allowOption,
 } from './shared-options.ts';
 import { addFleetHealth } from './fleet-health.ts';
+import { addSteering } from './steering.ts';
 
-const run = onDemand(() => import('../commands/fleet.ts'));
+const load = () => import('../commands/fleet.ts');
+const run = onDemand(load);
 
 /** The default number of clusters whose agents a plan queries. */
 const measuredClusters = 5;
@@ -33,8 +35,6 @@ export function addCommands(program: Command): void {
       '<fleet>',
       'a name of your choice for the fleet',
     );
-  const awaited = (name: string, description: string, rest = '') =>
-    addWatchOptions(onFleet(name, description, rest), { flags: '--wait', states: fleetStates });
   const files = '--inventory inventory.yaml --policy policy.yaml';
 
   const planning = onFleet(
@@ -66,32 +66,7 @@ export function addCommands(program: Command): void {
   command('list', 'list fleet rollouts: running ones first, then the last to end', '--limit 10')
     .option('--limit <n>', 'maximum number of results', parseListLimit, 50)
     .action(run(({ list }) => list));
-  onFleet('pause', 'start no further cluster, and pause those in progress').action(
-    run(({ pause }) => pause),
-  );
-  awaited('resume', 'continue after a pause or a stop, and retry what failed')
-    .addOption(allowOption())
-    .action(run(({ resume }) => resume));
-  onFleet('approve', 'approve the next wave').action(run(({ approve }) => approve));
-  onFleet('throttle', 'limit the rate of each member’s copies and comparisons', '50MiB')
-    .argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit', parseLimit)
-    .action(run(({ throttle }) => throttle));
-  onFleet('stop', 'emergency stop: start nothing and pause everything', '--reason "outage"')
-    .option('--reason <text>', 'reason to record in the audit log', 'operator')
-    .action(run(({ stop }) => stop));
-  onFleet('skip', 'skip a cluster that has not started or has failed', 'c17')
-    .argument('<cluster>')
-    .action(run(({ skip }) => skip));
-  awaited('rollback', 'roll back every cluster that is not finalized, the most recent first')
-    .option('--reason <text>', 'reason to record in the audit log', 'operator')
-    .action(run(({ rollback }) => rollback));
-  awaited('finalize', 'finalize all soaking clusters; no rollback is possible afterwards')
-    .alias('complete')
-    .option('--yes', 'do not ask for confirmation')
-    .action(run(({ finalize }) => finalize));
-  onFleet('abandon', 'end the rollout; clusters that have started continue independently')
-    .option('--reason <text>', 'reason to record in the audit log', 'operator')
-    .action(run(({ abandon }) => abandon));
+  addSteering(fleetRequests, { declare: onFleet, states: fleetStates, load });
   const pinning = onFleet(
     'pin',
     'store a pinned configuration again that the store has lost',

@@ -1,6 +1,7 @@
 /** `quorumshift schedule`: fleet rollouts that start automatically. */
 import { Option, type Command } from 'commander';
 
+import { scheduleRequests } from '../../client/steering-requests.ts';
 import { outputOption, parseListLimit, parseDuration } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import {
@@ -21,6 +22,8 @@ export function addCommands(program: Command): void {
       .addHelpText('after', `\nExample:\n  quorumshift schedule ${`${name} ${example}`.trim()}`);
   const onSchedule = (name: string, description: string, rest = '') =>
     command(name, description, `weekly ${rest}`).argument('<schedule>', 'name of the schedule');
+  const onRequest = (name: keyof typeof scheduleRequests, rest = '') =>
+    onSchedule(name, scheduleRequests[name].description, rest);
   const note = new Option('--note <text>', 'a note that is shown with the schedule').default('');
 
   const creation = onSchedule(
@@ -62,16 +65,14 @@ export function addCommands(program: Command): void {
   addControlStoreOptions(
     onSchedule('show', 'show a schedule’s next, recent and missed runs'),
   ).action(run(({ show }) => show));
-  onSchedule('pause', 'start no further run; a run in progress continues', '--note "freeze"')
+  onRequest('pause', '--note "freeze"')
     .addOption(note)
     .action(run(({ pause }) => pause));
-  onSchedule('resume', 'start scheduled runs again')
+  onRequest('resume')
     .addOption(note)
     .action(run(({ resume }) => resume));
-  onSchedule('trigger', 'start a run now').action(run(({ trigger }) => trigger));
-  addControlStoreOptions(
-    onSchedule('delete', 'delete a schedule; rollouts that it has started continue'),
-  ).action(run(({ remove }) => remove));
+  onRequest('trigger').action(run(({ trigger }) => trigger));
+  addControlStoreOptions(onRequest('delete')).action(run(({ remove }) => remove));
 }
 
 function addTimes(command: Command): Command {

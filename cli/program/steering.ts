@@ -1,0 +1,78 @@
+/** Declares the commands of a table of steering requests. */
+import { Argument, Option, type Command } from 'commander';
+
+import type { SteeringRequests } from '../../client/steering-requests.ts';
+import { lossNames } from '../../core/migration/losses.ts';
+import type { BodyName } from '../../schemas/http/steering.ts';
+import { parseLimit } from '../text/output.ts';
+import { onDemand } from './on-demand.ts';
+import { addWatchOptions, allowOption } from './shared-options.ts';
+
+type CommandName<Requests> = {
+  [Name in keyof Requests]: Requests[Name] extends { readonly command: null } ? never : Name;
+}[keyof Requests];
+
+type Action = (...given: never[]) => Promise<void>;
+
+interface SteeredCommands<Requests> {
+  /** Declares a command with its subject. */
+  readonly declare: (name: string, description: string, example?: string) => Command;
+  /** The choices of `--until`. */
+  readonly states: readonly string[];
+  /** Loads the action of each command, under the command's name. */
+  readonly load: () => Promise<Record<CommandName<Requests>, Action>>;
+  /** Options that the API does not have. Each replaces the body's option of the same name. */
+  readonly options?: Partial<Record<CommandName<Requests>, readonly Option[]>>;
+}
+
+export function reasonOption(): Option {
+  return new Option('--reason <text>', 'reason to record in the audit log');
+}
+
+const reason = reasonOption().default('operator');
+
+/** How the command line takes each body. */
+const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
+  plain: [],
+  overrides: [],
+  reason: [reason],
+  rate: [
+    new Argument('<bytes>', 'bytes per second, such as 50MiB; "none" removes the limit').argParser(
+      parseLimit,
+    ),
+  ],
+  proof: [new Option('--proof <digest>', 'digest of the proof').makeOptionMandatory()],
+  loss: [new Argument('<loss>', 'a loss that the status offers').choices(lossNames), reason],
+  member: [new Argument('<member>')],
+  memberOrAll: [
+    new Option(
+      '--member <name>',
+      'roll back only this member; the rollout then waits for your decision',
+    ),
+    reason,
+  ],
+  cluster: [new Argument('<cluster>')],
+};
+
+export function addSteering<Requests extends SteeringRequests<never>>(
+  requests: Requests,
+  { declare, states, load, options }: SteeredCommands<Requests>,
+): void {
+  for (const [key, request] of Object.entries(requests)) {
+    if (request.command === null) continue;
+    const name = key as CommandName<Requests>;
+    const { example, waits, confirms, overrides } = request.command ?? {};
+    const own = options?.[name] ?? [];
+    const command = declare(key, request.description, example);
+    if (request.formerName !== undefined) command.alias(request.formerName);
+    if (waits) addWatchOptions(command, { flags: '--wait', states });
+    if (overrides) command.addOption(allowOption(overrides));
+    for (const input of inputs[request.body]) {
+      if (input instanceof Argument) command.addArgument(input);
+      else if (own.every(({ long }) => long !== input.long)) command.addOption(input);
+    }
+    for (const option of own) command.addOption(option);
+    if (confirms) command.option('--yes', 'do not ask for confirmation');
+    command.action(onDemand(load)((actions) => actions[name] as () => Promise<void>));
+  }
+}

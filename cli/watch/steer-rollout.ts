@@ -1,0 +1,46 @@
+/** Sends a request to the rollout of a cluster or a fleet, prints the answer, and follows it. */
+import type { ControlPlane } from '../../client/control-plane.ts';
+import type { Override } from '../../core/migration/overrides.ts';
+import type { Accepted } from '../../workflows/messages.ts';
+import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { print } from '../text/output.ts';
+import { untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
+import type { WatchOptions } from './watch.ts';
+import type { Watched } from './watched.ts';
+
+export interface SteerOptions extends ConnectionOptions, WaitOptions {
+  readonly reason: string;
+  readonly member?: string;
+  readonly yes?: boolean;
+  readonly allow?: readonly Override[];
+}
+
+interface SteeredRollout {
+  readonly kind: 'cluster' | 'fleet';
+  readonly look: (plane: ControlPlane, name: string) => Promise<Watched>;
+  readonly watch: (plane: ControlPlane, name: string, options: WatchOptions) => Promise<void>;
+}
+
+/** Makes a command's action. The request's body is taken from the action's options. */
+type Steer = <Body>(
+  request: {
+    send(plane: ControlPlane, name: string, body: Body, options: undefined): Promise<Accepted>;
+  },
+  goal?: Goal,
+) => (name: string, options: Omit<SteerOptions, 'member'> & Body) => Promise<void>;
+
+export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
+  return (request, goal) => async (name, options) => {
+    const accepted = await withControlPlane(options, async (plane) => {
+      if (options.allow !== undefined) await plane[`${kind}s`].allow(name, options.allow);
+      return request.send(plane, name, options, undefined);
+    });
+    const paused = accepted.paused === true ? `; it is paused: "${kind} resume ${name}"` : '';
+    print(options.output, { t: 'accepted', ...accepted }, () => `accepted${paused}`);
+    if (options.wait !== true) return;
+    await withControlPlane(options, async (plane) => {
+      await untilTakenUp(() => look(plane, name));
+      await watch(plane, name, { ...goal, ...options });
+    });
+  };
+}

@@ -1,0 +1,28 @@
+/** The bodies of steering requests, by the names that `client/steering-requests.ts` gives them. */
+import type { z } from 'zod';
+
+import { approveMigrationSchema } from './migration.ts';
+import {
+  acceptLossSchema,
+  allowSchema,
+  mayReasonSchema,
+  mustReasonSchema,
+  throttleSchema,
+} from './operation.ts';
+import { rollbackClusterSchema, skipClusterSchema, skipMemberSchema } from './rollout.ts';
+
+export const steeringBodies = {
+  plain: mayReasonSchema,
+  reason: mustReasonSchema,
+  overrides: allowSchema,
+  rate: throttleSchema,
+  proof: approveMigrationSchema,
+  loss: acceptLossSchema,
+  member: skipMemberSchema,
+  memberOrAll: rollbackClusterSchema,
+  cluster: skipClusterSchema,
+};
+
+export type BodyName = keyof typeof steeringBodies;
+
+export type BodyOf<Name extends BodyName> = z.output<(typeof steeringBodies)[Name]>;
