@@ -10,7 +10,7 @@ import type { Finding } from '../contract.ts';
 import { refusalOf } from '../members/adapters/http-call.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { lookUpExpiryMs } from '../members/adapters/token-expiry.ts';
+import { hasParentToken, lookUpExpiryMs } from '../members/adapters/token-expiry.ts';
 import { unchecked, type Warning } from './findings.ts';
 
 /** The agent has 5 s for its whole answer, also while a server hangs. */
@@ -40,6 +40,7 @@ export async function checkCredentials(access: ServerAccess, cluster: string): P
     // A bundle may still hold the authority that was rotated out.
     checkCertificate(`${cluster} CA certificate`, access.caFile, (all) => Math.max(...all)),
     checkAccess(access, cluster),
+    checkParent(access, cluster),
   ]);
   return found.flat();
 }
@@ -67,6 +68,13 @@ async function checkAccess(access: ServerAccess, cluster: string): Promise<Findi
     const measured = tokenFile ? 'it has expired, or lacks a permission' : 'the server needs one';
     return [{ check, ok: false, measured, limit, remedy }];
   }
+}
+
+async function checkParent(access: ServerAccess, cluster: string): Promise<Finding[]> {
+  if (!(await hasParentToken(access))) return [];
+  const measured = 'it is not an orphan, so it ends when the token that created it ends';
+  const remedy = `Create a token with -orphan, or from a role with orphan=true, and put it into ${access.tokenFile ?? ''}. The --token-file of enroll does that on all servers.`;
+  return [{ check: `${cluster} token parent`, ok: true, measured, limit, remedy }];
 }
 
 /** In milliseconds since 1970; null if the token lasts, and a warning if the lookup fails. */

@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { renewToken, lookUpExpiryMs } from '../../activities/members/adapters/token-expiry.ts';
 import { checkCredentials } from '../../activities/preflight/token-checks.ts';
-import { isUnchecked } from '../../core/migration/warnings.ts';
+import { isUnchecked, isWarning } from '../../core/migration/warnings.ts';
 import {
   consul,
   nomad,
@@ -14,6 +15,8 @@ import {
   vault,
   type Answers,
 } from '../activities/members/stand-in-server.ts';
+import { freePort } from '../setup/free-ports.ts';
+import { missing, toolchains } from '../setup/toolchain.ts';
 
 const expiry = '2030-01-01T00:00:00Z';
 const expiryMs = Date.parse(expiry);
@@ -68,3 +71,47 @@ test.each<[keyof typeof servers, Answers[string], 'unchecked' | 'lasting']>([
     result === 'unchecked' ? [['kv token', true]] : [],
   );
 });
+
+test.skipIf(missing('vault'))(
+  'a real Vault renews the token of a periodic role, no other is prolonged, and a child has a warning',
+  async () => {
+    const address = `127.0.0.1:${await freePort()}`;
+    const flags = [
+      '-dev-no-store-token',
+      '-dev-root-token-id=root',
+      `-dev-listen-address=${address}`,
+    ];
+    const server = spawn(process.env[toolchains.vault] ?? '', ['server', '-dev', ...flags], {
+      stdio: 'ignore',
+    });
+    onTestFinished(() => void server.kill('SIGKILL'));
+    const url = `http://${address}`;
+    const post = (path: string, body: object): Promise<Response> =>
+      fetch(`${url}/v1/auth/token/${path}`, {
+        method: 'POST',
+        headers: { 'X-Vault-Token': 'root' },
+        body: JSON.stringify(body),
+      });
+    const tokenOf = async (role: string, settings: object) => {
+      await expect.poll(async () => (await post(`roles/${role}`, settings)).ok).toBe(true);
+      const made = await post(`create/${role}`, { policies: ['default'], ttl: '1h' });
+      const tokenFile = await writeToken();
+      await writeFile(tokenFile, JSON.parse(await made.text()).auth.client_token);
+      const access = { kind: 'vault', url, tokenFile, timeoutSeconds: 30 } as const;
+      const beforeMs = await lookUpExpiryMs(access);
+      const lastsMs = await renewToken(access);
+      const warned = (await checkCredentials(access, 'kv')).filter(isWarning);
+      const isChild = warned.some(({ check }) => check === 'kv token parent');
+      return { access, beforeMs, lastsMs, afterMs: await lookUpExpiryMs(access), isChild };
+    };
+
+    const periodic = await tokenOf('periodic', { token_period: 600, orphan: true });
+    expect(periodic).toMatchObject({ lastsMs: 600_000, afterMs: null, isChild: false });
+    const fixed = await tokenOf('fixed', {});
+    expect(fixed).toMatchObject({ lastsMs: null, isChild: true });
+    expect(Math.abs((fixed.afterMs ?? 0) - (fixed.beforeMs ?? 0))).toBeLessThan(60_000);
+    await post('roles/periodic', { token_explicit_max_ttl: 300 });
+    await renewToken(periodic.access);
+    expect(await lookUpExpiryMs(periodic.access)).toBeGreaterThan(Date.now());
+  },
+);

@@ -12,11 +12,24 @@ const vaultSchema = z.object({
   data: z.object({
     expire_time: z.string().nullish(),
     period: z.number().default(0),
+    role: z.string().default(''),
+    accessor: z.string().default(''),
+    orphan: z.boolean().default(true),
+    ttl: z.number().default(0),
+    creation_ttl: z.number().default(0),
     renewable: z.boolean().default(false),
     creation_time: z.number().default(0),
     explicit_max_ttl: z.number().default(0),
   }),
 });
+
+const renewalSchema = z.object({ auth: z.object({ lease_duration: z.number() }) });
+
+/**
+ * What the last renewal showed of a role's token, by its accessor. Vault's lookup has neither the
+ * period nor the maximum of a role. `capped` is a periodic token that got less than its period.
+ */
+const roleTokens = new Map<string, 'periodic' | 'capped' | 'fixed'>();
 
 /** The token files that this process keeps renewing, unless its last renewal has failed. */
 const renewedFiles = new Set<string | undefined>();
@@ -51,9 +64,17 @@ async function askExpiryMs(access: ServerAccess): Promise<number> {
   if (access.kind !== 'vault')
     return Date.parse((await api.get('acl/token/self', aclSchema)).ExpirationTime ?? '');
   const { data } = await api.get('auth/token/lookup-self', vaultSchema);
-  if (data.period === 0 || !data.renewable || !renewedFiles.has(access.tokenFile))
+  const isPeriodic = data.period > 0 || roleTokens.get(data.accessor) === 'periodic';
+  if (!isPeriodic || !data.renewable || !renewedFiles.has(access.tokenFile))
     return Date.parse(data.expire_time ?? '');
   return data.explicit_max_ttl === 0 ? 0 : (data.creation_time + data.explicit_max_ttl) * 1000;
+}
+
+/** Whether Vault revokes the token together with the one that created it. False if unknown. */
+export async function hasParentToken(access: ServerAccess): Promise<boolean> {
+  if (access.kind !== 'vault' || access.tokenFile === undefined) return false;
+  const asked = new ServerApi(access).get('auth/token/lookup-self', vaultSchema);
+  return (await asked.catch(() => null))?.data.orphan === false;
 }
 
 /**
@@ -64,10 +85,18 @@ export async function renewToken(access: ServerAccess): Promise<number | null> {
   const api = new ServerApi(access);
   renewedFiles.add(access.tokenFile);
   const { data } = await api.get('auth/token/lookup-self', vaultSchema);
-  if (data.period === 0 || !data.renewable) return null;
+  const mayBePeriodic = data.role !== '' && roleTokens.get(data.accessor) !== 'fixed';
+  if (!data.renewable || (data.period === 0 && !mayBePeriodic)) return null;
   try {
-    const schema = z.object({ auth: z.object({ lease_duration: z.number() }) });
-    return (await api.get('auth/token/renew-self', schema, {})).auth.lease_duration * 1000;
+    // Vault ignores the increment of a periodic token. This one does not prolong any other.
+    const increment = Math.max(1, data.ttl - 1);
+    const { auth } = await api.get('auth/token/renew-self', renewalSchema, { increment });
+    const seconds = auth.lease_duration;
+    if (data.period > 0) return seconds * 1000;
+    const isFixed = seconds === increment;
+    const kind = seconds < data.creation_ttl ? 'capped' : 'periodic';
+    roleTokens.set(data.accessor, isFixed ? 'fixed' : kind);
+    return isFixed ? null : seconds * 1000;
   } catch (error) {
     renewedFiles.delete(access.tokenFile);
     throw error;
