@@ -11,6 +11,7 @@ import {
 } from '../../schemas/control-config.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-connection.ts';
+import { warnOfVariables } from '../../worker/temporal/temporal-variables.ts';
 import { untilAvailable } from '../../worker/until-available.ts';
 import { type TemporalOptions } from '../options/temporal-options.ts';
 import { onStop } from '../stop-signals.ts';
@@ -35,6 +36,7 @@ export async function api(options: ApiOptions): Promise<void> {
       : await readControlConfig(options.config);
   const config = controlConfigSchema.parse({ ...file, api: overridden(file.api, listen, tokens) });
   const log = processLog('api', options.logFormat);
+  warnOfVariables((text) => log(text, {}, 'warn'));
   const running = await untilAvailable({ ...options, log }, () => serveApi(target, config));
   log(apiText(running.url, config.api));
   await new Promise<void>((stopped) => onStop(() => stopped()));

@@ -6,6 +6,7 @@ import { parseLabels } from '../../control/rollouts/rollout-input.ts';
 import { assert } from '../../core/errors.ts';
 import { launcher } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { sshHostOf } from '../migrate/options.ts';
 import { packageVersion } from '../package-version.ts';
 import { credentialsNote, insteadOfMigrate, leftNote, weeklyCommand } from './advice.ts';
@@ -60,6 +61,10 @@ export async function planEnrollment(run: Run): Promise<Plan> {
   );
   const ahead = installs ? whyAhead(await controlWorkers(control), terms.version) : null;
   if (ahead !== null) throw refused(cluster, ahead);
+  // These come first, because they may explain why a machine cannot connect.
+  for (const { host, temporal } of connected)
+    for (const text of variableWarnings(temporal.variables))
+      run.say(`Warning: on ${host}, ${text}`);
   await requireReach(run, connected);
 
   const {

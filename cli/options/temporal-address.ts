@@ -2,6 +2,7 @@
 import { availableParallelism, loadavg } from 'node:os';
 
 import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-target.ts';
+import { warnOfVariables } from '../../worker/temporal/temporal-variables.ts';
 
 /** How long after its start a command reports that the server does not respond. */
 const reportAfterMs = 1_900;
@@ -32,6 +33,7 @@ export interface TemporalOptions {
 }
 
 export function targetOf({ address, namespace }: TemporalOptions): TemporalTarget {
+  warnOfVariables((text) => process.stderr.write(`warning: ${text}\n`));
   return temporalTarget({
     ...(address !== undefined && { address }),
     ...(namespace !== undefined && { namespace }),

@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
+import { connectConfig } from '../../worker/temporal/connect-config.ts';
+import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -50,3 +52,26 @@ test.skipIf(missing('temporal'))(
     await expect(client.workflowService.getSystemInfo({})).rejects.toThrow('has been shut down');
   },
 );
+
+test.each([
+  ['True', true, 0],
+  ['YES', true, 0],
+  ['on', true, 0],
+  ['1', true, 0],
+  [undefined, true, 0],
+  ['False', false, 0],
+  ['', false, 0],
+  ['ture', false, 1],
+])('with an API key and TEMPORAL_TLS=%s, TLS is %s', (value, isOn, warnings) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('TEMPORAL_API_KEY', 'key');
+  vi.stubEnv('TEMPORAL_TLS', value);
+  expect(Boolean(connectConfig().connectionOptions.tls)).toBe(isOn);
+  expect(variableWarnings({ TEMPORAL_TLS: value })).toHaveLength(warnings);
+});
+
+test('a misspelled variable has a warning without its value', () => {
+  const known = { TEMPORAL_GRPC_META_A: 'b', TEMPORAL_FRONTEND_PORT_7233_TCP: 'c', HOME: '/' };
+  const warnings = variableWarnings({ ...known, TEMPORAL_APIKEY: 'secret' });
+  expect(warnings).toEqual([expect.stringMatching(/^TEMPORAL_APIKEY is unknown(?!.*secret)/)]);
+});

@@ -5,6 +5,7 @@ import { loadClientConnectConfig } from '@temporalio/envconfig';
 
 import { fail, messageOf } from '../../core/errors.ts';
 import { credentialIn, type CredentialKind } from '../../schemas/parsing/credential-text.ts';
+import { sdkVariables } from './temporal-variables.ts';
 
 type ConnectConfig = ReturnType<typeof loadClientConnectConfig>;
 
@@ -34,13 +35,14 @@ function pem(kind: CredentialKind, name: string, bytes: Uint8Array): Buffer {
 
 /** A home directory that a sandbox hides has no profile, unless one is asked for by name. */
 function loaded(): ConnectConfig {
+  const overrideEnvVars = sdkVariables();
   try {
-    return loadClientConnectConfig();
+    return loadClientConnectConfig({ overrideEnvVars });
   } catch (error) {
     const { code, path = '' } = error as NodeJS.ErrnoException;
     const isNamed = process.env['TEMPORAL_CONFIG_FILE'] ?? process.env['TEMPORAL_PROFILE'];
     const isHidden = (code === 'EACCES' || code === 'ENOTDIR') && !existsSync(path);
     if (!isHidden || isNamed !== undefined) throw error;
-    return loadClientConnectConfig({ disableFile: true });
+    return loadClientConnectConfig({ overrideEnvVars, disableFile: true });
   }
 }

@@ -5,6 +5,7 @@
 import { fail, messageOf } from '../../core/errors.ts';
 import { defaultAddress } from '../dev/dev-discovery.ts';
 import { connectConfig } from './connect-config.ts';
+import { tlsHint } from './temporal-variables.ts';
 
 export interface TemporalTarget {
   readonly address: string;
@@ -21,7 +22,7 @@ export function temporalTarget(overrides: Partial<TemporalTarget> = {}): Tempora
 }
 
 export function unavailable(address: string, cause: unknown): Error {
-  const reason = messageOf(cause);
+  const reason = `${messageOf(cause)}${tlsHint()}`;
   return fail('temporal.unavailable', { address, reason }, { cause });
 }
 

@@ -12,6 +12,7 @@ import { connectConfig } from './connect-config.ts';
 import { requireListening } from './require-listening.ts';
 import { connectClient, unavailable, type TemporalTarget } from './temporal-connection.ts';
 import { installRuntime } from './temporal-runtime.ts';
+import { warnOfVariables } from './temporal-variables.ts';
 
 /** Addresses of this machine. There gzip, the SDK's default, only costs both sides time. */
 const nearby = /^(localhost|127\.[\d.]+|\[::1\]):\d+$/;
@@ -40,6 +41,7 @@ export async function connectWorker(
   log: Log,
   metricsPort?: number,
 ): Promise<NativeConnection> {
+  warnOfVariables((text) => log(text, {}, 'warn'));
   // The workers' own connection waits for half a minute if a server hangs.
   await requireListening(target.address);
   await (await connectClient(target)).connection.close();
