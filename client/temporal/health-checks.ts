@@ -83,6 +83,13 @@ export class HealthChecks {
     return [...checks, ...(await this.#machines(machines))];
   }
 
+  /** The machine's failed checks that a rollout's plan does not make. */
+  async besidesPlan(host: string): Promise<HealthCheck[]> {
+    const names = [`clock of ${host}`, `one agent of the name ${host}`];
+    const checks = await this.#machines([{ host, agentId: null }]);
+    return checks.filter(({ check, ok }) => !ok && names.includes(check));
+  }
+
   async #server(): Promise<HealthCheck> {
     const check = 'Temporal server';
     const info = await this.#ask(() => this.#client.connection.workflowService.getSystemInfo({}));
@@ -276,11 +283,11 @@ function clockCheck(
 ): HealthCheck {
   const behind = Math.max(0, beganMs - nowMs);
   const ahead = Math.max(0, nowMs - endedMs);
-  const away = ahead > 0 ? `at least ${ahead} ms ahead` : `at least ${behind} ms behind`;
+  const away = ahead > 0 ? `at least ${ahead} ms ahead of` : `at least ${behind} ms behind`;
   const within = `no more than ${endedMs - beganMs} ms from this one`;
   return holds(behind + ahead < clockLimitMs, {
     check: `clock of ${host}`,
-    measured: behind + ahead === 0 ? within : `${away} of this one`,
+    measured: behind + ahead === 0 ? within : `${away} this one`,
     remedy: 'Synchronize both clocks with NTP.',
   });
 }
