@@ -275,23 +275,26 @@ test('a probe that fails already refuses a migration, but no rollback', () => {
   expect(run('check-probe', { direction: 'back' })).toBe('');
 });
 
-test('the hook of an earlier release is understood, and today’s undoes its change [SITE-7]', () => {
-  const files = { 'v.hcl': 'storage "raft" { raft_wal = "0" }' };
-  const { root, config, run, read } = machine('vault', files);
-  const earlier = readFileSync('test/golden/vault-hooks-1.sh', 'utf8').replace(
-    /^config=.*/m,
-    `config=${config}`,
-  );
-  for (const [script, direction, value] of [
-    [earlier, 'forward', '"true"'],
-    [readFileSync(join(root, 'hooks'), 'utf8'), 'back', '"0"'],
-  ] as const) {
-    expect([unitNamedIn(script), editedBy(script)?.path]).toEqual(['vault', config]);
-    writeFileSync(join(root, 'hooks'), script);
-    expect(run('repoint', { direction })).toBe('');
-    expect(read()['v.hcl']).toContain(value);
-  }
-});
+test.each([1, 2])(
+  'the released hook %i is understood, and today’s undoes its change [SITE-7]',
+  (version) => {
+    const files = { 'v.hcl': 'storage "raft" { raft_wal = "0" }' };
+    const { root, config, run, read } = machine('vault', files);
+    const earlier = readFileSync(`test/golden/vault-hooks-${version}.sh`, 'utf8').replace(
+      /^config=.*/m,
+      `config=${config}`,
+    );
+    for (const [script, direction, value] of [
+      [earlier, 'forward', '"true"'],
+      [readFileSync(join(root, 'hooks'), 'utf8'), 'back', '"0"'],
+    ] as const) {
+      expect([unitNamedIn(script), editedBy(script)?.path]).toEqual(['vault', config]);
+      writeFileSync(join(root, 'hooks'), script);
+      expect(run('repoint', { direction })).toBe('');
+      expect(read()['v.hcl']).toContain(value);
+    }
+  },
+);
 
 test('a template’s words, and bytes that are not UTF-8, stay', async () => {
   const { config, edit } = machine('vault', {});

@@ -34,12 +34,7 @@ import { ClusterEnvironment } from './cluster/cluster-environment.ts';
 import { FleetEnvironment } from './fleet/fleet-environment.ts';
 import { enforceSigning, recordSigned, signedRuns } from './signing/signing-fleet.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
-import {
-  patchIdsIn,
-  patchIdsOfToday,
-  releasedIds,
-  releasedWithoutHistory,
-} from './support/patch-ids.ts';
+import { patchIdsIn, patchIdsOfToday, racesWithoutHistory } from './support/patch-ids.ts';
 import {
   othersByType,
   recordedFleets,
@@ -50,6 +45,8 @@ import {
 
 const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');
+/** The commits whose histories today's code must replay. Each has a folder. */
+const releases = ['c969efc', '0764423', 'c10f6d8'];
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */
@@ -223,13 +220,8 @@ describe('the workflow of today', () => {
     expect(types).toEqual(new Set(Object.keys(workflows)));
   });
 
-  test('replays the histories that 0.5.0 wrote', async () => {
-    const types = await replay(historiesIn(join(histories, 'c969efc')), await workflowBundle());
-    expect(types.size).toBe(14);
-  });
-
-  test('replays the histories that 0764423 wrote', async () => {
-    const types = await replay(historiesIn(join(histories, '0764423')), await workflowBundle());
+  test.each(releases)('replays the histories that %s wrote', async (release) => {
+    const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
     expect(types.size).toBe(14);
   });
 
@@ -241,16 +233,12 @@ describe('the workflow of today', () => {
     await replay(isExhaustive ? historiesIn(dirname(file)) : [file], { code: reworded });
   });
 
-  test('has a history for each released patch id, but for the named ones', async () => {
-    const files = [histories, join(histories, 'c969efc'), join(histories, '0764423')].flatMap(
-      historiesIn,
-    );
+  test('has a history for each patch id, except for the named races', async () => {
+    const files = ['.', ...releases].flatMap((folder) => historiesIn(join(histories, folder)));
     const recorded = new Set((await Promise.all(files.map(textOf))).flatMap(patchIdsIn));
     const ids = patchIdsOfToday();
-    const unrecorded = ids.filter((id) => !recorded.has(id));
-    console.log(`No history has these patch ids: ${unrecorded.join(', ')}`);
-    expect(ids).toEqual(expect.arrayContaining([...recorded, ...releasedWithoutHistory]));
-    expect(unrecorded.filter((id) => releasedIds.includes(id))).toEqual(releasedWithoutHistory);
+    expect(ids).toEqual(expect.arrayContaining([...recorded]));
+    expect(ids.filter((id) => !recorded.has(id))).toEqual(racesWithoutHistory);
   });
 });
 

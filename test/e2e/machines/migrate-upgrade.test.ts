@@ -15,6 +15,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [3, '6acfd42', 'finalize', 'finalized'],
   [3, '0764423', 'finalize', 'finalized'],
   [1, '0764423', 'rollback', 'rolled-back'],
+  [3, 'c10f6d8', 'finalize', 'finalized'],
+  [1, 'c10f6d8', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: 1_500_000 },
