@@ -18,6 +18,8 @@ export const limits = {
   headerBytes: 16 * kibibyte,
   /** Concurrent requests, not counting streams. */
   requests: 200,
+  /** The longest time that `Prefer: wait` delays the response to a change. */
+  waitSeconds: 60,
   /** Concurrent event streams. */
   streams: 500,
   /** Concurrent event streams of one token. */

@@ -4,13 +4,14 @@ import swaggerUi from '@fastify/swagger-ui';
 import { jsonSchemaTransform, jsonSchemaTransformObject } from 'fastify-type-provider-zod';
 
 import type { ApiApp } from './context.ts';
+import { withPortableSchemas } from './portable-schemas.ts';
 
 export const docsPrefix = '/docs';
 
 /**
  * The version of the resources under /v1. Raise it with every change that is visible to clients.
  */
-const apiVersion = '1.0.0';
+const apiVersion = '1.1.0';
 
 /** Removes unreferenced schemas: the input variants of responses, and the reverse. */
 function onlyUsed<Document extends object>(document: Document): Document {
@@ -60,7 +61,8 @@ export async function addOpenApi(app: ApiApp): Promise<void> {
       },
     },
     transform: jsonSchemaTransform,
-    transformObject: (document) => onlyUsed(jsonSchemaTransformObject(document)),
+    transformObject: (document) =>
+      withPortableSchemas(onlyUsed(jsonSchemaTransformObject(document))),
   });
   await app.register(swaggerUi, { routePrefix: docsPrefix, staticCSP: true });
 }

@@ -7,6 +7,7 @@ import { z } from 'zod';
 
 import { problemSchema } from '../schemas/http/problem.ts';
 import type { RouteRole } from './auth/principal.ts';
+import { limits } from './limits.ts';
 import { problemType } from './problems.ts';
 
 /** Describes each HTTP status that the error registry can produce. */
@@ -16,7 +17,7 @@ const problemTexts = {
   403: 'The token’s role does not allow this',
   404: 'The resource does not exist',
   409: 'The current state does not allow this, or the first request with this key is still in progress',
-  412: 'The resource does not match If-Match',
+  412: 'The condition in If-Match or If-None-Match does not hold',
   413: 'The body is too large',
   414: 'The URL is too long',
   415: 'The body is not JSON',
@@ -41,16 +42,32 @@ const keyHeader = z.looseObject({
     .describe(
       'A new value for each change, and the same value for a retry. Keys are kept for a day.',
     ),
+  prefer: z
+    .string()
+    .exactOptional()
+    .describe(
+      `"wait=<seconds>" waits up to ${limits.waitSeconds} seconds for the outcome, instead of 2.`,
+    ),
 });
 
 /** The headers that make a change conditional on the state that it replaces. */
 export const conditionalHeaders = keyHeader.extend({
   'if-match': z.string().max(200).exactOptional().describe('ETag of the version to replace'),
+  'if-none-match': z
+    .string()
+    .max(200)
+    .exactOptional()
+    .describe('"*" only creates, and never replaces'),
 });
 
 /** The tags of an `If-Match` header; null if the header is absent. */
 export function tagsIn(header: string | undefined): string[] | null {
   return header === undefined ? null : (header.match(/(?:W\/)?"[^"]*"|\*/g) ?? []);
+}
+
+/** The tags of an `If-None-Match` header, for which a weak tag equals the strong one. */
+export function excludedTagsIn(header: string | undefined): string[] {
+  return (tagsIn(header) ?? []).map((tag) => tag.replace(/^W\//, ''));
 }
 
 export const eventHeader = z.looseObject({

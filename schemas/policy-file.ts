@@ -5,6 +5,7 @@
 import { z } from 'zod';
 
 import { bytesOf, secondsOf, sizePattern, timePattern } from '../core/text/written-amounts.ts';
+import { migrationPolicySchema } from './migration.ts';
 import { rolloutPolicySchema } from './rollout-policy.ts';
 
 const { shape } = rolloutPolicySchema;
@@ -12,9 +13,10 @@ const replica = shape.replica.unwrap().shape;
 
 type Amount = z.ZodType<number | null, number | null | undefined>;
 
-const time = z.string().regex(timePattern).transform(secondsOf);
-const size = z.string().regex(sizePattern).transform(bytesOf);
-const zero = z.literal(0).transform(() => null);
+// Each union needs its own alternatives, because the API's document omits those that are shared.
+const time = () => z.string().regex(timePattern).transform(secondsOf);
+const size = () => z.string().regex(sizePattern).transform(bytesOf);
+const zero = () => z.literal(0).transform(() => null);
 const none = z.literal('none').transform(() => null);
 
 /** A problem is reported in the words of `stored`, unless the value is text of another form. */
@@ -34,8 +36,8 @@ function written<Stored extends z.ZodType>(
   return { read: z.preprocess(convert, stored), described: z.union([stored, ...others]) };
 }
 
-const seconds = <Stored extends Amount>(stored: Stored, ...more: (typeof zero)[]) =>
-  written(stored, [time, ...more], 'a time such as 90s, 30m, 12h or 7d');
+const seconds = <Stored extends Amount>(stored: Stored, ...more: ReturnType<typeof zero>[]) =>
+  written(stored, [time(), ...more], 'a time such as 90s, 30m, 12h or 7d');
 
 const perCluster = (word: string) => [z.literal(word).transform(() => 'per-cluster')];
 
@@ -46,16 +48,16 @@ const ofRollout = {
   finalize: written(shape.finalize, perCluster('auto')),
 };
 
-const threshold = written(shape.minReclaimable.unwrap(), [size]);
+const threshold = written(shape.minReclaimable.unwrap(), [size()]);
 const skipAfter = seconds(shape.skipBlockedAfterSeconds.unwrap());
 const rescueAfter = seconds(replica.rescueAfterSeconds.unwrap());
 
 const ofReplica = {
-  probeEverySeconds: seconds(replica.probeEverySeconds, zero),
-  validateEverySeconds: seconds(replica.validateEverySeconds, zero),
+  probeEverySeconds: seconds(replica.probeEverySeconds, zero()),
+  validateEverySeconds: seconds(replica.validateEverySeconds, zero()),
   proofMaxAgeSeconds: seconds(replica.proofMaxAgeSeconds),
-  probeFailures: written(replica.probeFailures, [zero]),
-  bytesPerSecond: written(replica.bytesPerSecond, [size, none], 'a size such as 50MiB'),
+  probeFailures: written(replica.probeFailures, [zero()]),
+  bytesPerSecond: written(replica.bytesPerSecond, [size(), none], 'a size such as 50MiB'),
 };
 
 type Form = 'read' | 'described';
@@ -106,3 +108,15 @@ export const requestPolicySchema = describedPolicySchema
   .meta({ id: 'RequestedPolicy' })
   .transform((policy) => policy as z.input<typeof rolloutPolicySchema>)
   .pipe(rolloutPolicySchema);
+
+/** The policy of a single migration for the API, with the same forms of times and sizes. */
+export const requestMigrationPolicySchema = z
+  .strictObject({
+    ...migrationPolicySchema.shape,
+    ...inForm(ofReplica, 'described'),
+    soakSeconds: seconds(migrationPolicySchema.shape.soakSeconds).described,
+    rescueAfterSeconds: rescueAfter.described.exactOptional(),
+  })
+  .prefault({})
+  .transform((policy) => policy as z.input<typeof migrationPolicySchema>)
+  .pipe(migrationPolicySchema);

@@ -22,9 +22,10 @@ import type { Problem } from '../../schemas/http/problem.ts';
 import { identityOf, principalOf } from '../auth/authentication.ts';
 import type { Principal } from '../auth/principal.ts';
 import { sendProblem } from '../problems.ts';
+import { preferredWait } from './preferred-wait.ts';
 
-/** A change that takes longer is reported as running. */
-const answerWithinMs = 2_000;
+/** A change that takes longer is reported as running, unless the client prefers to wait. */
+const answerWithinSeconds = 2;
 
 /** How long the outcome of a change waits for a store that is down. */
 const outageMs = 60 * 60 * 1000;
@@ -82,6 +83,8 @@ export class Changes {
   readonly #store: ControlStore;
   readonly #problemOf: (error: unknown, instance: string) => Problem;
   readonly #underWay = new Map<string, Promise<OperationAnswer>>();
+  /** Each ends the wait of one response. */
+  readonly #waits = new Set<AbortController>();
   #isRenewing = false;
 
   constructor(options: {
@@ -123,8 +126,26 @@ export class Changes {
     this.#underWay.set(id, running);
     this.#renewLater();
     void running.finally(() => this.#underWay.delete(id)).catch(() => {});
-    const ended = await withTimeLimit(running, answerWithinMs, () => null);
+    const ended = await this.#waitFor(running, reply);
     return send(reply, ended ?? { ...unended, id, action, subject, by, createdAt });
+  }
+
+  /** Returns the ended operation, or null once the response is due or the server shuts down. */
+  async #waitFor(
+    running: Promise<OperationAnswer>,
+    reply: FastifyReply,
+  ): Promise<OperationAnswer | null> {
+    const preferred = preferredWait(reply.request.headers['prefer']);
+    if (preferred !== null) void reply.header('preference-applied', `wait=${preferred}`);
+    const wait = new AbortController();
+    this.#waits.add(wait);
+    const due = delay((preferred ?? answerWithinSeconds) * 1000, null, { signal: wait.signal });
+    try {
+      return await Promise.race([running, due.catch(() => null)]);
+    } finally {
+      wait.abort();
+      this.#waits.delete(wait);
+    }
   }
 
   /** Shows other servers that this one is still running its operations. */
@@ -159,6 +180,7 @@ export class Changes {
   async settle(timeoutMs: number): Promise<void> {
     const all = Promise.allSettled(this.#underWay.values());
     await withTimeLimit(all, timeoutMs, () => null);
+    for (const wait of this.#waits) wait.abort();
   }
 
   /** Never rejects with an error of the change itself, because that error is its outcome. */
@@ -238,9 +260,13 @@ function operationIdOf(principal: Principal, key: string): string {
 function fingerprint(request: FastifyRequest): string {
   const { method, params, query, body, headers } = request;
   const route = request.routeOptions.url;
-  const condition = headers['if-match'];
+  const { 'if-match': condition, 'if-none-match': excluded } = headers;
   const asked = { method, route, params, query, body: body ?? null };
-  const whole = canonicalJson(condition === undefined ? asked : { ...asked, condition });
+  const whole = canonicalJson({
+    ...asked,
+    ...(condition !== undefined && { condition }),
+    ...(excluded !== undefined && { excluded }),
+  });
   return createHash('sha256').update(whole).digest('hex');
 }
 

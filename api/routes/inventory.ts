@@ -33,7 +33,7 @@ import { cursorOf, placeOf } from '../requests/cursor.ts';
 import { readInventoryBody } from '../requests/inventory-body.ts';
 import { ReadBody } from '../requests/json-body.ts';
 import type { GivenInventory } from '../requests/read-inventory.ts';
-import { conditionalHeaders, problemAnswer, tagsIn } from '../route-schemas.ts';
+import { conditionalHeaders, excludedTagsIn, problemAnswer, tagsIn } from '../route-schemas.ts';
 import { addInventoryUpdate } from './inventory-update.ts';
 
 const tags = ['inventory'];
@@ -75,6 +75,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
       const dryRun = request.query.dryRun === 'true';
       const { content, digest } = givenInventory(request.body);
       const expected = tagsIn(request.headers['if-match']);
+      const excluded = excludedTagsIn(request.headers['if-none-match']);
       return changes.take(request, reply, ({ by }) => ({
         action: 'inventory.put',
         subject: 'inventory',
@@ -82,7 +83,14 @@ function addPut(app: ApiApp, context: ApiContext): void {
         does: {
           digests: [digest],
           run: async () => {
-            const done = await store.inventories.replace({ content, digest, by, expected, dryRun });
+            const done = await store.inventories.replace({
+              content,
+              digest,
+              by,
+              expected,
+              excluded,
+              dryRun,
+            });
             // A large inventory takes seconds to parse.
             if ((await store.schedules.following()).length === 0) return done;
             const editor = editorOf(context, by);

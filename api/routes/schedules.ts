@@ -25,7 +25,7 @@ import { answer, editorOf, reader, type ApiApp, type ApiContext } from '../conte
 import { limits } from '../limits.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
-import { conditionalHeaders, problemAnswer, tagsIn } from '../route-schemas.ts';
+import { conditionalHeaders, excludedTagsIn, problemAnswer, tagsIn } from '../route-schemas.ts';
 import { summaryOf } from './steering.ts';
 
 const tags = ['schedules'];
@@ -157,32 +157,9 @@ function addPut(app: ApiApp, context: ApiContext): void {
       };
       const given = { schedule, fleet, when, timeZone, overlap, followInventory, ...state };
       const expected = expectedOf(headers['if-match'], body.revision);
-      const put = async (as: Asker) => {
-        const editor = editorOf(context, as.by);
-        try {
-          return await updateSchedule(
-            editor,
-            { ...given, policy, selection },
-            { expected, isWhole: true },
-          );
-        } catch (error) {
-          if (!hasCode(error, 'schedule.not-found')) throw error;
-        }
-        if (expected !== undefined)
-          throw fail('schedule.changed', {
-            schedule,
-            expected: expected.join(', '),
-            actual: 'none',
-          });
-        const rollouts = await rolloutsOf(context, { policy, selection }, as);
-        await createSchedule(
-          editor,
-          { paused: false, note: '', ...given },
-          { rollouts, selection, isFromFile: false },
-        );
-        const { revision } = await context.clients(as.by).schedules.describe(schedule);
-        return { schedule, revision, changed: true };
-      };
+      const excluded = excludedTagsIn(headers['if-none-match']);
+      const put = (as: Asker) =>
+        putSchedule(context, as, { given: { ...given, policy, selection }, expected, excluded });
       return context.changes.take(request, reply, (as) => ({
         action: 'schedule.put',
         subject: scheduleId(schedule),
@@ -191,6 +168,53 @@ function addPut(app: ApiApp, context: ApiContext): void {
       }));
     },
   );
+}
+
+interface SchedulePut {
+  readonly given: Omit<CreateSchedule, 'paused' | 'note'> & Partial<CreateSchedule>;
+  readonly expected: readonly string[] | undefined;
+  readonly excluded: readonly string[];
+}
+
+/** Replaces the schedule, or creates it. Temporal decides between two concurrent creations. */
+async function putSchedule(
+  context: ApiContext,
+  as: Asker,
+  { given, expected, excluded }: SchedulePut,
+): Promise<{ schedule: string; revision: string | undefined; changed: boolean }> {
+  const { policy, selection, ...settings } = given;
+  const { schedule } = given;
+  const editor = editorOf(context, as.by);
+  try {
+    await requireNoneMatch(context, schedule, excluded);
+    return await updateSchedule(editor, given, { expected, isWhole: true });
+  } catch (error) {
+    if (!hasCode(error, 'schedule.not-found')) throw error;
+  }
+  if (expected !== undefined)
+    throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual: 'none' });
+  const rollouts = await rolloutsOf(context, { policy, selection }, as);
+  try {
+    const source = { rollouts, selection, isFromFile: false };
+    await createSchedule(editor, { paused: false, note: '', ...settings }, source);
+  } catch (error) {
+    if (hasCode(error, 'schedule.exists')) await requireNoneMatch(context, schedule, excluded);
+    throw error;
+  }
+  const { revision } = await context.clients(as.by).schedules.describe(schedule);
+  return { schedule, revision, changed: true };
+}
+
+/** Checks the tags of `If-None-Match`, if any. @throws `request.exists`, `schedule.not-found` */
+async function requireNoneMatch(
+  { clients }: ApiContext,
+  schedule: string,
+  excluded: readonly string[],
+): Promise<void> {
+  if (excluded.length === 0) return;
+  const actual = `"${(await clients(reader).schedules.describe(schedule)).revision}"`;
+  if (excluded.includes('*') || excluded.includes(actual))
+    throw fail('request.exists', { subject: `schedule ${schedule}`, actual });
 }
 
 function addUpdate(app: ApiApp, context: ApiContext): void {
@@ -205,8 +229,10 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
       const { schedule } = request.params;
       const { reason, revision, ...change } = request.body;
       const expected = expectedOf(request.headers['if-match'], revision);
-      const update = (by: string) =>
-        updateSchedule(editorOf(context, by), { ...change, schedule }, { expected });
+      const update = async (by: string) => {
+        await requireNoneMatch(context, schedule, excludedTagsIn(request.headers['if-none-match']));
+        return updateSchedule(editorOf(context, by), { ...change, schedule }, { expected });
+      };
       return context.changes.take(request, reply, ({ by }) => ({
         action: 'schedule.update',
         subject: scheduleId(schedule),

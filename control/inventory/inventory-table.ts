@@ -33,6 +33,8 @@ export interface InventoryReplacement {
   readonly by: string;
   /** The current inventory must match one of these tags. Null matches any inventory. */
   readonly expected: readonly string[] | null;
+  /** The current inventory must match none of these tags, even if it equals the given one. */
+  readonly excluded?: readonly string[];
   /** If true, only returns the changes. */
   readonly dryRun: boolean;
 }
@@ -57,22 +59,24 @@ export class InventoryTable {
   }
 
   /**
-   * Also returns the changes. Never refuses if the given inventory is already current, because the
+   * Also returns the changes. Ignores `expected` if the given inventory is already current, because the
    * caller's first attempt may have stored it.
-   * @throws `inventory.changed`, with nothing changed
+   * @throws `inventory.changed` or `request.exists`, with nothing changed
    */
   replace(replacement: InventoryReplacement): {
     /** Null for a dry run. */
     readonly revision: InventoryRevision | null;
     readonly difference: InventoryChanges;
   } {
-    const { content, digest, expected, dryRun } = replacement;
+    const { content, digest, expected, excluded = [], dryRun } = replacement;
     const result = this.#tables.change(() => {
       const before = this.current();
       const tag = before === null ? null : revisionTag(before);
       if (expected !== null && before?.digest !== digest && !isOneOf(expected, tag)) {
         throw fail('inventory.changed', { expected: expected.join(', '), actual: tag ?? 'none' });
       }
+      if (tag !== null && isOneOf(excluded, tag))
+        throw fail('request.exists', { subject: 'the inventory', actual: tag });
       const after = JSON.parse(content) as DeclaredInventory;
       const difference = inventoryChanges(before?.inventory ?? null, after);
       return { revision: dryRun ? null : this.#insert(replacement), difference };

@@ -227,6 +227,13 @@ export const controlPlaneErrors = {
       'Cannot replace the inventory: the request expects {expected}, but the current inventory is {actual}',
     remedy: 'Read the current inventory, apply your change to it, and send its ETag in If-Match.',
   },
+  'request.exists': {
+    ...refused,
+    httpStatus: 412,
+    message:
+      'Cannot replace {subject}: it exists with the ETag {actual}, which If-None-Match excludes',
+    remedy: 'To replace it, send its ETag in If-Match instead.',
+  },
   'schedule.changed': {
     ...refused,
     httpStatus: 412,

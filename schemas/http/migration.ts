@@ -7,10 +7,10 @@ import {
   instanceUrisSchema,
   migrationInputSchema,
   migrationModeSchema,
-  migrationPolicySchema,
   replicaNameSchema,
 } from '../migration.ts';
 import { nameSchema } from '../names.ts';
+import { requestMigrationPolicySchema } from '../policy-file.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
 import { effectSchema, migrationSummarySchema, spaceSchema, stepOutcomeSchema } from './summary.ts';
@@ -32,7 +32,7 @@ export const startMigrationSchema = z
     agentId: migrationInputSchema.shape.agentId,
     source: instanceSchema,
     target: instanceSchema,
-    policy: migrationPolicySchema.prefault({}),
+    policy: requestMigrationPolicySchema,
     /**
      * If null, live if a storage host serves the replica, else stopped. For `binary`, target is
      * source.

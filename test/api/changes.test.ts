@@ -181,9 +181,17 @@ describe.skipIf(missing('temporal'))('changes through the API', () => {
       id: taken.body.id,
       outcome: null,
     });
+    const patient = api.change('POST', `${place()}/accept`, {
+      body: { loss: 'source-lost', reason: 'nothing is lost' },
+      headers: { prefer: 'respond-async, wait=600' },
+    });
     const retried = await api.change('POST', path, { key });
     expect(retried.body).toMatchObject({ id: taken.body.id, state: 'running' });
     await environment.start('control');
+    // It has outlasted the usual wait, and its failure is still the response.
+    const late = await patient;
+    expect([409, 503]).toContain(late.status);
+    expect(late.headers.get('preference-applied')).toBe('wait=60');
     const ended = await eventually('the wish to be taken', async () => {
       const operation = await api.ended(taken.body.id);
       if (operation.state === 'done') return operation;

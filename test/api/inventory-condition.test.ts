@@ -27,7 +27,10 @@ describe.skipIf(missing('temporal'))('an inventory that two people edit', () => 
 
   test('is replaced under its ETag alone, by whoever was first', async () => {
     expect((await put('m1', '*')).body).toMatchObject({ status: 412, code: 'inventory.changed' });
-    const first = await api.change('PUT', path, { body: inventoryOn('m1') });
+    const creation = { body: inventoryOn('m1'), headers: { 'if-none-match': '*' } };
+    const first = await api.change('PUT', path, creation);
+    const again = await api.problem('PUT', path, { ...creation, body: inventoryOn('m9') });
+    expect(again.body).toMatchObject({ status: 412, code: 'request.exists' });
     const tag = first.headers.get('etag') ?? '';
     expect((await api.get(path)).headers.get('etag')).toBe(tag);
 

@@ -35,6 +35,20 @@ describe.skipIf(missing('temporal'))('the OpenAPI document', () => {
     expect(head).toContain(`SHA-256 ${digest}.`);
   });
 
+  test('has only forms that client generators handle, and every form of a time', async () => {
+    const { text, body } = await api.get('/openapi.json', { token: null });
+    expect(text.match(/"default":[[{]|"const":0|"anyOf":\[\{"anyOf"/g)).toBeNull();
+    expect(text.match(/"type":"(integer|number)"(?![^{}]*"(int64|double)")/g)).toBeNull();
+    for (const policy of [
+      'StartMigrationInput.properties.policy',
+      'RequestedPolicyInput.properties.replica',
+    ]) {
+      const forms = `components.schemas.${policy}.properties.validateEverySeconds.anyOf`;
+      const types = ['integer', 'null', 'string'].map((type) => expect.objectContaining({ type }));
+      expect(body).toHaveProperty(forms, types);
+    }
+  });
+
   test('names every operation once, and says of each what is refused', async () => {
     const { body } = await api.get('/openapi.json', { token: null });
     const paths = Object.values(body['paths'] as Record<string, Record<string, Operation>>);

@@ -202,6 +202,14 @@ describe.skipIf(missing('temporal'))('rollouts through the API', () => {
     const deleted = await api.call('DELETE', path);
     expect(deleted.status).toBe(202);
     expect((await api.problem('GET', path)).body.code).toBe('schedule.not-found');
+
+    const headers = { 'if-none-match': '*', prefer: 'wait=60' };
+    const create = async (note: string) =>
+      (await api.call('PUT', path, { body: { ...body, note }, headers })).status;
+    const raced = await Promise.all([create('0'), create('1')]);
+    expect(new Set(raced)).toEqual(new Set([202, 412]));
+    expect(await create('later')).toBe(412);
+    expect((await api.get(path)).body['note']).toBe(String(raced.indexOf(202)));
   });
 });
 

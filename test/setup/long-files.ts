@@ -220,6 +220,8 @@ export const gateAndAll: readonly string[] = [
 export const onlyAll: Readonly<Record<string, string>> = {
   'activities/steps/late-attempts.test.ts':
     'Stalls at every operation. The simulator has late attempts at random',
+  'api/generated-clients/clients.test.ts':
+    'Generates and compiles two clients. api/openapi checks the forms that they need',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
   'docs/hashicorp-tutorials.test.ts': 'e2e/hashicorp/ rolls out the same real servers',
   'docs/rollout-tutorials.test.ts': 'e2e/cluster/ and e2e/fleet/fleet make the same journeys',

@@ -12,7 +12,7 @@ import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { findCondaProgram, installCondaProgram, isCondaProgram } from './conda-programs.ts';
 import { machineRoot } from './machine-root.ts';
 import { findPostgres } from './postgres-server.ts';
-import { findSchemathesis, installSchemathesis } from './schemathesis.ts';
+import { findPythonProgram, installPythonProgram, isPythonProgram } from './python-programs.ts';
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import {
   areRequired,
@@ -66,9 +66,9 @@ async function neededBy(files: readonly string[]): Promise<Toolchain[]> {
 async function programOf(toolchain: Toolchain, install: boolean): Promise<string> {
   const { env } = process;
   if (toolchain === 'temporal') return (await findTemporalBinary({ env, install, log })).binary;
-  if (toolchain === 'schemathesis') {
-    if (install) await installSchemathesis(env);
-    return there(findSchemathesis(env));
+  if (isPythonProgram(toolchain)) {
+    if (install) await installPythonProgram(toolchain, env);
+    return there(findPythonProgram(toolchain, env));
   }
   if (toolchain === 'time-skipping') {
     if (install) await installTimeSkipping(env);

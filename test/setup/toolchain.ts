@@ -10,6 +10,7 @@ export const toolchains = {
   temporal: 'QUORUMSHIFT_TEMPORAL_BIN',
   'time-skipping': 'QUORUMSHIFT_TIME_SKIPPING',
   schemathesis: 'QUORUMSHIFT_SCHEMATHESIS',
+  'openapi-generator-cli': 'QUORUMSHIFT_OPENAPI_GENERATOR',
   cpp: 'QUORUMSHIFT_CPP_TOOLS',
   consul: 'QUORUMSHIFT_TEST_CONSUL',
   nomad: 'QUORUMSHIFT_TEST_NOMAD',
@@ -19,6 +20,7 @@ export const toolchains = {
   // A root to boot in namespaces, which only a privileged user may make.
   machines: 'QUORUMSHIFT_TEST_MACHINES',
   go: null,
+  java: null,
   python3: null,
   cc: null,
   chromium: null,

@@ -1,6 +1,6 @@
 /**
- * Schemathesis, a client of HTTP APIs that makes its requests from the OpenAPI document: a Python
- * program, of pinned versions, in the product’s cache. `npm test` installs it; plain vitest uses
+ * Python programs of pinned versions in the product’s cache: Schemathesis, which makes requests
+ * from the OpenAPI document, and two client generators. `npm test` installs them; plain vitest uses
  * what is there.
  */
 import { execFile } from 'node:child_process';
@@ -12,20 +12,32 @@ import { promisify } from 'node:util';
 
 import { productCache } from '../../worker/dev/product-cache.ts';
 
-const requirements = resolve('test/api/schemathesis-requirements.txt');
+const requirementFiles = {
+  schemathesis: 'test/api/schemathesis-requirements.txt',
+  'openapi-generator-cli': 'test/api/generated-clients/requirements.txt',
+} as const;
+
+type PythonProgram = keyof typeof requirementFiles;
+
+export function isPythonProgram(name: string): name is PythonProgram {
+  return name in requirementFiles;
+}
 
 /** A package index that has not sent it all by then is passed over. */
 const installMs = 180_000;
 
 /** The program, or null where it is not installed. */
-export function findSchemathesis(env: NodeJS.ProcessEnv): string | null {
-  const { ready, program } = placeOf(env);
+export function findPythonProgram(name: PythonProgram, env: NodeJS.ProcessEnv): string | null {
+  const { ready, program } = placeOf(name, env);
   return existsSync(ready) ? program : null;
 }
 
 /** @throws Error saying what is missing */
-export async function installSchemathesis(env: NodeJS.ProcessEnv): Promise<string> {
-  const { directory, ready, program } = placeOf(env);
+export async function installPythonProgram(
+  name: PythonProgram,
+  env: NodeJS.ProcessEnv,
+): Promise<string> {
+  const { directory, ready, program, requirements } = placeOf(name, env);
   if (existsSync(ready)) return program;
   await rm(directory, { recursive: true, force: true });
   await mkdir(dirname(directory), { recursive: true });
@@ -40,12 +52,14 @@ export async function installSchemathesis(env: NodeJS.ProcessEnv): Promise<strin
 }
 
 /** One directory for each set of versions. */
-function placeOf(env: NodeJS.ProcessEnv) {
+function placeOf(name: PythonProgram, env: NodeJS.ProcessEnv) {
+  const requirements = resolve(requirementFiles[name]);
   const digest = createHash('sha256').update(readFileSync(requirements)).digest('hex');
-  const directory = join(productCache(env), `schemathesis-${digest.slice(0, 8)}`);
+  const directory = join(productCache(env), `${name}-${digest.slice(0, 8)}`);
   return {
     directory,
     ready: join(directory, 'installed'),
-    program: join(directory, 'bin', 'schemathesis'),
+    program: join(directory, 'bin', name),
+    requirements,
   };
 }
