@@ -2,29 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-import { Command } from 'commander';
-import { beforeAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 
-import { commandSections } from '../../cli/program/command-list.ts';
 import { messageOf } from '../../core/errors.ts';
 import { root, sourceFiles } from '../tidy/source-files.ts';
-
-const program = new Command();
-
-beforeAll(async () => {
-  for (const [name, , load] of commandSections.flatMap(([, listed]) => listed)) {
-    const { addCommands } = await load();
-    if (program.commands.every((command) => command.name() !== name)) addCommands(program);
-  }
-  refuseOnly(program);
-});
-
-/** Commands check their arguments and options, and then do nothing. */
-function refuseOnly(command: Command): void {
-  command.exitOverride().configureOutput({ writeErr: () => {}, writeOut: () => {} });
-  if (command.commands.length === 0) command.action(() => {});
-  for (const child of command.commands) refuseOnly(child);
-}
+import { parseCommand, program } from './command-parser.ts';
 
 const block = /^```[^]*?^```/gm;
 const line = /^(?:\$ |ExecStart=\/usr\/local\/bin\/)?quorumshift +([a-z].*?)(?: (?:[#>|&]|2>).*)?$/;
@@ -45,11 +27,8 @@ function commandLines(text: string): string[] {
 
 /** What is wrong with a whole command; null when nothing is. */
 function fault(shown: string): string | null {
-  const words = (shown.match(/"[^"]*"|<\([^)]*\)|\S+/g) ?? []).map((word) =>
-    word.replaceAll('"', ''),
-  );
   try {
-    program.parse(words, { from: 'user' });
+    parseCommand(shown);
     return null;
   } catch (error) {
     return messageOf(error);
