@@ -11,6 +11,8 @@ const knownNames: readonly RegExp[] = [
   /^TEMPORAL_(ADDRESS|NAMESPACE|API_KEY|CONFIG_FILE|PROFILE|CODEC_(ENDPOINT|AUTH)|GRPC_META_.+)$/,
   /^TEMPORAL_TLS(_SERVER_NAME|_DISABLE_HOST_VERIFICATION)?$/,
   /^TEMPORAL_TLS_(CLIENT_CERT|CLIENT_KEY|SERVER_CA_CERT)_(PATH|DATA)$/,
+  // These are for Temporal's own server and command line.
+  /^TEMPORAL_(VERSION_CHECK_DISABLED|DEBUG|ENV|ENV_FILE|(CLI|UI)_\w+)$/,
   // Kubernetes sets these for each service whose name begins with "temporal".
   /_(SERVICE_HOST|SERVICE_PORT_\w+|PORT|PORT_\d+_\w+)$/,
 ];
