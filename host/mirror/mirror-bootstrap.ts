@@ -14,6 +14,8 @@ import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { copyState } from '../../storage/image/copy-state.ts';
+import { StateDigester } from '../../storage/image/digest/state-digester.ts';
+import type { StateDigest } from '../../storage/image/state-section.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import { bringForward } from '../../storage/replication/catch-up.ts';
 import type { ChangeTracker } from '../../storage/replication/change-tracker.ts';
@@ -103,7 +105,9 @@ export class MirrorBootstrap {
     const { uris } = this.#options;
     const base = await this.#openBase(options);
     try {
-      for (let { isShown } = base; !isShown;) isShown = await this.#showRestart(base, options);
+      for (let cuts = 1; !base.isShown && !(await this.#showRestart(base, options)); cuts += 1) {
+        this.#requireFewOvertaken(cuts);
+      }
       await noteDirectory(this.#options, base.instance);
       for (let round = 1; ; round += 1) {
         await this.#round(base, { signal: options.signal });
@@ -129,10 +133,7 @@ export class MirrorBootstrap {
     const { families, files, uris } = this.#options;
     let found: ClosedBase = { since: null, isShown: false };
     for (let overtaken = 0; ;) {
-      if (overtaken === mostOvertakenCopies) {
-        const instance = this.#options.pair.instance.uris.log;
-        throw fail('mirror.overtaken', { action: 'copy', instance, attempts: overtaken });
-      }
+      this.#requireFewOvertaken(overtaken);
       try {
         return { instance: await families.open(uris, 'read-write', { files }), ...found };
       } catch (error) {
@@ -170,14 +171,18 @@ export class MirrorBootstrap {
       await makePlaces({ families, files }, uris, access);
       const staging = await families.stage(uris, { files });
       try {
-        await copyState(views.primary, staging, options);
+        const digester = staging.progress === null ? new StateDigester() : undefined;
+        await copyState(views.primary, staging, { ...options, ...(digester && { digester }) });
         if (views.since.hasRewritten(views.primary.state().lastIndex)) {
           const actual = 'entries of the copied cut were rewritten while it was copied';
           throw fail('image.source-changed', { instance: views.primary.uris.log, actual });
         }
         await staging.publish();
         await giveInstance({ families, files }, uris, access);
-        const isShown = await unlessOvertaken(() => this.#compareElsewhere(views.primary, options));
+        const copied = digester?.finish().digest;
+        const isShown = await unlessOvertaken(() =>
+          this.#compareElsewhere(views.primary, options, copied),
+        );
         return { since: views.keep(), isShown };
       } finally {
         await staging.close();
@@ -211,9 +216,15 @@ export class MirrorBootstrap {
 
   /**
    * Has another process open the closed mirror, and compares what it finds with the cut
-   * (host/disk-checks/restart-check.ts). @throws `state.different`
+   * (host/disk-checks/restart-check.ts).
+   * @param known the digest of the cut, which is otherwise read again
+   * @throws `state.different`
    */
-  async #compareElsewhere(cut: Instance, options: TransferOptions): Promise<void> {
+  async #compareElsewhere(
+    cut: Instance,
+    options: TransferOptions,
+    known?: StateDigest,
+  ): Promise<void> {
     const { uris, digestElsewhere } = this.#options;
     if (digestElsewhere === undefined || !this.#isSeenElsewhere) return;
     const { signal } = options;
@@ -223,7 +234,8 @@ export class MirrorBootstrap {
     // It may fail while the primary is still being read. The failure is handled below.
     elsewhere.catch(() => {});
     try {
-      const wanted = (await digestInstance(cut, { ...options, onProgress: () => {} })).root;
+      const { root: wanted } =
+        known ?? (await digestInstance(cut, { ...options, onProgress: () => {} }));
       const found = await elsewhere;
       if (found === wanted) return;
       const summary = `a new process reads digest ${found} from "${uris.log}", but the primary has ${wanted}`;
@@ -276,6 +288,13 @@ export class MirrorBootstrap {
       });
     });
     return hasJoined;
+  }
+
+  /** @throws `mirror.overtaken` */
+  #requireFewOvertaken(attempts: number): void {
+    if (attempts < mostOvertakenCopies) return;
+    const instance = this.#options.pair.instance.uris.log;
+    throw fail('mirror.overtaken', { action: 'copy', instance, attempts });
   }
 
   #untrack(since: ChangeTracker | null): void {

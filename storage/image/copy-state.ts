@@ -5,7 +5,9 @@
 import { fail } from '../../core/errors.ts';
 import type { DurableState, Instance, StagingInstance } from '../contracts.ts';
 import { latestTree, requireSupported } from '../snapshots/snapshot-listing.ts';
+import type { StateDigester } from './digest/state-digester.ts';
 import { entryHash, importNote, importState } from './import-state.ts';
+import type { StateSection } from './state-section.ts';
 import {
   readState,
   requireUnchanged,
@@ -15,6 +17,8 @@ import {
 } from './state-stream.ts';
 
 export interface CopyOptions extends TransferOptions, Pick<ReadStateOptions, 'onEntries'> {
+  /** Receives everything that is copied. Only for a copy that does not continue an earlier one. */
+  readonly digester?: StateDigester;
   /** For tests: smaller steps. */
   readonly checkpointBytes?: number;
 }
@@ -46,15 +50,26 @@ export async function copyState(
     from,
     passing: true,
     namesOrigins: true,
+    hashesLeaves: options.digester !== undefined,
     skipSnapshotFiles: keepsSnapshot,
   });
-  await importState(stream, {
+  await importState(options.digester ? digested(stream, options.digester) : stream, {
     staging,
     keepsSnapshot,
     ...(options.checkpointBytes !== undefined && { checkpointBytes: options.checkpointBytes }),
   });
   requireUnchanged(source, state);
   options.onProgress?.(endOf(state, latest));
+}
+
+async function* digested(
+  sections: AsyncIterable<StateSection>,
+  digester: StateDigester,
+): AsyncGenerator<StateSection> {
+  for await (const section of sections) {
+    digester.add(section);
+    yield section;
+  }
 }
 
 function endOf(state: DurableState, latest: TransferProgress | null): TransferProgress {

@@ -29,6 +29,12 @@ import { decodeEntry, entryItems, indexKey, indexKeyBytes } from './entry-codec.
 const fileName = 'raft.db';
 const logBucket = 'logs';
 
+/**
+ * A reader stays on one transaction for this many later ones. Moving on discards its read-ahead,
+ * and staying keeps the writer from reusing a few pages of each commit.
+ */
+const maxPinnedCommits = 256n;
+
 export const boltdbFormat: StoreFormat = {
   name: 'boltdb',
   lockedFile: fileName,
@@ -63,6 +69,8 @@ class BoltdbStore implements RaftStore {
   readonly #options: StoreOptions;
   /** The range that the transaction in progress will have. */
   #next: LogRange | null = null;
+  /** The last transaction that removes entries. It may still be in progress. */
+  #cutTxid = 0n;
 
   constructor(options: StoreOptions, stable: StableFile) {
     this.#options = options;
@@ -123,8 +131,8 @@ class BoltdbStore implements RaftStore {
         const bucket = committed.buckets.get(logBucket) as Bucket;
         for await (const batch of this.#batches(bucket, builder, to < last ? to : last)) {
           yield batch;
-          // A slow reader would keep the writer from reusing pages.
-          if (this.stable.committed !== committed) break;
+          const age = this.stable.committed.txid - committed.txid;
+          if (age >= maxPinnedCommits || (age > 0n && this.#cutTxid > committed.txid)) break;
         }
       } finally {
         unpin();
@@ -191,7 +199,9 @@ class BoltdbStore implements RaftStore {
   }
 
   async keep({ first, last }: LogRange): Promise<void> {
-    const log = (await this.stable.transaction()).bucket(logBucket);
+    const transaction = await this.stable.transaction();
+    this.#cutTxid = transaction.nextTxid;
+    const log = transaction.bucket(logBucket);
     if (last < first) log.clear();
     else await log.keep(indexKey(first), indexKey(last));
     this.#next = last < first ? null : { first, last };
