@@ -228,7 +228,8 @@ function hostedReplicas(
   const by = `storage host (pid ${process.pid})`;
   const elsewhere: Pick<ServedReplicaOptions, 'digestElsewhere' | 'reopenElsewhere'> = {
     digestElsewhere: (uris, signal) => digestElsewhere(uris, signal, families.modules),
-    reopenElsewhere: (instances, signal) => reopenElsewhere(instances, signal, families.modules),
+    reopenElsewhere: (instances, signal, how) =>
+      reopenElsewhere(instances, signal, families.modules, how),
   };
   return ({ replica, uris: urisOf, create }) => {
     const appended = metrics?.appendsOf(replicaText(replica));

@@ -112,6 +112,11 @@ export class ManagedInstance implements Instance {
     return this.#poison !== null;
   }
 
+  /** The error that has closed the instance to mutations; null if there is none. */
+  get failure(): Error | null {
+    return this.#poison;
+  }
+
   /**
    * Closes the instance to mutations, because something below it has failed with an unknown outcome
    * (LOG-8).

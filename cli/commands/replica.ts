@@ -257,6 +257,9 @@ function textOf(status: ReplicaStatus): string {
           row('on mirror', `p99 ${ms(status.mirrorP99Ms)}, ${ms(status.mirrorLagP99Ms)} longer`),
           row('validated', validationText(status.validation)),
         ]),
+    ...(status.pauses?.totals ?? []).map(({ reason, count, totalMs, longestMs }) =>
+      row('pause', `${count} × ${reason}: ${ms(totalMs)} in all, at most ${ms(longestMs)}`),
+    ),
     ...advice,
   ].join('\n');
 }

@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-import type { DurableState, InstanceUris } from '../../storage/contracts.ts';
+import type { DurableState, InstanceUris, OpenContext } from '../../storage/contracts.ts';
 
 /** The extent of a state, as JSON. */
 export interface Reach {
@@ -24,11 +24,18 @@ export interface Reopened {
   readonly problem?: string;
 }
 
-/** Returns one result per instance. An instance that is being written may look damaged. */
+/**
+ * Returns one result per instance. With `peeks`, an unfinished append is not damage, but a log that
+ * is being cut or a snapshot that is being replaced may still look damaged.
+ */
 export type ReopenElsewhere = (
   instances: readonly InstanceUris[],
   signal: AbortSignal,
+  how?: Pick<OpenContext, 'peeks'>,
 ) => Promise<readonly Reopened[]>;
+
+/** Not an argument, because a running storage host may start the program of another release. */
+export const peeksVariable = 'QUORUMSHIFT_REOPEN_PEEKS';
 
 const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
@@ -37,10 +44,12 @@ export async function reopenElsewhere(
   instances: readonly InstanceUris[],
   signal: AbortSignal,
   modules: readonly string[] = [],
+  { peeks = false }: Pick<OpenContext, 'peeks'> = {},
 ): Promise<readonly Reopened[]> {
   const args = [program, JSON.stringify(instances), ...modules];
+  const env = { ...process.env, [peeksVariable]: String(peeks) };
   const { error, stdout } = await new Promise<{ error: Error | null; stdout: string }>((resolve) =>
-    execFile(process.execPath, args, { signal, killSignal: 'SIGKILL' }, (failure, printed) =>
+    execFile(process.execPath, args, { env, signal, killSignal: 'SIGKILL' }, (failure, printed) =>
       resolve({ error: failure, stdout: printed }),
     ),
   );

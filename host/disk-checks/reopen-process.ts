@@ -14,7 +14,7 @@ import { withFamilyModules } from '../../storage/families/family-modules.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
-import { reachOf, type Reopened } from './reopen-check.ts';
+import { peeksVariable, reachOf, type Reopened } from './reopen-check.ts';
 
 // Exit with the parent storage host.
 process.stdin.once('end', endNow);
@@ -43,7 +43,9 @@ function endNow(): void {
 }
 
 async function reopen(uris: InstanceUris): Promise<Reopened> {
-  const instance = await families.open(uris, 'read-only', { files, readsAll: true });
+  const peeks = process.env[peeksVariable] === 'true';
+  const context = { files, readsAll: true, skipsStrayFiles: true, peeks };
+  const instance = await families.open(uris, 'read-only', context);
   if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
   await openSnapshotFiles(instance);
   return { reach: reachOf(instance.state()) };
@@ -63,7 +65,8 @@ async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {
   }
 }
 
-/** A store that groups share has its own lock, so failing to open it proves nothing. */
+/** Neither the lock of a store that groups share, nor a second log, shows that anything is lost. */
 function failed(error: unknown): Reopened {
-  return hasCode(error, 'instance.locked') ? {} : { problem: messageOf(error) };
+  const isUnknown = hasCode(error, 'instance.locked') || hasCode(error, 'instance.stray-file');
+  return isUnknown ? {} : { problem: messageOf(error) };
 }

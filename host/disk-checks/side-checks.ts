@@ -7,8 +7,8 @@
  *   (reopen-check.ts).
  * - `read`: in addition, every byte is read back and matches its checksum.
  *
- * Writers continue meanwhile. They wait for a second check only if a side looks damaged, because
- * that may also be the effect of their writes.
+ * Writers continue meanwhile, and their writes can make a side look damaged. Such a side is checked
+ * again. Only if it never looks whole do they wait for a last check, which decides.
  */
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -46,6 +46,9 @@ type Losses = readonly (string | null)[];
 
 /** A cut that is rewritten during the read is read again, because leaders change occasionally. */
 const mostCuts = 10;
+
+/** How often a side that is being written may look damaged before the writers have to wait. */
+const mostPeeks = 4;
 
 export class SideChecks {
   readonly #options: SideChecksOptions;
@@ -120,7 +123,7 @@ export class SideChecks {
   }
 
   async #losses(sides: readonly Instance[], depth: Depth): Promise<Losses> {
-    const { store, families, reopenElsewhere, pair, whileStill } = this.#options;
+    const { store, families, reopenElsewhere, pair } = this.#options;
     const where = { files: store.files, families };
     const { primary, mirror } = pair().engine;
     const lossAtFirstSight = async (side: Instance) =>
@@ -129,28 +132,50 @@ export class SideChecks {
     const replaced = await Promise.all(sides.map(lossAtFirstSight));
     if (reopenElsewhere === undefined) return replaced;
     const doubtful = sides.filter((side, i) => !replaced[i] && ownPaths(families, side.uris)[0]);
-    let found = await this.#look(doubtful, depth);
-    // Nobody writes to a store that has failed.
-    if (found.some(Boolean) && !pair().instance.isPoisoned) {
-      await whileStill(async () => void (found = await this.#look(doubtful, depth)));
-    }
-    return sides.map((side, i) => replaced[i] ?? found[doubtful.indexOf(side)] ?? null);
+    const found = await this.#lastingLosses(doubtful, depth);
+    return sides.map((side, i) => replaced[i] ?? found.get(side) ?? null);
   }
 
-  async #look(sides: readonly Instance[], depth: Depth): Promise<Losses> {
+  /** The losses that the writes in progress do not explain. */
+  async #lastingLosses(sides: readonly Instance[], depth: Depth): Promise<Map<Instance, string>> {
+    const { pair, whileStill } = this.#options;
+    // Nobody writes to a store that has failed.
+    if (pair().instance.isPoisoned) return this.#look(sides, { depth, peeks: false });
+    let doubtful = sides;
+    for (let peek = 0; peek < mostPeeks; peek += 1) {
+      const before = pair().instance.state();
+      const found = await this.#look(doubtful, { depth, peeks: true });
+      if (found.size === 0 || pair().instance.isPoisoned) return found;
+      doubtful = [...found.keys()];
+      if (peek > 0 && pair().instance.state() === before) break;
+    }
+    let lasting = new Map<Instance, string>();
+    await whileStill(async () => {
+      lasting = await this.#look(doubtful, { depth, peeks: false });
+    });
+    return lasting;
+  }
+
+  async #look(
+    sides: readonly Instance[],
+    { depth, peeks }: { readonly depth: Depth; readonly peeks: boolean },
+  ): Promise<Map<Instance, string>> {
     const { store, families, reopenElsewhere, pair, signal } = this.#options;
-    const where = { files: store.files, families };
-    const unlinked = await Promise.all(sides.map((side) => unlinkedFile(where, side)));
-    const open = sides.filter((_, i) => unlinked[i] === null);
-    if (depth === 'names' || open.length === 0 || reopenElsewhere === undefined) return unlinked;
+    const losses = new Map<Instance, string>();
+    for (const side of sides) {
+      const unlinked = await unlinkedFile({ files: store.files, families }, side);
+      if (unlinked !== null) losses.set(side, unlinked);
+    }
+    const open = sides.filter((side) => !losses.has(side));
+    if (depth === 'names' || open.length === 0 || reopenElsewhere === undefined) return losses;
     const acknowledged = reachOf(pair().instance.state());
-    const reopened = await reopenElsewhere(
-      open.map(({ uris }) => uris),
-      signal,
-    );
-    return sides.map(
-      (side, i) => unlinked[i] ?? lossOf(reopened[open.indexOf(side)] ?? {}, acknowledged),
-    );
+    const uris = open.map((side) => side.uris);
+    const reopened = await reopenElsewhere(uris, signal, { peeks });
+    for (const [i, side] of open.entries()) {
+      const loss = lossOf(reopened[i] ?? {}, acknowledged);
+      if (loss !== null) losses.set(side, loss);
+    }
+    return losses;
   }
 
   async #stampLoss({ uris }: Instance): Promise<string | null> {

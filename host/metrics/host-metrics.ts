@@ -18,6 +18,7 @@ import {
 import { hasCode } from '../../core/errors.ts';
 import type { HostConfig } from '../../schemas/host-config.ts';
 import { listenFailure } from '../../storage/files/system-errors.ts';
+import type { PauseTotal } from '../../storage/replication/writer-pauses.ts';
 import type { ServedReplicas } from '../replicas/find-replica.ts';
 import { ServedReplica } from '../replicas/served-replica.ts';
 import type { HostActivity } from './host-activity.ts';
@@ -178,6 +179,37 @@ function describe(registry: Registry, { replicas, activity }: Measured): void {
     },
   });
   describeReplicas(registers, { replicas, served });
+  describePauses(registers, served);
+}
+
+function describePauses(
+  registers: Registry[],
+  served: () => readonly [string, ServedReplica][],
+): void {
+  const byReason = (name: string, help: string, value: (total: PauseTotal) => number): Counter =>
+    counter({
+      name,
+      help,
+      labelNames: ['replica', 'reason'],
+      registers,
+      collect() {
+        this.reset();
+        for (const [replica, { pauses }] of served()) {
+          for (const total of pauses.totals)
+            this.inc({ replica, reason: total.reason }, value(total));
+        }
+      },
+    });
+  byReason(
+    'quorumshift_host_write_pauses_total',
+    'How often a migration has held the writers: cut, join, check, cutover, detach',
+    ({ count }) => count,
+  );
+  byReason(
+    'quorumshift_host_write_pause_seconds_total',
+    'How long a migration has held the writers',
+    ({ totalMs }) => totalMs / msPerSecond,
+  );
 }
 
 function describeReplicas(

@@ -272,7 +272,7 @@ export class MirrorBootstrap {
     const { families, pair, uris, joined } = this.#options;
     const { instance, engine } = pair;
     let hasJoined = false;
-    await instance.runExclusive(async () => {
+    await engine.pauses.hold(instance, 'join', async () => {
       // After a failure nothing changes before the disk has been read again (LOG-8).
       instance.requireWritable('begin dual write of');
       return engine.snapshots.between(async () => {

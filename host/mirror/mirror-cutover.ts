@@ -42,17 +42,18 @@ export async function cutOverToMirror(
   const change = (record: BindingRecord) => withSidesExchanged(record, held);
   const prepared = await records.prepare('cutover', caller, change);
   let pauseMs = 0;
+  const swap = async (): Promise<void> => {
+    const begun = performance.now();
+    const { engine } = pair();
+    await held.requireSameSince(engine, barrierBytes);
+    if (!(await records.take(prepared))) await records.change('cutover', caller, change);
+    engine.swap();
+    prover.releaseProof();
+    pauseMs = performance.now() - begun;
+  };
   await whileSnapshotsWait(pair(), async () => {
     if (held.lacksSnapshot) await held.bringForward(stoppable({}));
-    await whileWritersWait(pair(), async () => {
-      const begun = performance.now();
-      const { engine } = pair();
-      await held.requireSameSince(engine, barrierBytes);
-      if (!(await records.take(prepared))) await records.change('cutover', caller, change);
-      engine.swap();
-      prover.releaseProof();
-      pauseMs = performance.now() - begun;
-    });
+    await whileWritersWait(pair(), swap, 'cutover');
   });
   return pauseMs;
 }

@@ -15,7 +15,7 @@ import { requireOwnSnapshots } from '../replicas/external-snapshots.ts';
 import { HeldProof } from './incremental-proof.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
-import { whileWritersWait } from './pair-barriers.ts';
+import { checkSnapshots } from './pair-barriers.ts';
 import { PairValidation, type Validated, type ValidateOptions } from './pair-validation.ts';
 
 /** A proof, and its file's name within `proofs/`. */
@@ -97,6 +97,8 @@ export class MirrorProver {
     return withPinned(pair, async (pinned) => {
       const { primary, mirror, keep } = pinned;
       if (mirror === null) throw conflict(store, 'prove', 'its mirror has just been detached');
+      // A failed write may have reached only one side, and that is no fault of the other.
+      pair.instance.requireWritable('validate');
       const { lastIndex } = primary.state();
       const by = caller.claim?.token;
       const mark = by ? `${by.lease}_${by.step}` : String(lastIndex);
@@ -124,7 +126,7 @@ export class MirrorProver {
   #requireOwnSnapshots(action: string): Promise<void> {
     const { families, store } = this.#context;
     const given = { files: store.files, families, replica: replicaText(store.replica), action };
-    return whileWritersWait(this.#context.pair(), () =>
+    return checkSnapshots(this.#context.pair(), () =>
       requireOwnSnapshots(given, this.#context.pair().engine.primary),
     );
   }

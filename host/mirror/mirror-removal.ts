@@ -21,7 +21,7 @@ import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
 import type { MirrorProver } from './mirror-prover.ts';
 import { fileOnlyInSecond, mayHaveLostFile } from './only-copy.ts';
-import { whileWritersWait } from './pair-barriers.ts';
+import { checkSnapshots, whileWritersWait } from './pair-barriers.ts';
 
 export interface FinalizeOptions {
   /** Deletes the previous primary instead of moving it aside. */
@@ -138,7 +138,7 @@ export class MirrorRemoval {
     const uris = urisNow(families, second.ref);
     const action = 'remove the previous primary of';
     const replica = replicaText(store.replica);
-    await whileWritersWait(this.#context.pair(), async () => {
+    await checkSnapshots(this.#context.pair(), async () => {
       const index = this.#context.pair().engine.primary.state().snapshot?.lastIncludedIndex ?? 0n;
       await requireNoNewerSnapshot({ files, families, action, replica }, uris, index);
     });
@@ -157,7 +157,7 @@ export class MirrorRemoval {
     requireCaller(before, caller.claim);
     if (secondSideOf(before) === null) return;
     let detached: Instance | null = null;
-    await whileWritersWait(this.#context.pair(), async () => {
+    const detach = async (): Promise<void> => {
       await this.#context.records.change(event, caller, (record) => {
         const second = secondSideOf(record);
         if (second === null) return record;
@@ -168,7 +168,8 @@ export class MirrorRemoval {
       if (engine.mirror !== null) detached = engine.detach();
       this.#prover.releaseProof();
       this.#prover.forgetValidations();
-    });
+    };
+    await whileWritersWait(this.#context.pair(), detach, 'detach');
     await (detached as Instance | null)?.close();
   }
 }

@@ -60,8 +60,8 @@ export function storageHostAdminCalls({
     );
   };
   return {
-    list: answered(async () => ({
-      replicas: (await replicaStatuses(hosted)).map((status) =>
+    list: answered(async ({ replica }) => ({
+      replicas: (await replicaStatuses(hosted, replica)).map((status) =>
         Object.assign(status, { process: processes.handBacks.processOf(status.replica) }),
       ),
       host: hostStatus(activity, families.schemes),

@@ -81,7 +81,9 @@ export class AdminClient {
 
   /** @throws `session.unknown-replica` */
   async show(replica: string): Promise<ReplicaStatus> {
-    const replicas = await this.list();
+    const { replicas } = await this.#asked<ListResponse>((answer) =>
+      this.#client.list({ replica }, answer),
+    );
     const found = replicas.find((status) => status.replica === replica);
     if (found !== undefined) return found;
     const served = replicas.map((status) => status.replica).join(', ') || 'none';

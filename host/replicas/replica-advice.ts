@@ -3,7 +3,9 @@
  * commands may come next.
  */
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { slowMirrorRemedy } from '../../core/migration/live-remedies.ts';
 import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
+import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
 
 export interface Advised {
@@ -17,6 +19,10 @@ export interface Advised {
   readonly holdsProof: boolean;
   /** Describes what its primary has lost while being served. */
   readonly loss?: string | null;
+  /** Describes a mirror that delays the appends. */
+  readonly slowMirror?: string | undefined;
+  /** The failure after which it takes no writes, although it is served. */
+  readonly failure?: Error | null;
   /** Whether its process has begun a deletion, and has not finished it. */
   readonly hasTombstone?: boolean;
 }
@@ -31,11 +37,23 @@ export interface Advice {
 }
 
 export function adviceFor(advised: Advised): Advice {
+  const advice = adviceOnState(advised);
+  const { name, record, slowMirror } = advised;
+  if (slowMirror === undefined || !record?.mirror) return advice;
+  const { wasPrimary } = record.mirror;
+  const remedy = slowMirrorRemedy(name, { wasPrimary, isByHand: record.migration === null });
+  return { ...advice, situation: `${advice.situation} Warning: ${slowMirror} (${remedy}).` };
+}
+
+function adviceOnState(advised: Advised): Advice {
   const { record, refusal } = advised;
   const alarms = alarmsOf(record);
   if (advised.hasTombstone === true) return halfDeleted(advised);
   if (hasCode(refusal, 'replica.with-process') && hasCode(refusal.cause, 'replica.storage-lost'))
     return refusedStart(refusal.cause);
+  const failure = refusal ?? advised.failure;
+  if (record && failure && isOutOfSpace(failure))
+    return { ...diskFull(advised, record, failure), alarms };
   if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
   if (advised.loss) {
     return { ...damaged(advised), alarms: [`primary damaged: ${advised.loss}`, ...alarms] };
@@ -71,6 +89,22 @@ function refusedStart({ details, definition }: QuorumshiftError): Advice {
     situation: `The last start of its node was refused. ${definition.remedy}`,
     next: [],
     alarms: [`storage missing: ${details['actual']}`],
+  };
+}
+
+function diskFull(advised: Advised, { mirror, migration }: BindingRecord, failure: Error): Told {
+  const situation = `It takes no writes, because a disk is full: ${failure.message}. Free some space, and restart the storage host if writes do not resume.`;
+  if (mirror?.stage !== 'dual' || hasCode(failure, 'pair.mirror-failed'))
+    return { situation, next: [] };
+  const canRollBack =
+    mirror.wasPrimary && migration?.rollback === null && migration.phase !== 'finalize';
+  return {
+    situation: `${situation} If only the primary's disk is full, you can continue on ${mirror.ref.uris.log}, which received every write.`,
+    next: [
+      canRollBack
+        ? `quorumshift rollback ${advised.name}`
+        : command(advised, 'promote', '--reason "…"'),
+    ],
   };
 }
 

@@ -1,6 +1,7 @@
 /** The status of a replica, for operators and agents. */
 import { assert, hasCode } from '../../core/errors.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
+import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isHalfDeleted } from '../handover/handover.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
 import type { HostStatus, ReplicaStatus } from '../proto/gen/storage_host_admin.ts';
@@ -9,9 +10,14 @@ import { knownLocation } from './registered-location.ts';
 import { adviceFor, type Advice } from './replica-advice.ts';
 import type { ServedReplica } from './served-replica.ts';
 
-export function replicaStatuses(hosted: HostedReplicas): Promise<ReplicaStatus[]> {
+/** A mirror is reported as slow if it doubles the time of most appends, and adds this much. */
+const slowMirrorMs = 100;
+
+/** Lists the replica `only` if the storage host has it, and otherwise all. */
+export function replicaStatuses(hosted: HostedReplicas, only = ''): Promise<ReplicaStatus[]> {
+  const listed = [...hosted.all].filter(([name]) => name === only || !hosted.all.has(only));
   return Promise.all(
-    [...hosted.all].map(([name, served]) => {
+    listed.map(([name, served]) => {
       const refusal = served instanceof Error ? served : served.refusal;
       if (refusal !== null) return refusedStatus(hosted, name, refusal);
       assert(!(served instanceof Error), 'what is refused has a reason');
@@ -42,6 +48,7 @@ async function refusedStatus(
     replica: name,
     refusal: refusal.message,
     withProcess,
+    outOfSpace: outOfSpaceOf(refusal),
   };
 }
 
@@ -64,9 +71,19 @@ async function servedStatus(name: string, served: ServedReplica): Promise<Replic
   const { primary, mirror } = served.mirror.sides;
   const holdsProof = served.mirror.holdsProof(record);
   const named = recordParts(record);
+  const slowMirror = slowMirrorOf(served);
+  const loss = served.mirror.knownLoss;
   return {
     ...named,
-    ...adviceFor({ name, record, refusal: null, holdsProof, loss: served.mirror.knownLoss }),
+    ...adviceFor({
+      name,
+      record,
+      refusal: null,
+      holdsProof,
+      loss,
+      slowMirror,
+      failure: served.failure,
+    }),
     replica: name,
     refusal: '',
     withProcess: false,
@@ -80,7 +97,23 @@ async function servedStatus(name: string, served: ServedReplica): Promise<Replic
     appendedEntries,
     validation: validationOf(served),
     ...latenciesOf(served),
+    pauses: served.pauses,
+    slowMirror,
+    outOfSpace: outOfSpaceOf(served.failure),
   };
+}
+
+function outOfSpaceOf(failure: Error | null): string | undefined {
+  const isOwn = isOutOfSpace(failure) && !hasCode(failure, 'pair.mirror-failed');
+  return isOwn ? failure?.message : undefined;
+}
+
+function slowMirrorOf(served: ServedReplica): string | undefined {
+  const { mirror } = served.mirror.sides;
+  const { primary, lag } = served.latencies();
+  const isSlow = lag.count >= 3 && lag.p50Ms >= Math.max(slowMirrorMs, primary.p50Ms);
+  if (mirror === null || !isSlow) return undefined;
+  return `the mirror ${mirror.uris.log} is slow, and delays most appends by ${lag.p50Ms.toFixed(0)} ms`;
 }
 
 function validationOf({ mirror }: ServedReplica) {

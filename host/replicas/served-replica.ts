@@ -21,6 +21,7 @@ import type { Pipeline } from '../../storage/replication/group-commit.ts';
 import { LatencyWindow, type LatencySummary } from '../../storage/replication/latency-window.ts';
 import { entryTerm } from '../../storage/replication/log-match.ts';
 import { PairLatencies } from '../../storage/replication/pair-engine.ts';
+import type { PauseTotal } from '../../storage/replication/writer-pauses.ts';
 import { changeOnDisk } from '../disk-checks/unchanged-storage.ts';
 import { holdByHost, requireWithHost, takeFromProcess } from '../handover/handover.ts';
 import { EntryRate } from '../metrics/entry-rate.ts';
@@ -92,6 +93,7 @@ export class ServedReplica {
   readonly #lock: PathLock;
   readonly #epoch: EpochFile;
   readonly #latencies: Latencies;
+  readonly #servedSince: string;
   #serving: OpenStore;
   /** Until another session has begun. */
   #first: FirstSession | null;
@@ -122,6 +124,7 @@ export class ServedReplica {
     this.#lock = parts.lock;
     this.#epoch = parts.epoch;
     this.#latencies = parts.latencies;
+    this.#servedSince = parts.store.now();
     this.#serving = parts.serving;
     this.#first = parts.first;
     const { families, stateDir, by, digestElsewhere, fullValidationEverySeconds } = parts.options;
@@ -267,6 +270,11 @@ export class ServedReplica {
     };
   }
 
+  /** Every pause of its writers since the storage host began to serve it. */
+  get pauses(): { readonly since: string; readonly totals: PauseTotal[] } {
+    return { since: this.#servedSince, totals: this.#latencies.pauses.totals };
+  }
+
   /** For bulk work that yields to appends. */
   get appends(): WatchedAppends {
     return { latency: this.#latencies.append, bytes: () => this.#writtenBytes };
@@ -298,6 +306,11 @@ export class ServedReplica {
   /** Whether the store accepts nothing until the client opens again (LOG-8). */
   get isPoisoned(): boolean {
     return this.#serving.instance.isPoisoned;
+  }
+
+  /** The cause of {@link isPoisoned}. */
+  get failure(): Error | null {
+    return this.#serving.instance.failure;
   }
 
   /** Over the last ten seconds. */

@@ -26,6 +26,7 @@ import { AppendedTerms } from './recovery/appended-terms.ts';
 import type { LogPosition, NamedLogChange, Watermark } from './recovery/watermark.ts';
 import { SlowMirrorWatch, type SlowMirrorLimit } from './slow-mirror.ts';
 import { PairSnapshots, preparedOn, tagOf } from './snapshots/pair-snapshots.ts';
+import { WriterPauses } from './writer-pauses.ts';
 
 /** The policy for a mirror that fails or is too slow. */
 export interface MirrorPolicy {
@@ -43,11 +44,12 @@ export interface MirrorPolicy {
   readonly slow?: SlowMirrorLimit | null;
 }
 
-/** How long appends take on each side, and how much longer on the mirror. */
+/** How long appends take on each side, how much longer on the mirror, and their pauses. */
 export class PairLatencies {
   readonly primary: LatencyWindow = new LatencyWindow();
   readonly mirror: LatencyWindow = new LatencyWindow();
   readonly lag: LatencyWindow = new LatencyWindow();
+  readonly pauses: WriterPauses = new WriterPauses();
 }
 
 export interface PairOptions {
@@ -101,6 +103,10 @@ export class PairEngine implements StoreEngine {
       leave: (mirror, reason) => this.#leave(mirror, reason),
       limitMs: options.policy.limitMs,
     });
+  }
+
+  get pauses(): WriterPauses {
+    return this.#latencies.pauses;
   }
 
   get watermark(): Watermark {

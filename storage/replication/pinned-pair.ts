@@ -21,7 +21,7 @@ export async function withPinned<Result>(
   { instance, engine }: Pair,
   work: (pinned: PinnedPair) => Promise<Result>,
 ): Promise<Result> {
-  const views = await instance.runExclusive(async () => {
+  const views = await engine.pauses.hold(instance, 'cut', async () => {
     const since = engine.track();
     const primary = await pinView(engine.primary, since);
     const mirror = engine.mirror && (await pinView(engine.mirror, since));
@@ -44,7 +44,7 @@ export async function withPrimaryPinned<Result>(
 ): Promise<Result> {
   const since = engine.track();
   try {
-    const view = await instance.runExclusive(() => pinView(engine.primary, since));
+    const view = await engine.pauses.hold(instance, 'cut', () => pinView(engine.primary, since));
     try {
       return await work(view);
     } finally {

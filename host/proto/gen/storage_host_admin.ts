@@ -47,6 +47,8 @@ export interface Claim {
 }
 
 export interface ListRequest {
+  /** Lists only this replica, if the storage host has it. Earlier releases list all. */
+  replica?: string | undefined;
 }
 
 export interface ListResponse {
@@ -124,7 +126,34 @@ export interface ReplicaStatus {
   /** Its process has it, and gives it to the host for a migration. */
   withProcess: boolean;
   /** Absent unless a process that can open storage itself is connected. */
-  process?: ProcessStatus | undefined;
+  process?:
+    | ProcessStatus
+    | undefined;
+  /** Absent while it is not open, and from earlier releases. */
+  pauses?:
+    | Pauses
+    | undefined;
+  /** Describes a mirror that delays the appends of the last minute. */
+  slowMirror?:
+    | string
+    | undefined;
+  /** The error, while it takes no writes because a disk was full. */
+  outOfSpace?: string | undefined;
+}
+
+/** How long the storage host has made the replica's writers wait. */
+export interface Pauses {
+  /** When it began to serve the replica, and to count; ISO 8601. */
+  since: string;
+  totals: PauseTotal[];
+}
+
+export interface PauseTotal {
+  /** cut, join, check, cutover, detach */
+  reason: string;
+  count: number;
+  totalMs: number;
+  longestMs: number;
 }
 
 export interface ProcessStatus {
@@ -450,11 +479,14 @@ export const Claim: MessageFns<Claim> = {
 };
 
 function createBaseListRequest(): ListRequest {
-  return {};
+  return { replica: undefined };
 }
 
 export const ListRequest: MessageFns<ListRequest> = {
-  encode(_: ListRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replica !== undefined) {
+      writer.uint32(10).string(message.replica);
+    }
     return writer;
   },
 
@@ -471,6 +503,14 @@ export const ListRequest: MessageFns<ListRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replica = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -694,6 +734,9 @@ function createBaseReplicaStatus(): ReplicaStatus {
     alarms: [],
     withProcess: false,
     process: undefined,
+    pauses: undefined,
+    slowMirror: undefined,
+    outOfSpace: undefined,
   };
 }
 
@@ -803,6 +846,15 @@ export const ReplicaStatus: MessageFns<ReplicaStatus> = {
     }
     if (message.process !== undefined) {
       ProcessStatus.encode(message.process, writer.uint32(274).fork()).join();
+    }
+    if (message.pauses !== undefined) {
+      Pauses.encode(message.pauses, writer.uint32(282).fork()).join();
+    }
+    if (message.slowMirror !== undefined) {
+      writer.uint32(290).string(message.slowMirror);
+    }
+    if (message.outOfSpace !== undefined) {
+      writer.uint32(298).string(message.outOfSpace);
     }
     return writer;
   },
@@ -1042,6 +1094,166 @@ export const ReplicaStatus: MessageFns<ReplicaStatus> = {
             }
 
             message.process = ProcessStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 35: {
+            if (tag !== 282) {
+              break;
+            }
+
+            message.pauses = Pauses.decode(reader, reader.uint32());
+            continue;
+          }
+          case 36: {
+            if (tag !== 290) {
+              break;
+            }
+
+            message.slowMirror = reader.string();
+            continue;
+          }
+          case 37: {
+            if (tag !== 298) {
+              break;
+            }
+
+            message.outOfSpace = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePauses(): Pauses {
+  return { since: "", totals: [] };
+}
+
+export const Pauses: MessageFns<Pauses> = {
+  encode(message: Pauses, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.since !== "") {
+      writer.uint32(10).string(message.since);
+    }
+    for (const v of message.totals) {
+      PauseTotal.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Pauses {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauses();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.since = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.totals.push(PauseTotal.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePauseTotal(): PauseTotal {
+  return { reason: "", count: 0, totalMs: 0, longestMs: 0 };
+}
+
+export const PauseTotal: MessageFns<PauseTotal> = {
+  encode(message: PauseTotal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reason !== "") {
+      writer.uint32(10).string(message.reason);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    if (message.totalMs !== 0) {
+      writer.uint32(25).double(message.totalMs);
+    }
+    if (message.longestMs !== 0) {
+      writer.uint32(33).double(message.longestMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseTotal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseTotal();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.totalMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.longestMs = reader.double();
             continue;
           }
         }
@@ -2614,7 +2826,8 @@ export const StorageHostAdminService = {
   /**
    * Lets a replica that cannot be served go on from one side of its pair alone, which was in dual
    * write to the last and holds what was acknowledged; then serves it. The other side stays as it is
-   * and is never opened again. Ends the migration that owns it. An operator's alone.
+   * and is never opened again. An operator's call ends the migration that owns it. A migration may
+   * call it only to roll back to its source, and then continues.
    */
   promote: {
     path: "/quorumshift.hostadmin.v1.StorageHostAdmin/Promote" as const,
@@ -2682,7 +2895,8 @@ export interface StorageHostAdminServer extends UntypedServiceImplementation {
   /**
    * Lets a replica that cannot be served go on from one side of its pair alone, which was in dual
    * write to the last and holds what was acknowledged; then serves it. The other side stays as it is
-   * and is never opened again. Ends the migration that owns it. An operator's alone.
+   * and is never opened again. An operator's call ends the migration that owns it. A migration may
+   * call it only to roll back to its source, and then continues.
    */
   promote: handleUnaryCall<PromoteRequest, PromoteResponse>;
   /** Gives the mirror up, or what a failed one left, and deletes it. */
@@ -2763,7 +2977,8 @@ export interface StorageHostAdminClient extends Client {
   /**
    * Lets a replica that cannot be served go on from one side of its pair alone, which was in dual
    * write to the last and holds what was acknowledged; then serves it. The other side stays as it is
-   * and is never opened again. Ends the migration that owns it. An operator's alone.
+   * and is never opened again. An operator's call ends the migration that owns it. A migration may
+   * call it only to roll back to its source, and then continues.
    */
   promote(
     request: PromoteRequest,

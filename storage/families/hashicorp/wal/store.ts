@@ -13,6 +13,7 @@ import type { ReadOptions } from '../../../contracts.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import { isErrno, makeDirectories } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
+import { withBoltFile } from '../bbolt/bolt-file.ts';
 import { createBoltFile } from '../bbolt/bolt-writer.ts';
 import {
   isWriting,
@@ -153,11 +154,17 @@ class WalStore implements RaftStore {
       const { instance } = this.#options;
       throw fail('instance.stray-file', { instance, path, reason: 'is not a file of raft-wal' });
     }
-    // A running program may have begun a segment since the list was read.
-    if (this.#options.mode === 'peek') return;
-    if (id >= this.#log.list.nextId && (await this.#options.files.stat(path))?.bytes !== 0) {
-      this.hazards.push(`${path} is newer than ${metaName}, and a node would delete it`);
-    }
+    const { files, mode } = this.#options;
+    if (id < this.#log.list.nextId || (await files.stat(path))?.bytes === 0) return;
+    // A running program lists a segment before it writes there, maybe since the list was read.
+    if (mode === 'peek' && (await this.#hasNewerList())) return;
+    this.hazards.push(`${path} is newer than ${metaName}, and a node would delete it`);
+  }
+
+  #hasNewerList(): Promise<boolean> {
+    const { txid } = this.stable.committed;
+    const path = join(this.#log.directory, metaName);
+    return withBoltFile(this.#options.files, path, async ({ meta }) => meta.txid !== txid);
   }
 
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch> {

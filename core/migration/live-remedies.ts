@@ -1,0 +1,11 @@
+/** Remedies for a live replica that both its storage host and its migration print. Pure. */
+
+/** Names the command that ends dual write. After a cutover, the mirror is the source. */
+export function slowMirrorRemedy(
+  replica: string,
+  { wasPrimary, isByHand }: { readonly wasPrimary: boolean; readonly isByHand: boolean },
+): string {
+  const [keep, undo] = isByHand ? ['replica finalize', 'replica drop'] : ['finalize', 'rollback'];
+  const command = `quorumshift ${wasPrimary ? keep : undo} ${replica}`;
+  return `check the mirror’s disk, or end dual write with "${command}"; the storage host’s setting "slowMirror" detaches such a mirror automatically`;
+}
