@@ -9,6 +9,7 @@
 import type { EntryBatch } from './entry-batch.ts';
 import type { ExternalDatabase } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
+import type { OtherFiles, SideFiles } from './side-files.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
@@ -243,6 +244,11 @@ export interface Instance {
    * part of the state, because all copies of the replica share that snapshot.
    */
   readonly externalIndex?: bigint | undefined;
+  /**
+   * Makes the state show the side files that {@link Family.otherFiles} has found, and writes
+   * nothing. Absent unless the family stores them as files, which a program may change at any time.
+   */
+  readonly noteSideFiles?: ((found: SideFiles) => Promise<void>) | undefined;
   close(): Promise<void>;
 }
 
@@ -341,7 +347,7 @@ export interface OpenContext {
    * refuse with the same errors.
    */
   readonly readsAll?: boolean;
-  /** Read-only: nothing is copied, so a file that the program ignores too is no obstacle. */
+  /** Opens it despite files that no copy would carry, if the program ignores them too. */
   readonly skipsStrayFiles?: boolean;
   /** Read-only: a program may be writing the files, so an unfinished write is not damage. */
   readonly peeks?: boolean;
@@ -391,6 +397,16 @@ export interface Family {
    * has several directories, or does not ignore other files.
    */
   readonly ownNames?: readonly string[];
+  /**
+   * Lists what else is in the instance's directories, even if the instance is open, damaged or
+   * missing. If absent, every name but {@link ownNames} is a stray file.
+   */
+  otherFiles?(uris: InstanceUris, context: OpenContext): Promise<OtherFiles>;
+  /**
+   * The names in its one directory at which a file keeps every program from starting. If absent,
+   * only a file in place of the directory is known to do that (CUT-7).
+   */
+  readonly guardNames?: readonly string[];
   /** The three URIs of the short form. */
   expand(uri: string): InstanceUris;
   /** Directories of the instance; empty for a family without any. No I/O, except for `..`. */

@@ -18,6 +18,7 @@ import type {
 } from './contracts.ts';
 import { lastIndexOf, termAt, type EntryBatch } from './entry-batch.ts';
 import { planMutation, type MutationPlan } from './mutation-plan.ts';
+import { withSideFiles, type SideFiles } from './side-files.ts';
 import { requireKept } from './snapshots/snapshot-listing.ts';
 
 /** The size is large enough for bulk work, and small beside the memory bound. */
@@ -37,6 +38,8 @@ export interface StoreEngine {
   readonly snapshots: SnapshotStorage;
   /** As in {@link Instance}. */
   equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
+  /** As in {@link Instance}. It runs between two commits. */
+  noteSideFiles?(found: SideFiles): void;
   close(): Promise<void>;
 }
 
@@ -67,6 +70,7 @@ export class ManagedInstance implements Instance {
   readonly hazards: readonly string[];
   readonly externalIndex: bigint | undefined;
   readonly snapshots: SnapshotStorage;
+  readonly noteSideFiles: Instance['noteSideFiles'];
   readonly #engine: StoreEngine;
   readonly #options: ManagedInstanceOptions;
   #limits: FamilyLimits;
@@ -90,6 +94,7 @@ export class ManagedInstance implements Instance {
     this.warnings = options.warnings ?? [];
     this.hazards = options.hazards ?? [];
     this.externalIndex = options.externalIndex;
+    this.noteSideFiles = engine.noteSideFiles && ((found) => this.#noteSideFiles(found));
     this.snapshots = {
       latest: async () => {
         this.#requireOpen('read snapshot of');
@@ -194,6 +199,13 @@ export class ManagedInstance implements Instance {
     this.#closed = true;
     await this.#queue;
     await this.#engine.close();
+  }
+
+  #noteSideFiles(found: SideFiles): Promise<void> {
+    return this.runExclusive(async () => {
+      this.#engine.noteSideFiles?.(found);
+      this.#state = { ...this.#state, meta: withSideFiles(this.#state.meta, found) };
+    });
   }
 
   async #applyNow(mutation: Mutation): Promise<void> {

@@ -32,7 +32,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
 import { ifSourceIsThere } from './checks/source-checks.ts';
 import { survivorDoubt } from './checks/survivor-check.ts';
-import { namesBeside } from './checks/uncopied-files.ts';
+import { uncopiedNames } from './checks/uncopied-files.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export const discard: StepBody = async (step) => {
@@ -74,7 +74,7 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
     : null;
   if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
   const parked = parkedUris(step.context.families, target.uris, targetTag);
-  const others = isInPlace(step.guard.migration) ? await namesBeside(step.context, parked) : [];
+  const others = await uncopiedNames(step.context, step.guard.migration, parked);
   if (others.length > 0) {
     return keepTarget(step, `its directory also holds ${namesText(others).slice(0, 500)}`);
   }

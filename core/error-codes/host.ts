@@ -63,12 +63,25 @@ export const hostErrors = {
     remedy:
       'Nothing was deleted. Make the node take a new snapshot, then try again or resume. Do not restart the node before that, because the primary may have lost the file.',
   },
+  'mirror.file-conflict': {
+    ...refused,
+    message:
+      'Cannot carry the file "{name}": "{source}" and "{target}" have different versions, and it is unknown which is newer',
+    remedy:
+      'Neither was changed, and the replica is still served. Move the outdated file out of its directory, then try again or resume.',
+  },
+  'replica.disk-full': {
+    ...refused,
+    message: 'Cannot {action} {replica}: the disk of {path} is full, and {actual}',
+    remedy:
+      'Free some space on that disk, and restart the storage host if writes do not resume. Then try again or resume. "quorumshift replica show <replica>" on the machine names the command that continues on the source instead, if that has received every write.',
+  },
   'mirror.overtaken': {
     ...refused,
     message:
       'Cannot {action} "{instance}": in {attempts} attempts, the node compacted or rewrote its log before it was read',
     remedy:
-      'Nothing is damaged. Raise the throttle or remove it ("quorumshift throttle <replica> none"), or make the node keep more entries after a snapshot. Then resume.',
+      'Nothing is damaged. Make the node keep more entries after a snapshot, or remove the throttle ("quorumshift throttle <replica> none"), then resume. Without a migration, repeat the "replica" command without --limit; "appendGuard" in the storage host’s configuration limits its speed too.',
   },
   'host.unreachable': {
     ...away,

@@ -146,7 +146,7 @@ export const migrationErrors = {
     ...refused,
     message: 'Cannot migrate {replica} in place: {reason}',
     remedy:
-      'Choose a target in another directory. If the directory only holds other files, you can move those elsewhere instead.',
+      'Choose a target in another directory, and omit --compact, because every copy is compact. If the directory only holds other files, you can move those elsewhere instead.',
   },
   'hook.still-running': {
     ...busy,

@@ -87,7 +87,7 @@ export const storageErrors = {
     ...refused,
     message: 'Cannot use "{instance}", because "{path}" {reason}',
     remedy:
-      'Move it out of the Raft directory. Of raft.db and wal/, keep the one that the program has been using. To complete a recovery by peers.json instead, start the node once.',
+      'Move it out of the Raft directory, and let the program keep such files elsewhere. Of raft.db and wal/, keep the one that the program has been using. To complete a recovery by peers.json instead, start the node once.',
   },
   'instance.not-empty': {
     ...refused,

@@ -12,10 +12,13 @@ import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { settleFormer } from '../../storage/binding/locations/former-mirror.ts';
+import { requireNoStrays } from '../../storage/binding/locations/other-files.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
 import { SideChecks } from '../disk-checks/side-checks.ts';
+import { carrySideFiles } from '../side-files/carry-side-files.ts';
+import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 import { freezeSnapshot } from './freeze-snapshot.ts';
 import { MirrorBootstrap } from './mirror-bootstrap.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
@@ -41,11 +44,14 @@ export class LiveMirror {
   constructor(options: LiveMirrorOptions) {
     const { families, store, pair } = options;
     const whileStill = (work: () => Promise<void>) => whileWritersWait(pair(), work);
+    const isIntact = async (): Promise<boolean> =>
+      (await this.#context.checks.mirrorLoss('reopen')) === null;
     this.#context = {
       ...options,
       records: new MirrorRecord(options),
       checks: new SideChecks({ ...options, whileStill, signal: this.#stopping.signal }),
       stoppable: (given) => this.#stoppable(given),
+      carry: () => carrySideFiles({ families, store, pair: pair(), isIntact }),
       freeze: (given = {}) =>
         freezeSnapshot({ families, files: store.files, pair: pair() }, this.#stoppable(given)),
     };
@@ -109,6 +115,7 @@ export class LiveMirror {
     const next = (await store.read())?.former?.next;
     if (next === 'delete') await this.drop(caller);
     else await settleFormer(store, families, caller.by);
+    await requireNoStrays({ families, files: store.files }, this.sides.primary.uris);
     await nameMirror(this.#context, uris, caller);
   }
 
@@ -132,10 +139,15 @@ export class LiveMirror {
       });
     const { digestElsewhere } = this.#context;
     const places = { families, files: store.files, uris };
+    const beforeChange = (): Promise<void> =>
+      requireNothingUncarried({ families, store, primary: this.sides.primary });
     const checks = {
       digestElsewhere,
-      beforeDiscard: () => this.#context.checks.requireReopenable(),
+      beforeChange,
+      beforeDiscard: () => this.#context.checks.requireReopenable().then(beforeChange),
     };
+    await this.#context.carry();
+    await beforeChange();
     await new MirrorBootstrap({ ...places, ...checks, pair: pair(), joined }).run(
       this.#stoppable(options),
     );

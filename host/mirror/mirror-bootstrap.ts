@@ -41,6 +41,8 @@ export interface MirrorBootstrapOptions {
   readonly joined: () => Promise<void>;
   /** Runs before an earlier copy is deleted, and throws to keep that copy (CUT-11). */
   readonly beforeDiscard?: () => Promise<void>;
+  /** Runs after the copy was opened, and throws to keep a file that catching up would remove. */
+  readonly beforeChange?: () => Promise<void>;
   /**
    * If absent, the restart check is skipped. This is for instances that no other process can see.
    */
@@ -105,6 +107,7 @@ export class MirrorBootstrap {
     const { uris } = this.#options;
     const base = await this.#openBase(options);
     try {
+      await this.#options.beforeChange?.();
       for (let cuts = 1; !base.isShown && !(await this.#showRestart(base, options)); cuts += 1) {
         this.#requireFewOvertaken(cuts);
       }
@@ -203,6 +206,7 @@ export class MirrorBootstrap {
         await this.#compareElsewhere(cut, options);
       } finally {
         base.instance = await families.open(uris, 'read-write', { files });
+        await this.#options.beforeChange?.();
       }
     };
     return this.#round(base, { signal: options.signal, held: show });

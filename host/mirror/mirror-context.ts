@@ -31,6 +31,8 @@ export interface MirrorContext extends LiveMirrorOptions {
   readonly checks: SideChecks;
   /** Makes bulk work yield to the client, and end when the replica is closed. */
   readonly stoppable: (options: TransferOptions) => TransferOptions;
+  /** See carry-side-files.ts. */
+  readonly carry: () => Promise<boolean>;
   /** See freeze-snapshot.ts. */
   readonly freeze: (options?: TransferOptions) => Promise<boolean>;
 }

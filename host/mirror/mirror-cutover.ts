@@ -9,6 +9,7 @@
  */
 import { assert, fail } from '../../core/errors.ts';
 import type { BindingRecord, MirrorState } from '../../schemas/binding-record.ts';
+import { requireNoStrays } from '../../storage/binding/locations/other-files.ts';
 import type { HeldProof } from './incremental-proof.ts';
 import { barrierBytes } from './mirror-bootstrap.ts';
 import type { Caller } from './mirror-caller.ts';
@@ -27,7 +28,7 @@ interface CutoverRequest {
  * @throws `proof.stale` when there is none of this generation, or too much has changed since
  */
 export async function cutOverToMirror(
-  { checks, pair, records, stoppable }: MirrorContext,
+  { carry, checks, families, pair, records, stoppable, store }: MirrorContext,
   prover: MirrorProver,
   { digest, caller }: CutoverRequest,
 ): Promise<number> {
@@ -38,6 +39,11 @@ export async function cutOverToMirror(
   }
   const loss = await checks.mirrorLoss('names');
   if (loss !== null) throw stale(`invalid, because ${loss}`, held.proof.source.digest);
+  // A rollback does not wait for a stray file, because the side that has it is not deleted.
+  if ((await store.read())?.mirror?.wasPrimary === false) {
+    await requireNoStrays({ families, files: store.files }, pair().engine.primary.uris);
+  }
+  if (!(await carry())) throw stale('a proof of the current mirror', held.proof.source.digest);
   await held.bringForward(stoppable({}));
   const change = (record: BindingRecord) => withSidesExchanged(record, held);
   const prepared = await records.prepare('cutover', caller, change);

@@ -6,6 +6,7 @@ import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import type { EquivalenceReport } from '../../schemas/equivalence-report.ts';
 import type { Proof } from '../../schemas/proof.ts';
+import { requireNoStrays } from '../../storage/binding/locations/other-files.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
@@ -71,8 +72,8 @@ export class MirrorProver {
     requireCaller(record, caller.claim);
     if (record.mirror?.stage !== 'dual')
       throw conflict(store, 'prove', 'it has no mirror in dual write');
-    // A rollback needs a proof whatever the process does with its snapshots.
-    if (!record.mirror.wasPrimary) await this.#requireOwnSnapshots('prove');
+    // A rollback needs a proof whatever the process does with its snapshots and files.
+    if (!record.mirror.wasPrimary) await this.#requireAllCopied('prove');
     this.releaseProof();
     const loss = await this.#context.checks.mirrorLoss('reopen');
     if (loss !== null) {
@@ -81,6 +82,7 @@ export class MirrorProver {
     }
     try {
       await this.#context.freeze(options);
+      await this.#context.carry();
       return await this.#compare(record, options, caller);
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'state.different')) throw error;
@@ -122,11 +124,12 @@ export class MirrorProver {
     });
   }
 
-  /** @throws `snapshot.kept-elsewhere` */
-  #requireOwnSnapshots(action: string): Promise<void> {
+  /** @throws `instance.stray-file`, `snapshot.kept-elsewhere` */
+  async #requireAllCopied(action: string): Promise<void> {
     const { families, store } = this.#context;
     const given = { files: store.files, families, replica: replicaText(store.replica), action };
-    return checkSnapshots(this.#context.pair(), () =>
+    await requireNoStrays(given, this.#context.pair().engine.primary.uris);
+    await checkSnapshots(this.#context.pair(), () =>
       requireOwnSnapshots(given, this.#context.pair().engine.primary),
     );
   }

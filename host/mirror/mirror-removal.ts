@@ -17,6 +17,7 @@ import type { Instance } from '../../storage/contracts.ts';
 import type { Depth } from '../disk-checks/side-checks.ts';
 import { requireClosed, requireNoNewerSnapshot } from '../replicas/external-snapshots.ts';
 import { within } from '../replicas/parallel-with-timeout.ts';
+import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
 import type { MirrorProver } from './mirror-prover.ts';
@@ -90,7 +91,7 @@ export class MirrorRemoval {
 
   /**
    * Checks that the replica can do without its second instance, and that nothing else uses that
-   * instance (CUT-11, CUT-13). Also runs when an interrupted deletion continues.
+   * instance (CUT-11, CUT-13, CUT-23). Also runs when an interrupted deletion continues.
    */
   async #requireDispensable(
     caller: Caller,
@@ -108,6 +109,10 @@ export class MirrorRemoval {
     else await this.#context.checks.requirePrimary(depth);
     if (!lost) await requireRecognised(store, families, second);
     await this.#requirePreviousPrimaryUnused();
+    if (lost || record.former?.next === 'retire') return;
+    const isCarried = record.mirror?.stage === 'dual' && (await this.#context.carry());
+    const { primary } = this.#context.pair().engine;
+    await requireNothingUncarried({ families, store, primary }, { isCarried });
   }
 
   async #fileOnlyInSecond(): Promise<string | null> {

@@ -15,6 +15,7 @@ import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { fileOnlyIn, latestTree, pathsThatAre } from '../../storage/snapshots/snapshot-listing.ts';
+import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 
 interface Sides {
   readonly families: FamilyRegistry;
@@ -37,7 +38,9 @@ export async function fileOnlyInSecond(
   if (former === null || former.next === 'retire') return null;
   const [absent = null] = await absentFiles(primary);
   const uris = urisNow(families, former.ref);
-  const detached = await families.open(uris, 'read-only', { files }).catch(() => null);
+  const detached = await families
+    .open(uris, 'read-only', { files, skipsStrayFiles: true })
+    .catch(() => null);
   if (detached === null) {
     const mayBeWhole = former.wasPrimary || former.next === 'keep';
     return mayBeWhole && absent !== null && (await isLeft({ files, families }, former))
@@ -78,6 +81,7 @@ export async function keepIfInDoubt(store: RecordStore, sides: Sides, by: string
   const doubt = await fileOnlyInSecond(sides, record)
     .then(async (file) => {
       if (file !== null) return `the primary lacks the snapshot file ${file}`;
+      await requireNothingUncarried({ ...sides, store });
       if (record.former?.wasPrimary === true) await digestInstance(sides.primary, {});
       return null;
     })

@@ -139,7 +139,7 @@ async function requireHolds(
     throw refused(store, promotion, `${wanted}, but ${found}`);
   }
   const { state, isStored } = await Watermark.open(files, store.directory.watermark);
-  const instance = await families.open(uris, 'read-write', { files });
+  const instance = await families.open(uris, 'read-write', { files, skipsStrayFiles: true });
   try {
     if (!isStored) await requireStartable(instance, 'continue from');
     requireSnapshot(instance, state);

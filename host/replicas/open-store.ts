@@ -2,7 +2,7 @@
  * Opens the store that a replica's record names: the primary and, in dual write, its mirror.
  * Recovers the pair, and detaches a mirror that fails (DUAL-8).
  */
-import { fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type {
   BindingRecord,
@@ -22,6 +22,7 @@ import { requireAcknowledged } from '../../storage/replication/recovery/plan-rec
 import { Watermark } from '../../storage/replication/recovery/watermark.ts';
 import { requireStartable } from '../../storage/state-judge.ts';
 import { noteDirectory } from '../disk-checks/replaced-files.ts';
+import { carrySideFiles } from '../side-files/carry-side-files.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 
 /** A replica's store while it is open. */
@@ -74,6 +75,7 @@ export async function openStore(
       ...(before && { leftBefore: before.engine.leftIsClosed }),
       detached: (cause, left) => leaveMirror(store, options, { uris: left.uris, cause }),
     });
+    if (mirror !== null) await carryOrWarn(store, options, pair);
     return { ...pair, commits: new GroupCommit(pair.instance, window) };
   } catch (error) {
     await mirror?.close().catch(() => {});
@@ -82,11 +84,27 @@ export async function openStore(
   }
 }
 
+/** Carries the side files of a pair that recovery has just checked. A conflict only warns. */
+async function carryOrWarn(
+  store: RecordStore,
+  { families, log }: ServedReplicaOptions,
+  pair: Pair,
+): Promise<void> {
+  try {
+    await carrySideFiles({ families, store, pair, isIntact: async () => true });
+  } catch (error) {
+    if (pair.instance.isPoisoned) throw error;
+    const replica = replicaText(store.replica);
+    log(`${replica}: ${messageOf(error)}`, { replica }, 'warn');
+  }
+}
+
 async function openRef(
   { files, families, checked }: ServedReplicaOptions,
   ref: InstanceRef,
 ): Promise<Instance> {
-  const context = { files, ...(checked && { checked }) };
+  // A stray file stops a migration, but never the node (CUT-23).
+  const context = { files, skipsStrayFiles: true, ...(checked && { checked }) };
   const instance = await families.open(urisNow(families, ref), 'read-write', context);
   await noteDirectory({ files, families }, instance);
   return instance;

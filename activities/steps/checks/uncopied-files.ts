@@ -1,10 +1,14 @@
 /**
  * An earlier release copied only the listed files of a snapshot. If it began this migration, the
  * source may hold the only copy of the others, and finalize must not delete it (CUT-8). The same
- * holds for other files in a directory that a migration in place has moved as a whole.
+ * holds for other files in its directories (CUT-23).
  */
+import { basename } from 'node:path';
+
+import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { guardsIn } from '../../../storage/binding/fences/family-guards.ts';
 import { directoryOf, ownNamesOf } from '../../../storage/binding/fences/in-place.ts';
+import { otherFilesOf } from '../../../storage/binding/locations/other-files.ts';
 import { versionsOfCopies } from '../../../storage/binding/migration/migration-history.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { namesText, pathsThatAre } from '../../../storage/snapshots/snapshot-listing.ts';
@@ -23,7 +27,7 @@ export async function whySourceIsKept(
   if (!migration.input.policy.deleteSource) return null;
   if (targetDoubt) return 'the source was kept, because the target is in doubt';
   for (const uris of locations) {
-    const others = isInPlace(migration) ? await namesBeside(context, uris) : [];
+    const others = await uncopiedNames(context, migration, uris);
     if (others.length > 0) {
       return `the source was kept, because its directory also holds ${namesText(others).slice(0, 500)}`;
     }
@@ -34,6 +38,17 @@ export async function whySourceIsKept(
     return `the source was kept, because an earlier release did not copy these files of its snapshot: ${namesText(names).slice(0, 500)}`;
   }
   return null;
+}
+
+/** The files that would be lost if this copy were deleted. */
+export async function uncopiedNames(
+  context: Step['context'],
+  migration: MigrationState,
+  uris: InstanceUris,
+): Promise<string[]> {
+  const beside = isInPlace(migration) ? await namesBeside(context, uris) : [];
+  if (beside.length > 0) return beside;
+  return (await otherFilesOf(context, uris)).strays.map(({ path }) => basename(path));
 }
 
 /** The files that no copy carries in the one directory that is moved for the instance. */

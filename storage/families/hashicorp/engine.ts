@@ -6,6 +6,7 @@ import type { DurableState, ReadOptions, SnapshotStorage } from '../../contracts
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { StoreEngine } from '../../managed-instance.ts';
 import type { MutationPlan } from '../../mutation-plan.ts';
+import { withSideFiles, type SideFiles } from '../../side-files.ts';
 import type { RaftDirectory } from './raft-directory.ts';
 
 export class RaftEngine implements StoreEngine {
@@ -40,6 +41,11 @@ export class RaftEngine implements StoreEngine {
       await directory.commit();
     }
     this.#state = next;
+  }
+
+  noteSideFiles(found: SideFiles): void {
+    this.#directory.noteSideFiles(found);
+    this.#state = { ...this.#state, meta: withSideFiles(this.#state.meta, found) };
   }
 
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch> {

@@ -17,7 +17,8 @@ import { RaftOpening, requireStore } from './opening.ts';
 import { RaftDirectory } from './raft-directory.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { parseRaftUri } from './raft-uri.ts';
-import { recoveryName } from './side-files.ts';
+import { filesBesideStore, recoveryName, snapshotsName } from './side-files.ts';
+import { straysAmongSnapshots } from './snapshots/stray-files.ts';
 import { storedServers } from './stored-servers.ts';
 import { boltFilesIn, trimDirectory } from './trim/trim-directory.ts';
 import { trimFiles, trimmableBytes } from './trim/trim-files.ts';
@@ -71,6 +72,14 @@ export function raftFamily(format: StoreFormat): Family {
       new RaftOpening(placeOf(uris, context), uris).open(mode, context.peeks),
     stage: async (uris, context) => new RaftOpening(placeOf(uris, context), uris).stage(),
     occupied: async (uris, { files }) => occupiedDirectory(files, parseRaftUri(uris).directory),
+    otherFiles: async (uris, { files }) => {
+      const uri = parseRaftUri(uris);
+      const { sideFiles, strays } = await filesBesideStore(files, { uri, format });
+      const inStore = (await format.strayFiles?.(files, uri.directory)) ?? [];
+      const inSnapshots = await straysAmongSnapshots(files, join(uri.directory, snapshotsName));
+      return { sideFiles, strays: [...strays, ...inStore, ...inSnapshots] };
+    },
+    guardNames: [format.ownName, format.rivalName],
     programLock: lockedFile,
     recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),

@@ -55,13 +55,14 @@ export class RaftDirectory {
 
   /** The caller holds the locks. Changes nothing. */
   static async open(place: RaftPlace, mode: StoreMode): Promise<RaftDirectory> {
-    const { files, format, uri } = place;
+    const { files, format, uri, skipsStrayFiles = false } = place;
     const { directory, instance } = uri;
     const snapshots = await FileSnapshots.open({
       files,
       directory: join(directory, snapshotsName),
       family: format.name,
       instance,
+      skipsStrayFiles,
     });
     const sideFiles = await readSideFiles(files, place);
     const covered = snapshots.meta?.lastIncludedIndex ?? 0n;
@@ -69,7 +70,14 @@ export class RaftDirectory {
     const gapsUpTo = uri.hasExternalSnapshots || mode === 'write' ? null : covered;
     // Before the log, which a running Vault extends meanwhile.
     const applied = uri.hasExternalSnapshots ? await vaultIndex(files, directory) : null;
-    const store = await format.open({ files, directory, instance, mode, gapsUpTo });
+    const store = await format.open({
+      files,
+      directory,
+      instance,
+      mode,
+      gapsUpTo,
+      skipsStrayFiles,
+    });
     try {
       const opened = new RaftDirectory(place, { sideFiles, store, snapshots });
       // A writer would remove the files from which the loss can still be repaired.
@@ -150,6 +158,11 @@ export class RaftDirectory {
     this.store.stable.setKeys(keys);
     this.store.stable.setNote({ firstIndex: first, voteIsOpen });
     this.#wantedFiles = sideFiles;
+  }
+
+  /** Takes these as the side files that are on disk. */
+  noteSideFiles(found: SideFiles): void {
+    this.#sideFiles = this.#wantedFiles = found;
   }
 
   /** Removes the note at the next {@link commit}, if the files say the same without it. */

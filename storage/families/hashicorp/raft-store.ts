@@ -3,6 +3,7 @@ import { fail } from '../../../core/errors.ts';
 import type { ReadOptions } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import type { StrayFile } from '../../side-files.ts';
 import type { StableFile } from './stable-file.ts';
 
 /** Both inclusive. An empty range has `last === first - 1n`. */
@@ -47,6 +48,8 @@ export interface StoreOptions {
    * is found when it is read.
    */
   readonly gapsUpTo: bigint | null;
+  /** As in OpenContext. */
+  readonly skipsStrayFiles?: boolean;
 }
 
 export interface StoreFormat {
@@ -68,6 +71,8 @@ export interface StoreFormat {
   create(files: FileLayer, directory: string): Promise<void>;
   /** Explains why a directory without {@link lockedFile} is damaged; null if it is just empty. */
   lostIndex?(files: FileLayer, directory: string): Promise<string | null>;
+  /** Lists the foreign files inside the store, if that is a directory. */
+  strayFiles?(files: FileLayer, directory: string): Promise<StrayFile[]>;
   open(options: StoreOptions): Promise<RaftStore>;
 }
 

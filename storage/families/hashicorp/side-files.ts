@@ -4,13 +4,21 @@
  */
 import { join } from 'node:path';
 
-import { fail } from '../../../core/errors.ts';
-import { readWhole, removeDurably, replaceDurably } from '../../files/durable-files.ts';
+import { hasCode } from '../../../core/errors.ts';
+import { isErrno, readWhole, removeDurably, replaceDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import {
+  isSameContent,
+  namesIn,
+  refuseStrays,
+  type OtherFiles,
+  type SideFiles,
+  type StrayFile,
+} from '../../side-files.ts';
 import type { StoreFormat } from './raft-store.ts';
 import type { RaftUri } from './raft-uri.ts';
 
-export type SideFiles = ReadonlyMap<string, Buffer>;
+export type { SideFiles };
 
 export const snapshotsName = 'snapshots';
 
@@ -47,26 +55,54 @@ export async function readSideFiles(
     skipsStrayFiles,
   }: { readonly uri: RaftUri; readonly format: StoreFormat; readonly skipsStrayFiles?: boolean },
 ): Promise<SideFiles> {
+  const { sideFiles, strays } = await filesBesideStore(files, { uri, format });
+  // With a second log, it is unknown which of the two the program has been using.
+  const secondLog = strays.filter(({ path }) => path === join(uri.directory, format.rivalName));
+  refuseStrays(uri.instance, skipsStrayFiles === true ? secondLog : strays);
+  return sideFiles;
+}
+
+/** Sorts the directory's other names into side files and stray files. */
+export async function filesBesideStore(
+  files: FileLayer,
+  { uri, format }: { readonly uri: RaftUri; readonly format: StoreFormat },
+): Promise<OtherFiles> {
   const sideFiles = new Map<string, Buffer>();
-  for (const name of (await files.list(uri.directory)).toSorted()) {
+  const strays: StrayFile[] = [];
+  for (const name of await namesIn(files, uri.directory)) {
     if (name === format.ownName || name === snapshotsName || ownName.test(name)) continue;
     const path = join(uri.directory, name);
-    const stray = (reason: string) =>
-      fail('instance.stray-file', { instance: uri.instance, path, reason });
-    const stat = await files.stat(path);
-    if (stat === null || (stat.kind === 'directory' && (await files.list(path)).length === 0))
+    const found = await readSideFile(files, path);
+    if (found === undefined || (name === format.rivalName && (await isGuard(files, path))))
       continue;
-    if (name === format.rivalName && (await isGuard(files, path))) continue;
-    if (name === format.rivalName) throw stray(`is a second log, beside ${format.ownName}`);
-    if (skipsStrayFiles === true) continue;
-    if (name === recoveryName) throw stray('is a recovery that the node performs when it starts');
-    const isSmall = stat.kind === 'file' && stat.bytes <= maxFileBytes;
-    const bytes = isSmall ? await readWhole(files, path, maxFileBytes) : null;
-    if (bytes === null || sideFileProblem(sideFiles.set(name, bytes)) !== null) {
-      throw stray('is not a small side file, and no copy would carry it');
-    }
+    if (name === format.rivalName) {
+      strays.push({ path, reason: `is a second log, beside ${format.ownName}` });
+    } else if (name === recoveryName) {
+      strays.push({ path, reason: 'is a recovery that the node performs when it starts' });
+    } else if (typeof found === 'string') strays.push({ path, reason: found });
+    else if (sideFileProblem(new Map(sideFiles).set(name, found)) !== null)
+      strays.push({ path, reason: notSmall });
+    else sideFiles.set(name, found);
   }
-  return sideFiles;
+  return { sideFiles, strays };
+}
+
+const notSmall = 'is not a small side file, and no copy would carry it';
+
+/** The content, or why it is no side file. Undefined if nothing or an empty directory is there. */
+async function readSideFile(files: FileLayer, path: string): Promise<Buffer | string | undefined> {
+  try {
+    const stat = await files.stat(path);
+    if (stat === null) return undefined;
+    if (stat.kind === 'directory' && (await namesIn(files, path)).length === 0) return undefined;
+    if (stat.kind !== 'file' || stat.bytes > maxFileBytes) return notSmall;
+    return (await readWhole(files, path, maxFileBytes)) ?? undefined;
+  } catch (error) {
+    if (isErrno(error, 'EACCES')) return 'is not readable for this user, so no copy would carry it';
+    // It has grown since its size was read.
+    if (hasCode(error, 'data.corrupt')) return notSmall;
+    throw error;
+  }
 }
 
 /** A symbolic link that leads nowhere. */
@@ -77,18 +113,21 @@ async function isGuard(files: FileLayer, path: string): Promise<boolean> {
   );
 }
 
-/** Durable when resolved. A crash leaves each file old or new. */
+/**
+ * Changes the files from `stored` to `wanted`, durably. A crash leaves each file old or new. A file
+ * that a program has changed since `stored` was read stays as it is (CUT-23).
+ */
 export async function writeSideFiles(
   files: FileLayer,
   directory: string,
   { stored, wanted }: { readonly stored: SideFiles; readonly wanted: SideFiles },
 ): Promise<void> {
   const temporary = join(directory, temporaryName);
-  for (const [name, bytes] of wanted) {
-    if (stored.get(name)?.equals(bytes) === true) continue;
-    await replaceDurably(files, { path: join(directory, name), temporary }, bytes);
-  }
-  for (const name of stored.keys()) {
-    if (!wanted.has(name)) await removeDurably(files, join(directory, name));
+  for (const name of new Set([...wanted.keys(), ...stored.keys()])) {
+    const [path, bytes] = [join(directory, name), wanted.get(name)];
+    if (isSameContent(stored.get(name), bytes)) continue;
+    const present = await readSideFile(files, path);
+    if (typeof present === 'string' || !isSameContent(stored.get(name), present)) continue;
+    await (bytes ? replaceDurably(files, { path, temporary }, bytes) : removeDurably(files, path));
   }
 }

@@ -11,13 +11,13 @@ import { isUtf8 } from 'node:buffer';
 import { fail } from '../../../core/errors.ts';
 import type { RaftMeta } from '../../contracts.ts';
 import { externalSnapshotsKey, normaliseVote, rawVoteKeys, sameVote } from '../../meta-rules.ts';
+import { sideFilePrefix } from '../../side-files.ts';
 import { maxKeyBytes } from './bbolt/pages.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { escapedKey, type RaftUri } from './raft-uri.ts';
 import { sideFileProblem, type SideFiles } from './side-files.ts';
 import type { StableKeys } from './stable-file.ts';
 
-const sideFilePrefix = 'quorumshift/file/';
 const hexPrefix = 'hex:';
 const external = Buffer.from('external');
 

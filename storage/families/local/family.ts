@@ -23,6 +23,7 @@ import {
   refuseStaging,
   writeStagingMarker,
 } from '../../files/staging-marker.ts';
+import { straysIn, type OtherFiles } from '../../side-files.ts';
 import {
   logRange,
   openForWriting,
@@ -74,6 +75,7 @@ export function createLocalFamily(options: { readonly maxSegmentBytes: number })
     limits: localLimits,
     expand: expandLocal,
     places: instancePlaces,
+    otherFiles: (uris, { files }) => otherFiles(files, uris),
     relocate: relocateLocal,
     open: (uris, mode, context) => openLocal(uris, { ...options, mode, context }),
     stage: (uris, context) => stageLocal(uris, { ...options, context }),
@@ -260,4 +262,15 @@ async function stageLocal(uris: InstanceUris, how: OpenHow): Promise<StagingInst
     }
     return LocalStaging.resume(options, marker?.progress ?? null);
   });
+}
+
+/** Every name that braft creates directly in one of its three directories. */
+const braftName = /^(log_|raft_meta|snapshot_|temp$)/;
+
+async function otherFiles(files: FileLayer, uris: InstanceUris): Promise<OtherFiles> {
+  const own = instancePlaces(uris).filter(({ shared }) => !shared);
+  const strays = await Promise.all(
+    own.map(({ path }) => straysIn(files, path, (name) => braftName.test(name))),
+  );
+  return { sideFiles: new Map(), strays: strays.flat() };
 }

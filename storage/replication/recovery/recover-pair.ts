@@ -8,6 +8,7 @@
  */
 import type { MetaUpdate, RaftMeta } from '../../contracts.ts';
 import { sameMeta, sameVote } from '../../meta-rules.ts';
+import { sideFilesOf, withSideFiles } from '../../side-files.ts';
 import { entryTerm } from '../log-match.ts';
 import type { PairWindow } from '../pair-window.ts';
 import {
@@ -38,10 +39,19 @@ export async function recoverPair(
   const meta = newerMeta(sides);
   await settleSnapshots(sides, named?.snapshot ?? null);
   for (const side of ['primary', 'mirror'] as const) {
-    await repair(sides, side, { log, meta });
+    await repair(sides, side, { log, meta: metaFor(sides, side, meta) });
   }
   await requireEqual(sides, log);
   await watermark.clearName();
+}
+
+/**
+ * The metadata that this side is repaired to. Where a program can write side files itself, each
+ * side keeps its own, because term and vote do not show which are newer (CUT-23).
+ */
+function metaFor(sides: RecoverySides, side: Side, meta: RaftMeta): RaftMeta {
+  if (!sides.primary.noteSideFiles && !sides.mirror.noteSideFiles) return meta;
+  return withSideFiles(meta, sideFilesOf(sides[side].state().meta));
 }
 
 async function repair(
@@ -95,6 +105,6 @@ async function requireEqual(sides: RecoverySides, log: LogRecovery): Promise<voi
     m.lastIndex === log.lastIndex &&
     terms[0] === terms[1];
   if (!sameLog) throw diverged(sides, 'their logs are not the same after recovery');
-  if (!sameMeta(p.meta, m.meta))
+  if (!sameMeta(metaFor(sides, 'mirror', p.meta), m.meta))
     throw diverged(sides, 'their metadata is not the same after recovery');
 }

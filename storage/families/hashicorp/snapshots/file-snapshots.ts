@@ -18,8 +18,9 @@ import type {
   SnapshotStorage,
   SnapshotWriter,
 } from '../../../contracts.ts';
-import { isErrno, makeDirectories, readWhole, removeTree } from '../../../files/durable-files.ts';
-import type { FileLayer, FileStat } from '../../../files/file-layer.ts';
+import { makeDirectories, readWhole, removeTree } from '../../../files/durable-files.ts';
+import type { FileLayer } from '../../../files/file-layer.ts';
+import { refuseStrays } from '../../../side-files.ts';
 import {
   canonicalMeta,
   fieldsOf,
@@ -27,15 +28,8 @@ import {
   newestFirst,
   type StoredSnapshot,
 } from './snapshot-meta.ts';
-import {
-  filesOf,
-  metaName,
-  openState,
-  readStored,
-  stateName,
-  stateWriter,
-  tagName,
-} from './state-file.ts';
+import { filesOf, openState, readStored, stateWriter, tagName } from './state-file.ts';
+import { isForeignDirectory, straysAmongSnapshots } from './stray-files.ts';
 
 export interface FileSnapshotsOptions {
   readonly files: FileLayer;
@@ -44,6 +38,8 @@ export interface FileSnapshotsOptions {
   /** For messages. */
   readonly family: string;
   readonly instance: string;
+  /** As in OpenContext. */
+  readonly skipsStrayFiles?: boolean;
 }
 
 class PreparedDirectory implements FoundSnapshot {
@@ -95,14 +91,12 @@ export class FileSnapshots implements SnapshotStorage {
     const { files, directory } = options;
     const snapshots = new FileSnapshots(options);
     const all: (StoredSnapshot & { name: string })[] = [];
-    await snapshots.#refuseStrays(directory, (_, { kind }) => kind === 'directory');
+    if (options.skipsStrayFiles !== true)
+      refuseStrays(options.instance, await straysAmongSnapshots(files, directory));
     for (const name of (await snapshots.#directories()).filter((one) => !one.endsWith('.tmp'))) {
       const path = join(directory, name);
       const stored = await readStored(files, path);
       if (stored !== null && stored.version <= 1n) {
-        await snapshots.#refuseStrays(path, (file) =>
-          [metaName, stateName, tagName].includes(file),
-        );
         all.push({ ...stored, name });
         continue;
       }
@@ -117,26 +111,6 @@ export class FileSnapshots implements SnapshotStorage {
     }
     snapshots.#newest = newest;
     return snapshots;
-  }
-
-  /** An empty file does not count. The library creates one to test its permissions. */
-  async #refuseStrays(
-    directory: string,
-    isKnown: (name: string, stat: FileStat) => boolean,
-  ): Promise<void> {
-    const { files, instance } = this.#options;
-    const names = await files.list(directory).catch((error: unknown) => {
-      if (isErrno(error, 'ENOENT')) return [];
-      throw error;
-    });
-    for (const name of names) {
-      const path = join(directory, name);
-      const stat = await files.stat(path);
-      if (stat === null || isKnown(name, stat) || (stat.kind === 'file' && stat.bytes === 0))
-        continue;
-      const reason = 'is no part of a snapshot, and no copy would carry it';
-      throw fail('instance.stray-file', { instance, path, reason });
-    }
   }
 
   get meta(): SnapshotMeta | null {
@@ -197,6 +171,7 @@ export class FileSnapshots implements SnapshotStorage {
       const retired = isReplacing ? [prepared.path] : [];
       for (const name of await this.#directories()) {
         if (name === stored.id || name.endsWith('.tmp')) continue;
+        if (await isForeignDirectory(files, join(directory, name))) continue;
         const aside = await this.#temporaryPath();
         await removeTag(files, join(directory, name));
         await files.rename(join(directory, name), aside);

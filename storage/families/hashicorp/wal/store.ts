@@ -11,8 +11,9 @@ import { join } from 'node:path';
 import { fail } from '../../../../core/errors.ts';
 import type { ReadOptions } from '../../../contracts.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
-import { isErrno, makeDirectories } from '../../../files/durable-files.ts';
+import { makeDirectories } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
+import { namesIn, straysIn } from '../../../side-files.ts';
 import { withBoltFile } from '../bbolt/bolt-file.ts';
 import { createBoltFile } from '../bbolt/bolt-writer.ts';
 import {
@@ -33,6 +34,7 @@ import { listBucket, listKey, WalWriter } from './wal-writer.ts';
 
 const walName = 'wal';
 const metaName = 'wal-meta.db';
+const metaNames = [metaName, `${metaName}.tmp`];
 const guardName = 'raft.db';
 const guardTarget = 'this-node-must-be-set-to-wal/raft.db';
 
@@ -60,6 +62,12 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
       const hasSegments = names.some((name) => idInName(name) !== null);
       return hasSegments ? 'it is missing, and raft-wal would delete all segments' : null;
     },
+    strayFiles: (files, directory) =>
+      straysIn(
+        files,
+        join(directory, walName),
+        (name) => metaNames.includes(name) || idInName(name) !== null,
+      ),
     open: (options) => {
       const { files, directory, mode } = options;
       const path = join(directory, walName, metaName);
@@ -77,13 +85,6 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
       );
     },
   };
-}
-
-async function namesIn(files: FileLayer, directory: string): Promise<string[]> {
-  return files.list(directory).catch((error: unknown) => {
-    if (isErrno(error, 'ENOENT') || isErrno(error, 'ENOTDIR')) return [];
-    throw error;
-  });
 }
 
 class WalStore implements RaftStore {
@@ -147,11 +148,13 @@ class WalStore implements RaftStore {
   }
 
   async #judgeUnlisted(name: string): Promise<void> {
-    if (name === metaName || name === `${metaName}.tmp`) return;
+    if (metaNames.includes(name)) return;
     const path = join(this.#log.directory, name);
     const id = idInName(name);
     if (id === null) {
-      const { instance } = this.#options;
+      const { instance, skipsStrayFiles = false } = this.#options;
+      // The library ignores a file unless its name ends like a segment's.
+      if (skipsStrayFiles && !name.endsWith('.wal')) return;
       throw fail('instance.stray-file', { instance, path, reason: 'is not a file of raft-wal' });
     }
     const { files, mode } = this.#options;

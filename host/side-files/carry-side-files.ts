@@ -1,0 +1,158 @@
+/**
+ * Carries the side files that a program has written itself to the other side of its pair (CUT-23).
+ * They bypass dual write, so each step of a migration looks for changes first.
+ *
+ * The ledger names the old and the new version before a copy is replaced, and only the new one
+ * afterwards. After a crash between the two, either version is recognized as a copy.
+ */
+import { basename, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+
+import { fail } from '../../core/errors.ts';
+import type { BindingRecord, MirrorState } from '../../schemas/binding-record.ts';
+import { makeFor } from '../../storage/binding/locations/instance-access.ts';
+import { otherFilesOf } from '../../storage/binding/locations/other-files.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import {
+  readLedger,
+  versionOf,
+  writeLedger,
+  type Ledger,
+  type LedgerEntry,
+} from '../../storage/binding/record/side-file-ledger.ts';
+import type { Instance } from '../../storage/contracts.ts';
+import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import { replaceDurably } from '../../storage/files/durable-files.ts';
+import type { Pair } from '../../storage/replication/open-pair.ts';
+import {
+  isSameContent,
+  sideFilePrefix,
+  sideFilesOf,
+  type SideFiles,
+} from '../../storage/side-files.ts';
+import { newerVersion, type Version } from './newer-version.ts';
+
+export interface Carrying {
+  readonly families: FamilyRegistry;
+  readonly store: RecordStore;
+  readonly pair: Pair;
+  /** Checks both sides before a change, because a wiped or restored disk looks like one too. */
+  readonly isIntact: () => Promise<boolean>;
+}
+
+/** The side files of each open side, by the log URI in the record. */
+type Found = ReadonlyMap<string, SideFiles>;
+
+/** The current version of one file, and the versions that it replaces. */
+interface Decision extends Version {
+  readonly name: string;
+  readonly replaces: readonly (Buffer | undefined)[];
+}
+
+/**
+ * Gives both sides the current version of each side file. Before dual write, it only makes the
+ * primary's state show its files, which the copy then carries.
+ * @returns false, without a change, if there is no mirror or a side is not intact
+ * @throws `mirror.file-conflict`
+ */
+export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
+  const { families, store, pair, isIntact } = carrying;
+  const { primary, mirror } = pair.engine;
+  const record = await store.read();
+  if (!record?.mirror) return false;
+  const [primaryLog, mirrorLog] = [record.primary.uris.log, record.mirror.ref.uris.log];
+  const sides = new Map([[primaryLog, primary]]);
+  if (mirror !== null) sides.set(mirrorLog, mirror);
+  const served = sideFilesOf(pair.instance.state().meta);
+  if (served.size === 0 && !primary.noteSideFiles && !mirror?.noteSideFiles) return true;
+
+  const found = new Map<string, SideFiles>();
+  for (const [log, side] of sides) found.set(log, await filesOnDisk(families, store, side));
+  const stored = await readLedger(store, [primaryLog, mirrorLog]);
+  const ledger = ledgerOf(stored, record, record.mirror);
+  const decisions = decide(ledger, found, served);
+  const changes = decisions.filter(({ replaces }) => replaces.length > 0);
+  if (changes.length > 0 && !(await isIntact())) return false;
+
+  const during = withDecisions(ledger, decisions);
+  if (changes.length > 0) await writeLedger(store, during);
+  for (const change of changes) await keepIfRemoved(store, change);
+  for (const [log, files] of found) await sides.get(log)?.noteSideFiles?.(files);
+  const auxiliary = new Map(
+    changes.map(({ name, bytes }) => [sideFilePrefix + name, bytes ?? null]),
+  );
+  if (changes.length > 0) await pair.instance.apply({ meta: { auxiliary } });
+  // A copy in progress, or a mirror that was just detached, may still have an earlier version.
+  const after = pair.engine.mirror === null ? during : settled(ledger, decisions);
+  if (changes.length > 0 || !isDeepStrictEqual(after, stored)) await writeLedger(store, after);
+  return true;
+}
+
+async function filesOnDisk(
+  families: FamilyRegistry,
+  { files }: RecordStore,
+  side: Instance,
+): Promise<SideFiles> {
+  if (side.noteSideFiles === undefined) return sideFilesOf(side.state().meta);
+  return (await otherFilesOf({ families, files }, side.uris)).sideFiles;
+}
+
+/** A ledger that an earlier pair of the same paths has left, in the other direction, is void. */
+function ledgerOf(
+  stored: Ledger | null,
+  { primary }: BindingRecord,
+  { ref, wasPrimary }: MirrorState,
+): Ledger {
+  if (stored !== null && (wasPrimary || stored.source === primary.uris.log)) return stored;
+  const [source, target] = wasPrimary ? [ref, primary] : [primary, ref];
+  return { source: source.uris.log, target: target.uris.log, entries: [] };
+}
+
+/** @throws `mirror.file-conflict` */
+function decide({ source, target, entries }: Ledger, found: Found, served: SideFiles): Decision[] {
+  const everywhere = [served, ...found.values()];
+  const names = new Set(everywhere.flatMap((files) => [...files.keys()]));
+  return [...names].toSorted().map((name) => {
+    const on = (side: string): Version => ({ side, bytes: found.get(side)?.get(name) });
+    const entry = entries.find((one) => one.name === name);
+    const [only = source] = found.keys();
+    const current = found.size === 1 ? on(only) : newerVersion(on(source), on(target), entry);
+    if (current === null) throw fail('mirror.file-conflict', { name, source, target });
+    const { side, bytes } = current;
+    const versions = everywhere.map((files) => files.get(name));
+    return { name, side, bytes, replaces: versions.filter((one) => !isSameContent(one, bytes)) };
+  });
+}
+
+/** Adds the old and the new version of each file to the ledger. */
+function withDecisions(ledger: Ledger, decisions: readonly Decision[]): Ledger {
+  const entries = new Map(ledger.entries.map((entry) => [entry.name, entry]));
+  for (const { name, side, bytes, replaces } of decisions) {
+    const added = [...replaces, bytes].flatMap((one) => (one ? [versionOf(one)] : []));
+    const earlier = entries.get(name)?.copies.filter((one) => !added.includes(one)) ?? [];
+    entries.set(name, { name, origin: side, copies: [...earlier, ...new Set(added)] });
+  }
+  return { ...ledger, entries: [...entries.values()] };
+}
+
+/** The ledger once both sides have the current versions. */
+function settled(ledger: Ledger, decisions: readonly Decision[]): Ledger {
+  const entries = decisions.flatMap(({ name, side, bytes }): LedgerEntry[] =>
+    bytes ? [{ name, origin: side, copies: [versionOf(bytes)] }] : [],
+  );
+  return { ...ledger, entries };
+}
+
+/** Saves the last copy of a removed file in the state directory, in case that was a mistake. */
+async function keepIfRemoved(
+  { files, directory }: RecordStore,
+  { name, bytes, replaces }: Decision,
+): Promise<void> {
+  const last = replaces.at(-1);
+  if (bytes !== undefined || last === undefined) return;
+  const kept = join(directory.root, 'removed-files');
+  const owner = await files.accessOf?.(directory.root);
+  await makeFor(files, kept, owner ? { uid: owner.uid, gid: owner.gid, mode: 0o700 } : null);
+  const temporary = join(kept, 'quorumshift.tmp');
+  await replaceDurably(files, { path: join(kept, basename(name)), temporary }, last);
+}
