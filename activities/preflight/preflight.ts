@@ -8,6 +8,7 @@ import {
   requireNoMountPoints,
   requireSeparate,
 } from '../../storage/binding/fences/fence-obstacles.ts';
+import { isReusable } from '../../storage/binding/fences/guarded-directory.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
 import { checkCarried, existingParent } from '../../storage/binding/locations/access-checks.ts';
@@ -38,6 +39,7 @@ import { checkLockedState, checkLogEnd } from './running-checks.ts';
 import { checkServer } from './server-checks.ts';
 import { checkSite } from './site-checks.ts';
 import { checkExternalSnapshot, checkSnapshotTree } from './snapshot-checks.ts';
+import { checkSourceDirectory } from './source-directory.ts';
 import { checkAndMeasure, limitedAt } from './state-checks.ts';
 import { fileBytes, runningEntries } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
@@ -122,6 +124,11 @@ async function checkMigration(
     const family = families.familyOf(input.target);
     const problem = family.targetProblem?.(input.target) ?? null;
     if (problem === null && shared !== null) return 'it is staged in a new directory';
+    const isGuarded =
+      problem === null &&
+      targets.length === 1 &&
+      (await isReusable(files, targets[0] ?? '', replicaText(input.replica)));
+    if (isGuarded) return 'it holds only the guards of an earlier migration';
     const found = problem ?? (await family.occupied(input.target, { files }));
     if (found !== null) throw new Error(found);
     await requireOwnFences(context, input, targets);
@@ -145,6 +152,7 @@ async function checkMigration(
       await check('snapshots in the host', 'every snapshot that its log depends on', () =>
         requireHostedSnapshots(context, input),
       );
+      await checkSourceDirectory(context, input, check);
       await check('after the migration', 'its process can open the target', async () =>
         ownerAfterwards(await requireServed(context, input), families.familyOf(input.target), {
           changesDisk: await snapshotsChangeDisk(context, input),

@@ -14,6 +14,7 @@ import {
   removeFence,
   writeFence,
 } from '../../storage/binding/fences/fence-file.ts';
+import { unguardPath } from '../../storage/binding/fences/guarded-directory.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import {
   fencePath,
@@ -69,6 +70,7 @@ async function reserveInstance(step: Step, uris: InstanceUris, tag: string): Pro
     await step.guard.effect(async () => {
       const owner = ownerOf(step.guard.migration);
       await makeFor(files, dirname(path), access);
+      await unguardPath(files, path, owner.replica);
       const present = await readFence(files, path);
       if (present !== null && isOfEnded(present, owner)) await pointFence(step, place);
       else await reservePath(files, place, owner);

@@ -1,5 +1,6 @@
 /** `quorumshift replica …`: replicas that this machine's storage host serves, and their mirrors. */
 
+import { fencedDirectoryAdvice } from '../../core/migration/live-remedies.ts';
 import type { Progress, ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { AdminClient, Asked } from '../../host/protocol/admin-client.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
@@ -80,17 +81,31 @@ export async function finalize(
   name: string,
   { socket, output, delete: deletes = false, lost }: LeavingOptions & { readonly delete?: boolean },
 ): Promise<void> {
-  const retired = await asked(socket, (client) =>
-    client.finalize({ ...byHand(name), deletes, lost }),
-  );
+  const { before, retired } = await asked(socket, async (client) => ({
+    before: await client.show(name),
+    retired: await client.finalize({ ...byHand(name), deletes, lost }),
+  }));
   const gone =
     lost === true ? 'Data on a missing disk was not removed.' : 'The previous primary is gone.';
   print(output, { replica: name, retired }, () =>
     [
       `${name} no longer has a mirror.`,
       retired.length === 0 ? gone : `The previous primary was moved to ${retired.join(', ')}.`,
+      ...fenceNotes(before),
     ].join(' '),
   );
+}
+
+/** Warns if the one directory of the previous primary has become a fence file (CUT-7). */
+function fenceNotes({ mirror: second, former, process }: ReplicaStatus): string[] {
+  const log = (second ?? former)?.logUri;
+  if (log === undefined || process !== undefined) return [];
+  const uris = controlPlaneFamilies.expand(log);
+  const family = controlPlaneFamilies.familyOf(uris);
+  const [place, ...more] = family.places(uris);
+  if (place === undefined || more.length > 0 || family.guardNames !== undefined) return [];
+  const { warning, remedy } = fencedDirectoryAdvice(place.path);
+  return [`Note that ${warning}; ${remedy}.`];
 }
 
 export async function promote(

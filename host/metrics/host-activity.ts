@@ -107,6 +107,7 @@ export class HostActivity {
       exchange: (a, b) => files.exchange(a, b),
       lock: (path, kind) => files.lock(path, kind),
       realPath: (path) => files.realPath(path),
+      ...(files.hardLink && { hardLink: files.hardLink }),
       ...(files.makeLink && { makeLink: files.makeLink }),
       ...(files.writerOf && { writerOf: files.writerOf }),
       ...(files.accessOf && { accessOf: files.accessOf }),

@@ -9,6 +9,7 @@ import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord, MirrorState } from '../../schemas/binding-record.ts';
 import { writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { requireFenceable, requireSeparate } from '../../storage/binding/fences/fence-obstacles.ts';
+import { unguardPath } from '../../storage/binding/fences/guarded-directory.ts';
 import { isSameInstance, ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import { namingAlone, requireUnnamed } from '../../storage/binding/record/named-instances.ts';
@@ -94,6 +95,7 @@ async function takePlaces({ families, store }: NamingOptions, uris: InstanceUris
   const { files } = store;
   const removed: (readonly [string, Fence])[] = [];
   for (const path of ownPaths(families, uris)) {
+    await unguardPath(files, path, replicaText(store.replica));
     const fence = await endedFence(store, path);
     if (fence === null) continue;
     removed.push([path, fence]);

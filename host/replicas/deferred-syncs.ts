@@ -49,7 +49,7 @@ export class LateSyncs {
 
   #late(): FileLayer {
     const files = this.#files;
-    const { giveAccess, makeLink } = files;
+    const { giveAccess, hardLink, makeLink } = files;
     return {
       open: async (path, mode, how?: OpenHow) =>
         this.#handle(
@@ -67,6 +67,7 @@ export class LateSyncs {
       syncDirectory: (path) => this.#begin(files.syncDirectory(path)),
       lock: (path, kind) => files.lock(path, kind),
       realPath: (path) => files.realPath(path),
+      ...(hardLink && { hardLink: (from, to) => this.#after(() => hardLink(from, to)) }),
       ...(makeLink && { makeLink: (path, to) => this.#after(() => makeLink(path, to)) }),
       ...(files.writerOf && { writerOf: files.writerOf }),
       ...(files.accessOf && { accessOf: files.accessOf }),

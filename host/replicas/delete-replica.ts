@@ -16,6 +16,7 @@ import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts
 import { instanceUrisSchema } from '../../schemas/migration.ts';
 import { removeFence } from '../../storage/binding/fences/fence-file.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
+import { removeGuards } from '../../storage/binding/fences/guarded-directory.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { discardDirectory } from '../../storage/binding/locations/former-mirror.ts';
 import { hasFiles, missingStorage } from '../../storage/binding/locations/missing-storage.ts';
@@ -203,6 +204,7 @@ async function removeFences(
   for (const path of ownPaths(families, uris)) {
     if ((await readFence(files, path))?.replica === replicaText(replica))
       await removeFence(files, path);
+    await removeGuards(files, path, replicaText(replica));
   }
 }
 

@@ -20,7 +20,7 @@ import { readHolder, writeHolder } from '../../storage/binding/record/holder-fil
 import { namingAlone, requireUnnamed } from '../../storage/binding/record/named-instances.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { readFence } from '../../storage/files/fence-text.ts';
+import { readAnyFence } from '../../storage/files/fence-text.ts';
 import { whyInUse, type Hands } from '../handover/handover.ts';
 import { movedParts, whyNotCurrent, type Move } from './moved-parts.ts';
 import { isRegistered, lastRegistration, writeRegistration } from './registration.ts';
@@ -139,7 +139,7 @@ async function isEarlierLocation(locating: Locating, given: InstanceUris): Promi
     return true;
   }
   const [path] = ownPaths(families, given);
-  const fence = path === undefined ? null : await readFence(files, path);
+  const fence = path === undefined ? null : await readAnyFence(files, path);
   // A fence that was moved with its directory points to a parked directory elsewhere.
   return fence?.replica === replica && fence.parked.startsWith(`${path}.`);
 }

@@ -40,8 +40,14 @@ export interface Carrying {
   readonly isIntact: () => Promise<boolean>;
 }
 
-/** The side files of each open side, by the log URI in the record. */
-type Found = ReadonlyMap<string, SideFiles>;
+interface Seen {
+  /** The side files of each open side, by its log URI in the record. */
+  readonly found: ReadonlyMap<string, SideFiles>;
+  /** Those in the state that the client sees. */
+  readonly served: SideFiles;
+  /** The sides that store them as files. No program changes those of any other. */
+  readonly writable: readonly string[];
+}
 
 /** The current version of one file, and the versions that it replaces. */
 interface Decision extends Version {
@@ -70,13 +76,14 @@ export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
   for (const [log, side] of sides) found.set(log, await filesOnDisk(families, store, side));
   const stored = await readLedger(store, [primaryLog, mirrorLog]);
   const ledger = ledgerOf(stored, record, record.mirror);
-  const decisions = decide(ledger, found, served);
+  const writable = [...sides].filter(([, side]) => side.noteSideFiles).map(([log]) => log);
+  const decisions = decide(ledger, { found, served, writable });
   const changes = decisions.filter(({ replaces }) => replaces.length > 0);
   if (changes.length > 0 && !(await isIntact())) return false;
 
   const during = withDecisions(ledger, decisions);
   if (changes.length > 0) await writeLedger(store, during);
-  for (const change of changes) await keepIfRemoved(store, change);
+  for (const change of changes) await keepReplaced(store, change);
   for (const [log, files] of found) await sides.get(log)?.noteSideFiles?.(files);
   const auxiliary = new Map(
     changes.map(({ name, bytes }) => [sideFilePrefix + name, bytes ?? null]),
@@ -109,14 +116,18 @@ function ledgerOf(
 }
 
 /** @throws `mirror.file-conflict` */
-function decide({ source, target, entries }: Ledger, found: Found, served: SideFiles): Decision[] {
+function decide(
+  { source, target, entries }: Ledger,
+  { found, served, writable }: Seen,
+): Decision[] {
   const everywhere = [served, ...found.values()];
   const names = new Set(everywhere.flatMap((files) => [...files.keys()]));
   return [...names].toSorted().map((name) => {
     const on = (side: string): Version => ({ side, bytes: found.get(side)?.get(name) });
     const entry = entries.find((one) => one.name === name);
     const [only = source] = found.keys();
-    const current = found.size === 1 ? on(only) : newerVersion(on(source), on(target), entry);
+    const newer = found.size === 1 ? on(only) : newerVersion(on(source), on(target), entry);
+    const current = newer ?? (writable.length > 1 ? null : on(writable[0] ?? only));
     if (current === null) throw fail('mirror.file-conflict', { name, source, target });
     const { side, bytes } = current;
     const versions = everywhere.map((files) => files.get(name));
@@ -143,14 +154,14 @@ function settled(ledger: Ledger, decisions: readonly Decision[]): Ledger {
   return { ...ledger, entries };
 }
 
-/** Saves the last copy of a removed file in the state directory, in case that was a mistake. */
-async function keepIfRemoved(
+/** Saves a file's previous version in the state directory, in case its change was a mistake. */
+async function keepReplaced(
   { files, directory }: RecordStore,
-  { name, bytes, replaces }: Decision,
+  { name, replaces }: Decision,
 ): Promise<void> {
-  const last = replaces.at(-1);
-  if (bytes !== undefined || last === undefined) return;
-  const kept = join(directory.root, 'removed-files');
+  const last = replaces.findLast((one) => one !== undefined);
+  if (last === undefined) return;
+  const kept = join(directory.root, 'replaced-files');
   const owner = await files.accessOf?.(directory.root);
   await makeFor(files, kept, owner ? { uid: owner.uid, gid: owner.gid, mode: 0o700 } : null);
   const temporary = join(kept, 'quorumshift.tmp');

@@ -4,6 +4,8 @@
  *
  * It is JSON and begins exactly with {@link fenceOpening}.
  */
+import { join } from 'node:path';
+
 import { fail } from '../../core/errors.ts';
 import { readWhole } from './durable-files.ts';
 import type { FileLayer } from './file-layer.ts';
@@ -41,6 +43,20 @@ export async function readFence(files: FileLayer, path: string): Promise<Fence |
   }
 }
 
+/** The name of the fence inside a guarded directory (binding/fences/guarded-directory.ts). */
+export const innerFenceName = 'quorumshift-fence.json';
+
+/** The fence of the guarded directory at `path`; null if anything else is there. */
+export async function readInnerFence(files: FileLayer, path: string): Promise<Fence | null> {
+  const isDirectory = (await files.stat(path))?.kind === 'directory';
+  return isDirectory ? readFence(files, join(path, innerFenceName)) : null;
+}
+
+/** The fence at `path`, be it a file or a guarded directory. */
+export async function readAnyFence(files: FileLayer, path: string): Promise<Fence | null> {
+  return (await readFence(files, path)) ?? readInnerFence(files, path);
+}
+
 /** Describes the data's location, for people. */
 export function whereData({ holds, parked }: Pick<Fence, 'holds' | 'parked'>): string {
   if (holds === 'directory') return `the data is in ${parked}`;
@@ -54,7 +70,7 @@ export async function refuseFenced(
   files: FileLayer,
   place: { readonly instance: string; readonly path: string },
 ): Promise<void> {
-  const fence = await readFence(files, place.path);
+  const fence = await readAnyFence(files, place.path);
   if (fence === null) return;
   const { instance, path } = place;
   const { replica, migration } = fence;

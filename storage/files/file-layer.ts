@@ -128,6 +128,8 @@ export interface FileLayer {
   makeDirectory(path: string): Promise<void>;
   /** A symbolic link to `target`. Absent where there are none. */
   readonly makeLink?: (path: string, target: string) => Promise<void>;
+  /** Gives a file a second name. Absent where there are no hard links. */
+  readonly hardLink?: (from: string, to: string) => Promise<void>;
   /** Makes a file that takes this much space, and has no meaning. Absent if there is no disk. */
   readonly allocate?: (path: string, bytes: number) => Promise<void>;
   /** Of the file system that holds the path. Absent if there is no disk. */

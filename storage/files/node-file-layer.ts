@@ -13,6 +13,7 @@ import {
   fsync,
   ftruncate,
   lchown,
+  link,
   lstat,
   mkdir,
   open,
@@ -340,6 +341,7 @@ export const nodeFileLayer: FileLayer = {
   stat,
   makeDirectory,
   makeLink,
+  hardLink: promisify(link),
   // A file system that compresses would store zeros in no space.
   allocate: (path, bytes) => writeSynced(nodeFileLayer, path, randomBytes(bytes)),
   diskSpace,

@@ -1,6 +1,6 @@
 /** Calls of a live migration's steps to the machine's storage host, over its admin socket. */
 import { fail, hasCode } from '../../../core/errors.ts';
-import { replicaText } from '../../../core/ids.ts';
+import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import type { MigrationMode } from '../../../core/phases.ts';
 import type { Progress, ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
 import { AdminClient, type Asked } from '../../../host/protocol/admin-client.ts';
@@ -24,6 +24,13 @@ export async function modeOf(context: AgentContext, input: MigrationInput): Prom
   return (await files.stat(directory.lock)) === null ? 'stopped' : 'live';
 }
 
+/** @throws `host.unreachable`, `session.unknown-replica` */
+export function hostStatus({ config }: AgentContext, replica: ReplicaName): Promise<ReplicaStatus> {
+  return AdminClient.use({ socket: config.hostAdminSocket }, (client) =>
+    client.show(replicaText(replica)),
+  );
+}
+
 /**
  * Checks that the storage host serves the replica from the source, without a mirror beside a target
  * of this migration.
@@ -34,10 +41,7 @@ export async function requireServed(
   context: AgentContext,
   input: MigrationInput,
 ): Promise<ReplicaStatus> {
-  const { hostAdminSocket: socket } = context.config;
-  const status = await AdminClient.use({ socket }, (client) =>
-    client.show(replicaText(input.replica)),
-  );
+  const status = await hostStatus(context, input.replica);
   const { refusal, mirror, former, withProcess } = status;
   // The process hands the replica over when the migration begins.
   if (withProcess) return status;

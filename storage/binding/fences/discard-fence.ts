@@ -6,7 +6,7 @@ import { fail } from '../../../core/errors.ts';
 import { parseReplica } from '../../../core/ids.ts';
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
-import type { Fence } from '../../files/fence-text.ts';
+import { readInnerFence, type Fence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { importOwner } from '../offline/offline-import.ts';
 import { readJournal } from '../record/journal.ts';
@@ -34,6 +34,11 @@ export async function discardFences(place: FencedPlace): Promise<readonly string
     await requireUnnamed(place);
     const fences = [];
     for (const path of ownPaths(families, uris)) {
+      const guarded = await readInnerFence(files, path);
+      if (guarded !== null) {
+        const actual = `without its guards, a node of ${guarded.replica} could start empty in this directory`;
+        throw fail('fence.needed', { path, actual });
+      }
       const found = await lookAt(files, path);
       if (found.kind !== 'fence') continue;
       const actual = await whyNeeded(place, found.fence);

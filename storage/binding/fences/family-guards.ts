@@ -20,7 +20,7 @@ interface Where {
 }
 
 /** Later migrations recognise a guard by this text, so it must not change. */
-const guardText = Buffer.from(
+export const guardText: Buffer = Buffer.from(
   'Quorumshift has migrated this directory to another backend family. This file keeps a node that is configured for the earlier family from starting empty. Do not remove it.\n',
 );
 

@@ -1,7 +1,7 @@
 /** Finds an instance whose paths are fenced (CUT-9), by reading the fences. */
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
-import { readFence } from '../../files/fence-text.ts';
+import { readAnyFence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { ownPaths } from './parking.ts';
 
@@ -15,7 +15,7 @@ export async function urisBehindFences(
 ): Promise<InstanceUris | null> {
   const lies = new Map<string, string>();
   for (const path of ownPaths(families, uris)) {
-    const fence = await readFence(files, path);
+    const fence = await readAnyFence(files, path);
     if (fence === null) continue;
     if (fence.holds === 'deleted') return null;
     lies.set(path, fence.parked);

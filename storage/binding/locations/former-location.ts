@@ -11,7 +11,7 @@ import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { FormerMirror } from '../../../schemas/binding-record.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
-import { readFence } from '../../files/fence-text.ts';
+import { readAnyFence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { ownPaths } from '../fences/parking.ts';
 import { parkedName, trashName } from '../fences/path-fence.ts';
@@ -64,7 +64,7 @@ export async function findFormer(
 
 /** Checks every name that moving the mirror aside gives it. A fence records that it was deleted. */
 async function hasData(files: FileLayer, former: FormerMirror, path: string): Promise<boolean> {
-  const fence = await readFence(files, path);
+  const fence = await readAnyFence(files, path);
   const parked = parkedName(path, retiredTag(former));
   const trash = [trashName(parked, former.tag), trashName(path, 'discarded')];
   for (const name of [fence?.parked ?? path, parked, ...trash]) {
@@ -82,7 +82,7 @@ async function unrecognised(files: FileLayer, paths: readonly string[]): Promise
 async function hasSign(files: FileLayer, path: string): Promise<boolean> {
   const directory = await realLocation(files, dirname(path));
   if ((await files.stat(directory))?.kind !== 'directory') return false;
-  if ((await hasFiles(files, path)) || (await readFence(files, path)) !== null) return true;
+  if ((await hasFiles(files, path)) || (await readAnyFence(files, path)) !== null) return true;
   const ours = [`${basename(path)}.quorumshift-`, `${basename(path)}.trash-`];
   return (await files.list(directory)).some((name) => ours.some((one) => name.startsWith(one)));
 }

@@ -10,10 +10,12 @@ import { replicaText } from '../../../core/ids.ts';
 import type { FormerMirror, InstanceRef } from '../../../schemas/binding-record.ts';
 import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
-import { readFence } from '../../files/fence-text.ts';
+import { readAnyFence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { isOutOfSpace } from '../../files/system-errors.ts';
 import { writeFence } from '../fences/fence-file.ts';
-import { ownPaths, urisNow } from '../fences/parking.ts';
+import { guardPath, rewriteFence } from '../fences/guarded-directory.ts';
+import { ownPaths, parkedUris, urisNow } from '../fences/parking.ts';
 import {
   fencePath,
   moveToTrash,
@@ -24,7 +26,9 @@ import {
 } from '../fences/path-fence.ts';
 import { readJournal } from '../record/journal.ts';
 import type { AuditNote, RecordStore } from '../record/record-store.ts';
+import { readLedger } from '../record/side-file-ledger.ts';
 import { findFormer, requireRecognised, retiredTag } from './former-location.ts';
+import { otherFilesOf } from './other-files.ts';
 
 interface Places {
   readonly files: FileLayer;
@@ -54,18 +58,43 @@ export async function settleFormer(
   const places = { files: store.files, families };
   if (!lost) await requireRecognised(store, families, former);
   const { paths, missing } = await findFormer(store, families, former);
-  if (former.next === 'delete') {
+  const parked: string[] = [];
+  if (former.wasPrimary) {
+    for (const path of paths) parked.push(...(await putBehindFence(store, former, path)));
+  }
+  // Behind their fences, the directories get no further files (CUT-23).
+  const aside = parkedUris(families, former.ref.uris, retiredTag(former));
+  const { sideFiles, strays } = await otherFilesOf(places, aside);
+  const { guardNames } = families.familyOf(aside);
+  if (guardNames !== undefined && parked.length > 0 && (await isProgramDirectory(store, former))) {
+    for (const path of paths)
+      await store.locked(() => guardPath(store.files, path, { guardNames, sideFiles }));
+  }
+  const fate = strays.length > 0 ? 'retire' : former.next;
+  if (fate === 'delete') {
     await store.locked(() => withdraw(places, former.ref, wasWhole || former.wasPrimary));
+    for (const path of paths) {
+      await (former.wasPrimary
+        ? deleteParked(store, former, path)
+        : discardDirectory(store.files, path));
+    }
   }
-  const lies: string[] = [];
-  for (const path of paths) {
-    if (former.wasPrimary) lies.push(...(await putBehindFence(store, former, path)));
-    else await discardDirectory(store.files, path);
-  }
-  const event = endings[missing.length > 0 ? 'missing' : former.next];
+  const lies = fate === 'delete' ? [] : parked;
+  const event = endings[missing.length > 0 ? 'missing' : fate];
   const details = { former: former.ref, lies, ...(missing.length > 0 && { missing, lost }) };
   await replaceFormer(store, { former, next: null, audit: { event, by, details } });
   return lies;
+}
+
+/**
+ * Whether the former mirror is the source, where the program may keep files of its own. A rollback
+ * moves the source aside only to create it again at the same path.
+ */
+async function isProgramDirectory(store: RecordStore, { ref }: FormerMirror): Promise<boolean> {
+  const record = await store.read();
+  if (record === null || record.migration?.rollback) return false;
+  const ledger = await readLedger(store, [record.primary.uris.log, ref.uris.log]);
+  return ledger === null || ledger.source === ref.uris.log;
 }
 
 /** Cancels a deletion that has not been completed, if there is one. */
@@ -140,7 +169,7 @@ async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Pr
 }
 
 /**
- * Puts a fence at the path. The directory ends up beside it under a parked name, or is deleted.
+ * Puts a fence at the path. The directory ends up beside it under a parked name.
  * @returns the parked name, if a directory is there
  */
 async function putBehindFence(
@@ -156,7 +185,7 @@ async function putBehindFence(
     const before = parkedTag === null ? null : parkedName(path, parkedTag);
     for (const name of before === null ? [parked] : [parked, before])
       await restoreFence(files, { path, parked: name }, owner);
-    const fence = await readFence(files, path);
+    const fence = await readAnyFence(files, path);
     if (fence?.parked === parked) await files.syncDirectory(dirname(path));
     else if (fence !== null && fence.parked === before) {
       // Behind a fence already, under another name.
@@ -166,15 +195,28 @@ async function putBehindFence(
     } else await fencePath(files, { path, parked }, owner);
     return (await files.stat(parked)) !== null;
   });
-  if (former.next !== 'delete') return isParked ? [parked] : [];
+  return isParked ? [parked] : [];
+}
+
+/** Deletes the directory that {@link putBehindFence} has parked. */
+async function deleteParked(store: RecordStore, former: FormerMirror, path: string): Promise<void> {
+  const { files } = store;
+  const owner = { replica: replicaText(store.replica), migration: former.tag };
+  const parked = parkedName(path, retiredTag(former));
   const trash = trashName(parked, former.tag);
+  const tellDeleted = (): Promise<void> =>
+    rewriteFence(files, path, { ...owner, parked, holds: 'deleted' });
   await store.locked(async () => {
     await moveToTrash(files, { parked, trash });
     if ((await files.stat(trash)) === null) return;
-    await writeFence(files, path, { ...owner, parked, holds: 'deleted' });
+    await tellDeleted().catch(async (error: unknown) => {
+      // On a full disk, only the deletion itself makes room for the new fence.
+      if (!isOutOfSpace(error)) throw error;
+      await removeTrash(files, trash);
+      await tellDeleted();
+    });
   });
   await removeTrash(files, trash);
-  return [];
 }
 
 /** Deletes an instance that was never primary, also an incomplete one, and frees its paths. */

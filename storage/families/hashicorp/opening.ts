@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { fail } from '../../../core/errors.ts';
 import type { Instance, InstanceUris, OpenMode, StagingInstance } from '../../contracts.ts';
 import { removeTree } from '../../files/durable-files.ts';
+import { refuseFenced } from '../../files/fence-text.ts';
 import { InstanceDirectory } from '../../files/instance-directory.ts';
 import { stagingMarkerName } from '../../files/staging-marker.ts';
 import { manageInstance } from '../../managed-instance.ts';
@@ -114,8 +115,9 @@ export class RaftOpening {
   }
 }
 
-/** @throws `instance.missing`, `data.corrupt` */
+/** @throws `instance.fenced`, `instance.missing`, `data.corrupt` */
 export async function requireStore({ files, format, uri }: RaftPlace): Promise<void> {
+  await refuseFenced(files, { instance: uri.instance, path: uri.directory });
   const file = join(uri.directory, format.lockedFile);
   const stat = await files.stat(file);
   if (stat?.kind === 'file' && stat.bytes > 0) return;
