@@ -189,9 +189,11 @@ export interface SpaceAnswer {
   /** Absent while the disk has plenty of room, and from earlier releases (SPACE-6). */
   readonly space?: TightSpace;
   readonly trimFailure?: string;
+  /** The target of a live replica is full, or its mirror is slow. */
+  readonly writes?: Finding;
 }
 
-export interface SoakAnswer extends Pick<SpaceAnswer, 'space'>, Marked {
+export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marked {
   /** Null if the replica serves correctly. */
   readonly failure: string | null;
   /** The failure is that somebody has changed the storage by hand (AVAIL-4). */

@@ -23,6 +23,7 @@ import {
 } from '../agent-context.ts';
 import type { SpaceAnswer, SpaceRequest } from '../contract.ts';
 import type { StepBody } from '../step-runner/step.ts';
+import { writesOf } from '../steps/live/host-reports.ts';
 import { parkedBoltFiles, targetDisk, trimmableBytes } from './source-files.ts';
 import { isTrimAllowed, trimEvent, trimNote } from './trim-steps.ts';
 
@@ -67,7 +68,7 @@ export async function spaceOf(
   const space = await tightSpace(contextOf(context, migration), migration, roomBytes).catch(
     () => null,
   );
-  return space === null ? {} : { space };
+  return { ...(space && { space }), ...(await writesOf(context, migration)) };
 }
 
 async function tightSpace(
@@ -87,6 +88,8 @@ async function tightSpace(
   const mark = lowMarkBytes({ roomBytes, copyBackBytes });
   if (disk.freeBytes >= mark) return disk.freeBytes < mark + ampleBytes ? { low: null } : null;
   const reason = `the disk of ${disk.path} is running out of space: ${bytesText(disk.freeBytes)} is free, and the soak and a rollback need ${bytesText(mark)}`;
+  if (migration.mode === 'live' && !disk.hasSource)
+    return { low: { reason, mayTrim: false, isSourceElsewhere: true } };
   return { low: { reason, mayTrim: paths.length > 0 && !(await wasTrimmed(context, migration)) } };
 }
 

@@ -30,6 +30,8 @@ import { discard, thenDeleteTarget } from '../steps/discard.ts';
 import { fence, fenceTarget } from '../steps/fence.ts';
 import { finalize, thenNameSurvivor } from '../steps/finalize.ts';
 import { forwardDigest, forwardRestore } from '../steps/forward-digest-and-restore.ts';
+import { unlessTargetIsFull } from '../steps/live/full-target.ts';
+import { reportingPauses } from '../steps/live/host-reports.ts';
 import { thenDeleteMirror } from '../steps/live/live-removal.ts';
 import {
   beginMirror,
@@ -81,7 +83,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   fence: unlessRecovering(afterFencingVaultDb(fence)),
   'stop-again': stop,
   look: lookAtSource,
-  mirror: beginMirror,
+  mirror: byMode({ live: beginMirror }),
   copy: whileCopyingBack(withRoomForCopy(afterCopyingVaultDb(copy))),
   publish: whileCopyingBack(publish),
   validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
@@ -95,7 +97,7 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
     checkedStart,
     thenMeasureRoom(unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target')))),
   ),
-  'soak-validate': validateInSoak,
+  'soak-validate': byMode({ live: validateInSoak }),
   finalize: byMode({
     live: thenNameSurvivor(finalizeLive),
     stopped: thenNameSurvivor(finalize),
@@ -107,9 +109,9 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'rollback-fence': unlessRecovering(fenceTarget),
   'rollback-stop-again': hookStep('stop', 'target'),
   'rollback-look': lookAtTarget,
-  'rollback-validate': validateWayBack,
+  'rollback-validate': byMode({ live: unlessTargetIsFull(validateWayBack) }),
   'rollback-digest': rollbackDigest,
-  'rollback-swap': byMode({ live: cutBack, stopped: swapBack }),
+  'rollback-swap': byMode({ live: unlessTargetIsFull(cutBack), stopped: swapBack }),
   discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
   'repoint-back': repoint('source'),
   unfence: ifSourceIsWhole(afterUnfencingVaultDb(unfence)),
@@ -130,7 +132,7 @@ function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): Ste
     const { mode } = step.guard.migration;
     const body = bodies[mode];
     assert(body !== undefined, `a ${mode} migration has no phase ${step.phase}`);
-    return body(step);
+    return mode === 'live' ? reportingPauses(body)(step) : body(step);
   };
 }
 

@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText } from '../../core/ids.ts';
+import { writesCheck } from '../../core/migration/live-remedies.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { attemptView } from '../../core/view/attempt-view.ts';
@@ -102,7 +103,10 @@ function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): stri
 }
 
 function warningLines({ findings }: MigrationStatus): string[] {
-  return findings.filter(isWarning).map(({ measured }) => `${pc.yellow('warning')}  ${measured}`);
+  return findings.filter(isWarning).map(({ check, measured, remedy }) => {
+    const todo = check === writesCheck ? ` (${remedy})` : '';
+    return `${pc.yellow('warning')}  ${measured}${todo}`;
+  });
 }
 
 function refusalLines({ findings }: MigrationStatus): string[] {

@@ -1,5 +1,22 @@
 /** Remedies for a live replica that both its storage host and its migration print. Pure. */
 
+/** The id of the soak's finding about a full target or a slow mirror. */
+export const writesCheck = 'writes in the soak';
+
+interface Found {
+  readonly check: string;
+  readonly remedy: string;
+  readonly code?: string;
+}
+
+/** What to do instead of finalizing, if the soak has found the target's disk full; else null. */
+export function fullDiskAdvice(
+  findings: readonly Found[],
+): { readonly remedy: string; readonly canRollBack: boolean } | null {
+  const found = findings.find(({ check, code }) => check === writesCheck && code !== undefined);
+  return found ? { remedy: found.remedy, canRollBack: found.code === 'replica.disk-full' } : null;
+}
+
 /** Names the command that ends dual write. After a cutover, the mirror is the source. */
 export function slowMirrorRemedy(
   replica: string,

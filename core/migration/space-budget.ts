@@ -65,6 +65,8 @@ export interface LowSpace {
   readonly reason: string;
   /** The source has BoltDB files that have not been trimmed. */
   readonly mayTrim: boolean;
+  /** The source of a live replica is on another disk, so a finalize would free nothing. */
+  readonly isSourceElsewhere?: true;
 }
 
 /** An agent's report on a disk that is low, or near enough to be checked often. */
@@ -75,8 +77,14 @@ export interface TightSpace {
 /** @param replica `<cluster>/<member>` */
 export function lowSpaceRemedy(
   replica: string,
-  { mayTrim, deleteSource }: { readonly mayTrim: boolean; readonly deleteSource: boolean },
+  {
+    mayTrim,
+    deleteSource,
+    isSourceElsewhere,
+  }: Omit<LowSpace, 'reason'> & { readonly deleteSource: boolean },
 ): string {
+  if (isSourceElsewhere)
+    return `free some space, or return to the source with "quorumshift rollback ${replica}"`;
   const trim = `trim its old copy with "quorumshift resume ${replica} --allow trim-source", `;
   const finalize = `give up its rollback with "quorumshift finalize ${replica}"`;
   return `free some space, ${mayTrim ? trim : ''}or ${finalize}${deleteSource ? '' : ' and then delete its old copy'}`;

@@ -16,6 +16,11 @@ interface CommonFacts {
   warning: string;
   sourceState: string;
   targetState: string;
+  /** Live: how long the writers were held for this step, in all of its attempts. */
+  heldMs: number;
+  /** Live: since when the storage host counts the pauses of the replica, and their sum. */
+  hostSince: string;
+  hostHeldMs: number;
 }
 
 interface Range {

@@ -1,5 +1,5 @@
 /** The steps of one migration: those that ran, with their times, and those that remain. */
-import { factsOf } from '../migration/step-facts.ts';
+import { commonFactsOf, factsOf } from '../migration/step-facts.ts';
 import {
   firstPhase,
   nextPhase,
@@ -73,15 +73,18 @@ function directionAt({ timeline, position }: StepsSeen, index: number): Directio
 /** The steps that may exchange the roles of source and target. */
 const turns: readonly Phase[] = ['rollback-digest', 'rollback-validate', 'forward-restore'];
 
-/** How long the writers of a live replica waited at each change of the primary. */
+/** How long the writers of a live replica waited, summed over the runs of each step. */
 export function writerPauses(
   results: readonly { readonly did: Phase; readonly info: object }[],
 ): { readonly ms: number; readonly at: string }[] {
-  return results.flatMap((result) => {
-    const ms = factsOf(result, 'swap', 'rollback-swap')?.pauseMs;
-    const at = result.did === 'swap' ? 'cutover' : `step ${result.did}`;
-    return ms === undefined ? [] : [{ ms, at }];
-  });
+  const totals = new Map<Phase, number>();
+  for (const result of results) {
+    // Releases before 0.9.0 measured only the change of the primary.
+    const { heldMs: ms = factsOf(result, 'swap', 'rollback-swap')?.pauseMs ?? 0 } =
+      commonFactsOf(result);
+    if (ms > 0) totals.set(result.did, (totals.get(result.did) ?? 0) + ms);
+  }
+  return [...totals].map(([did, ms]) => ({ ms, at: did === 'swap' ? 'cutover' : `step ${did}` }));
 }
 
 /** The steps that an earlier workflow must have run for this one to begin at `first`. */

@@ -1,5 +1,6 @@
 /** The view of one replica's migration (run-view.ts). */
 import { replicaText, type ReplicaName } from '../ids.ts';
+import { fullDiskAdvice } from '../migration/live-remedies.ts';
 import { isNodeDown, type Direction, type MigrationMode, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf } from './headlines.ts';
@@ -49,6 +50,7 @@ interface ReplicaStatus extends ReportedStatus {
   } | null;
   readonly bytesPerSecond: number | null;
   readonly requested?: 'rollback' | 'finalize' | null;
+  readonly findings?: Parameters<typeof fullDiskAdvice>[0];
   readonly timeline?: readonly TimedStep[];
 }
 
@@ -146,6 +148,9 @@ function ownWait(status: ReplicaStatus): Wait | null {
   const waiting = waitOf(status);
   if (status.waiting?.kind === 'paused' && stageOf(status) === 'rolling-back')
     return heldRollback(status.waiting);
+  const full = fullDiskAdvice(status.findings ?? []);
+  if (full && (waiting?.kind === 'soak' || waiting?.kind === 'finalize'))
+    return { ...waiting, remedy: full.remedy };
   if (waiting?.kind !== 'approval') return waiting;
   const { actions, coordinator } = status;
   if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };
@@ -163,11 +168,15 @@ function soakEndsMs({ timeline = [], input }: ReplicaStatus): number | null {
 
 function nextCommand(
   replica: ReplicaName,
-  { view, coordinator, input }: ReplicaStatus,
+  { view, coordinator, input, findings = [] }: ReplicaStatus,
   { waiting, actions }: Pick<RunView, 'waiting' | 'actions'>,
 ): string | null {
   const kind = waiting?.kind;
   if (kind === 'host-unreachable') return `quorumshift doctor --host ${input.host}`;
+  const full = fullDiskAdvice(findings);
+  if (full?.canRollBack && actions.includes('rollback'))
+    return `quorumshift rollback ${replicaText(replica)}`;
+  if (full !== null && kind === 'finalize') return null;
   if (kind === 'rollout' || (kind === 'finalize' && coordinator != null)) {
     return `quorumshift cluster status ${replica.cluster}`;
   }

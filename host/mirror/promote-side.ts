@@ -16,6 +16,7 @@ import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { BindingRecord, FormerMirror, InstanceRef } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { requireCaller, type StepClaim } from '../../storage/binding/migration/step-guard.ts';
 import {
   requireNotNewer,
   stampNamed,
@@ -23,6 +24,7 @@ import {
 } from '../../storage/binding/record/generation-stamp.ts';
 import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
+import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import {
   requireAcknowledged,
   requireSnapshot,
@@ -38,6 +40,8 @@ export interface Promotion {
   /** For the journal: who requested it, and why. */
   readonly by: string;
   readonly reason: string;
+  /** The step of an operator's rollback that needs it. Its migration then continues. */
+  readonly claim?: StepClaim;
 }
 
 /**
@@ -49,7 +53,7 @@ const mostBehind = 2;
 
 /**
  * The replica must not be served. Durable when resolved, in the order journal line, record, stamp.
- * A migration that owns the replica ends as abandoned.
+ * A migration that owns the replica ends as abandoned, unless this is its rollback.
  * @returns the location of the new primary
  * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound` and
  *   errors from opening the side, all before any change; `instance.locked`
@@ -64,6 +68,7 @@ export async function promoteSide(
   try {
     const before = await store.read();
     requireFamilies(families, before);
+    if (promotion.claim) requireRollback(store, promotion, before);
     const sides = sidesOf(store, promotion, before);
     const held = await requireHolds(store, options, { ...sides, promotion });
     const written = await store.locked(async ({ record, write }) => {
@@ -84,6 +89,24 @@ export async function promoteSide(
   } finally {
     await lock.release();
   }
+}
+
+/**
+ * Checks that a step may promote the source, which only a rollback after the cutover may.
+ * @throws `promotion.refused`, `record.superseded`
+ */
+export function requireRollback(
+  store: RecordStore,
+  promotion: Promotion,
+  given: BindingRecord | null,
+): void {
+  const { side, claim = null } = promotion;
+  const { record } = sidesOf(store, promotion, given);
+  requireCaller(record, claim);
+  const isRollback = claim?.phase === 'rollback-validate' || claim?.phase === 'rollback-swap';
+  const isSource = record.mirror?.ref.uris.log === record.migration?.source.uris.log;
+  if (isRollback && isSource && side === 'mirror') return;
+  throw refused(store, promotion, 'a migration promotes only its source, in a rollback');
 }
 
 interface Sides {
@@ -144,6 +167,8 @@ async function requireHolds(
     if (!isStored) await requireStartable(instance, 'continue from');
     requireSnapshot(instance, state);
     await requireAcknowledged(instance, state);
+    // A rollback reads the copy that stays (CUT-11).
+    if (promotion.claim) await digestInstance(instance);
   } finally {
     await instance.close();
   }
@@ -170,7 +195,7 @@ function endedWith(
   { migration, lease, token }: BindingRecord,
   { promotion, at }: { readonly promotion: Promotion; readonly at: string },
 ) {
-  if (migration === null) return { record: {}, note: {} };
+  if (migration === null || promotion.claim) return { record: {}, note: {} };
   const { id, inputDigest, leftAside, phase } = migration;
   const { reason } = promotion;
   const result = 'abandoned' as const;

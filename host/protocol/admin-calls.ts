@@ -16,6 +16,7 @@ import type { HostActivity } from '../metrics/host-activity.ts';
 import { guardingAppends, type AppendGuardLimits } from '../mirror/latency-throttle.ts';
 import type { Caller } from '../mirror/mirror-caller.ts';
 import type * as wire from '../proto/gen/storage_host_admin.ts';
+import { withFreshCuts } from '../mirror/overtaken-cuts.ts';
 import { findReplica } from '../replicas/find-replica.ts';
 import type { HostedReplicas } from '../replicas/hosted-replicas.ts';
 import { hostStatus, replicaStatuses } from '../replicas/replica-status.ts';
@@ -79,7 +80,9 @@ export function storageHostAdminCalls({
         void send(call, { progress: progressMessage(progress), proof: undefined }).catch(() => {});
       const { proof, file, bytesRead } = await mirror.inTurn(() =>
         asBulkWork(served, { call, caller, byHand: null, report, appendGuard }, (options) =>
-          mirror.prove({ ...options, readWithinSeconds }, caller),
+          withFreshCuts(mirror.sides.primary.uris.log, () =>
+            mirror.prove({ ...options, readWithinSeconds }, caller),
+          ),
         ),
       );
       const { source, cut, generation, createdAt, readSince = createdAt } = proof;
@@ -106,9 +109,10 @@ export function storageHostAdminCalls({
       return { retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))) };
     }),
     promote: answered(async ({ replica, caller, reason, primary }) => {
-      const by = operatorOf(caller, reason, 'a side is promoted');
+      const { by, claim } = callerOf(caller);
+      if (claim === null) operatorOf(caller, reason, 'a side is promoted');
       const side = primary ? 'primary' : 'mirror';
-      const { uris } = await hosted.promote(replica, { side, by, reason });
+      const { uris } = await hosted.promote(replica, { side, by, reason, ...(claim && { claim }) });
       return { primaryLogUri: uris.log };
     }),
     delete: answered(async ({ replica, caller, reason }) => {

@@ -14,7 +14,7 @@ import { makeDirectories } from '../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
 import { whyInUse } from '../handover/handover.ts';
-import { promoteSide, type Promotion } from '../mirror/promote-side.ts';
+import { promoteSide, requireRollback, type Promotion } from '../mirror/promote-side.ts';
 import {
   deleteReplica,
   forgetReplica,
@@ -180,13 +180,15 @@ export class HostedReplicas {
     const done = this.inTurn(name, async () => {
       const { options } = this.#find(name);
       const found = this.#all.get(name);
+      const store = this.recordOf(name);
+      if (promotion.claim) requireRollback(store, promotion, await store.read());
       if (found instanceof ServedReplica) {
         const actual =
           found.mirror.sides.mirror === null
             ? 'the storage host serves it without a mirror. If a side was promoted already and a migration still waits, resume that'
             : 'the storage host still serves it, so use "cutover" to change sides';
         const { side } = promotion;
-        if (!found.isPoisoned && !(await isLost(found)))
+        if (!promotion.claim && !found.isPoisoned && !(await isLost(found)))
           throw fail('promotion.refused', { replica: name, side, actual });
         // It has failed already; what matters is that its locks are gone.
         await found.close().catch(() => {});

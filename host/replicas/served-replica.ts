@@ -376,8 +376,7 @@ export class ServedReplica {
     try {
       await this.mirror.stop();
       await this.#serving.commits.drained();
-      // A watermark that lags is safe.
-      await this.advanceWatermark().catch(() => {});
+      await this.#saveWatermark();
       await this.#serving.instance.close();
       await last();
     } finally {
@@ -406,10 +405,17 @@ export class ServedReplica {
     this.#isRewritten = change === 'written';
   }
 
+  /**
+   * Runs before the store is closed, also after a failure, because the storage may have lost what
+   * was acknowledged last (CUT-12). It is safe if this fails, and the watermark lags.
+   */
+  async #saveWatermark(): Promise<void> {
+    const isCurrent = this.#refusal === null && !this.#isRewritten;
+    if (isCurrent) await this.#serving.engine.watermark.advance().catch(() => {});
+  }
+
   async #reopen(): Promise<void> {
-    // The storage may have lost what was acknowledged just before it failed (CUT-12).
-    const isFirstTry = this.#refusal === null && !this.#isRewritten;
-    if (isFirstTry) await this.#serving.engine.watermark.advance().catch(() => {});
+    await this.#saveWatermark();
     // It has failed already; what matters is that its locks are gone.
     await this.#serving.instance.close().catch(() => {});
     try {

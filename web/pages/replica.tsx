@@ -65,7 +65,7 @@ function Status({
   const { replica, attempt, summary } = migration;
   const { view, findings, input, results } = status;
   const proof = view?.proof?.digest;
-  const pausesMs = writerPauses(results).map(({ ms }) => ms);
+  const pauses = writerPauses(results).map(({ ms, at }) => `${ms.toFixed(1)} ms at the ${at}`);
   return (
     <>
       <ReplicaWaiting migration={migration} />
@@ -96,7 +96,7 @@ function Status({
                 Mode: summary.mode,
                 Machine: input.host,
                 'In use': view && <InUse log={view.primary.log} input={input} />,
-                'Writes paused': pausesMs.map((ms) => `${ms.toFixed(1)} ms`).join(', ') || null,
+                'Writes paused': pauses.join(', ') || null,
                 Proof: proof && <code title={proof}>{withShortDigests(proof)}</code>,
                 Reason: status.reason,
               }}

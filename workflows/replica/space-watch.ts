@@ -66,7 +66,8 @@ export async function watchSpace({
     state.space.failedTrim = { reason: answer.trimFailure ?? 'it had no effect', resumes };
 }
 
-export function takeSpace(state: ReplicaState, { space }: SpaceAnswer): void {
+export function takeSpace(state: ReplicaState, { space, writes }: SpaceAnswer): void {
+  state.soak.writes = writes;
   if (space === undefined || !rules.watchesSpace()) delete state.space;
   else state.space = { ...state.space, ...space, checkedMs: Date.now() };
 }

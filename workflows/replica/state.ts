@@ -235,6 +235,8 @@ export class SoakState {
   problem: string | null = null;
   /** The last probe found the setting of the store reverted, which fails no probe (SITE-7). */
   setting?: Finding | undefined;
+  /** The machine has last reported a full target or a slow mirror. Only the status uses it. */
+  writes?: Finding | undefined;
   /** `unhealthy-node` was allowed, and no finalize has been refused since. */
   mayBeUnhealthy?: boolean;
 }

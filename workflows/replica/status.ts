@@ -57,8 +57,9 @@ function laterWarnings(state: ReplicaState): Finding[] {
     const advice = { limit: 'no warning', remedy: 'check that on the machine' };
     return measured === undefined ? [] : { check: result.did, ok: true, measured, ...advice };
   });
-  const { setting } = state.soak;
-  return setting && isSoaking(state) ? [...ofSteps, { ...setting, ok: true }] : ofSteps;
+  if (!isSoaking(state)) return ofSteps;
+  const { setting, writes } = state.soak;
+  return [...ofSteps, ...(setting ? [{ ...setting, ok: true }] : []), ...(writes ? [writes] : [])];
 }
 
 export function warningOf(result: StepResult): string | undefined {

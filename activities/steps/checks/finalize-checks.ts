@@ -7,7 +7,9 @@ import { contractVersion, replicaText } from '../../../core/ids.ts';
 import { hasOverride, type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
+import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { requireNoStrays } from '../../../storage/binding/locations/other-files.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted } from '../../../storage/binding/migration/migration-history.ts';
 import type { AgentContext } from '../../agent-context.ts';
@@ -15,6 +17,7 @@ import { probeTarget } from '../../hooks/probe-target.ts';
 import { readMember } from '../../members/read-member.ts';
 import { requireSettingKept } from '../../server/site-steps.ts';
 import { requireLocation, requireOrAsk } from '../../step-runner/step-locations.ts';
+import { requireTargetRoom } from '../live/full-target.ts';
 import {
   bothStates,
   inspectionOf,
@@ -51,6 +54,7 @@ export async function judgeFinalize(
   const inspection = inspectionOf(context, migration);
   await requireFinalizable(context, migration);
   if (migration.phase !== 'finalize') {
+    if (migration.mode === 'live') await requireSourceUnneeded(inspection);
     await requireSettingKept(context, migration, question);
     return requireGoodTarget(inspection, question);
   }
@@ -61,6 +65,18 @@ export async function judgeFinalize(
     if (!(error instanceof QuorumshiftError) || error.code === 'record.superseded') throw error;
     return error.details['found'] ?? error.message;
   }
+}
+
+/**
+ * Checks that a live target can be written, and that the source has no file that would be left.
+ * @throws `replica.disk-full`, `instance.stray-file`
+ */
+async function requireSourceUnneeded(inspection: Inspection): Promise<void> {
+  const { context, migration } = inspection;
+  await requireTargetRoom(context, migration, 'finalize');
+  if ((await locationDoubt(inspection, 'source')) !== null) return;
+  const source = await urisBehindFences(context, migration.source.uris);
+  if (source !== null) await requireNoStrays(context, source);
 }
 
 /** @returns the doubt that an operator has accepted or an earlier check has left; else null */

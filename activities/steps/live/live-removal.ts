@@ -2,6 +2,7 @@
  * The steps of a live migration that give up one side. The storage host checks the primary before
  * each (CUT-11). These steps check the other side's disk, and report only what was done (CUT-13).
  */
+import { replicaText } from '../../../core/ids.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { lastMissing } from '../../../storage/binding/locations/former-mirror.ts';
@@ -11,6 +12,7 @@ import { inspect, markSide, requireOrAsk } from '../../step-runner/step-location
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { locationDoubt } from '../checks/copy-findings.ts';
 import { whySourceIsKept } from '../checks/uncopied-files.ts';
+import { hasPromotedSource } from './full-target.ts';
 import { askHost } from './storage-host-calls.ts';
 
 /**
@@ -22,6 +24,11 @@ export const dropMirror: StepBody = async (step) => {
   const target = mirror ?? former;
   if (target === null)
     return { outcome: 'done', info: await unlessMissing(step, { dropped: 'nothing' }) };
+  if (hasPromotedSource(step.guard.record)) {
+    const drop = `quorumshift replica drop ${replicaText(step.request.replica)}`;
+    const warning = `${target.ref.uris.log} was kept, because its disk was full and it was not compared; delete it with "${drop}" on its machine`;
+    return { outcome: 'done', info: { warning } };
+  }
   const lost = await isGivenUp(step, 'target');
   if (!target.wasPrimary) {
     await askHost(step, (client, asked) => client.drop({ ...asked, lost }));
@@ -39,7 +46,7 @@ export function thenDeleteMirror(probe: StepBody): StepBody {
   return async (step) => {
     const probed = await probe(step);
     const { former } = step.guard.record;
-    if (former === null) return probed;
+    if (former === null || hasPromotedSource(step.guard.record)) return probed;
     const lost = await isGivenUp(step, 'target');
     await askHost(step, async (client, asked) => {
       // Whatever is at a location that is not recognised may belong to somebody else.

@@ -8,8 +8,9 @@
  */
 import { join } from 'node:path';
 
-import { fail, hasCode, messageOf } from '../../../core/errors.ts';
+import { hasCode, messageOf } from '../../../core/errors.ts';
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
+import { withFreshCuts } from '../../../host/mirror/overtaken-cuts.ts';
 import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
@@ -18,13 +19,11 @@ import { readProof } from '../../../storage/equivalence/proof.ts';
 import { digestVersion } from '../../../storage/image/digest/digest-tree.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { checkProof } from '../swap.ts';
+import { requireTargetRoom } from './full-target.ts';
 import { requireSourceDisk } from './live-removal.ts';
 import { askForBulk, askHost, unlessLost } from './storage-host-calls.ts';
 
 export { dropMirror, finalizeLive } from './live-removal.ts';
-
-/** A cut that was rewritten during the read is read again, because leaders change occasionally. */
-const cutsBeforeGivingUp = 10;
 
 /** Creates the mirror and begins dual write, after removing what a failed mirror left. */
 export const beginMirror: StepBody = async (step) => {
@@ -84,6 +83,8 @@ export const validateWayBack: StepBody = async (step) => {
     }
   });
   if (ending.outcome === 'done') return ending;
+  // A write that the full target has refused is no fault of the source.
+  await requireTargetRoom(step.context, step.guard.migration, 'roll back');
   await requireSourceDisk(step);
   const aside = await askHost(step, (client, asked) =>
     client.finalize({ ...asked, deletes: false }),
@@ -163,23 +164,13 @@ function proofAge({ guard }: Step): number | null {
 }
 
 /** @param readWithinSeconds as in the admin protocol; null uses the storage host's setting */
-async function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
-  for (let cut = 1; ; cut += 1) {
-    try {
-      return await askForBulk(step, (client, asked, onProgress) =>
-        client.prove({ ...asked, readWithinSeconds }, onProgress),
-      );
-    } catch (error) {
-      if (!hasCode(error, 'image.source-changed')) throw error;
-      if (cut < cutsBeforeGivingUp) continue;
-      const instance = step.guard.record.primary.uris.log;
-      throw fail(
-        'mirror.overtaken',
-        { action: 'validate', instance, attempts: cut },
-        { cause: error },
-      );
-    }
-  }
+function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
+  // A storage host before 0.9.0 does not take another cut by itself.
+  return withFreshCuts(step.guard.record.primary.uris.log, () =>
+    askForBulk(step, (client, asked, onProgress) =>
+      client.prove({ ...asked, readWithinSeconds }, onProgress),
+    ),
+  );
 }
 
 function proven({ digest, file, firstIndex, lastIndex, generation }: Proof): StepEnding {

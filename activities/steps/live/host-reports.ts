@@ -1,0 +1,87 @@
+/** Brings what the storage host knows about a replica's writes into its migration's status. */
+import { replicaText } from '../../../core/ids.ts';
+import { slowMirrorRemedy, writesCheck } from '../../../core/migration/live-remedies.ts';
+import { commonFactsOf, type StepFacts } from '../../../core/migration/step-facts.ts';
+import type { Pauses, ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
+import type { MigrationState } from '../../../schemas/binding-record.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import type { Finding, SoakAnswer } from '../../contract.ts';
+import type { Warning } from '../../preflight/findings.ts';
+import type { StepBody } from '../../step-runner/step.ts';
+import { fullTarget } from './full-target.ts';
+import { hostStatus } from './storage-host-calls.ts';
+
+type PauseCounter = Pick<StepFacts['mirror'], 'hostSince' | 'hostHeldMs'>;
+
+/**
+ * Adds to a step's result how long writers were held since the previous result, so that failed
+ * attempts count too. A validation also warns of a slow mirror, because no probe runs before the
+ * cutover.
+ */
+export function reportingPauses(body: StepBody): StepBody {
+  return async (step) => {
+    const { migration } = step.guard;
+    const recorded = migration.results.map(commonFactsOf).findLast(({ hostSince }) => hostSince);
+    const before = recorded ?? counterOf((await statusOf(step.context, migration))?.pauses);
+    const ending = await body(step);
+    const status = await statusOf(step.context, migration);
+    const { hostSince, hostHeldMs = 0 } = counterOf(status?.pauses);
+    if (hostSince === undefined) return ending;
+    const heldMs = hostHeldMs - (before.hostSince === hostSince ? (before.hostHeldMs ?? 0) : 0);
+    const slow = step.phase === 'validate' ? slowMirrorOf(status) : null;
+    const facts = {
+      heldMs,
+      hostSince,
+      hostHeldMs,
+      ...(slow && { warning: `before the cutover, ${slow.warning} (${slow.remedy})` }),
+    } satisfies StepFacts['mirror'];
+    return { ...ending, info: { ...facts, ...ending.info } };
+  };
+}
+
+/** Reports a full target or a slow mirror in the soak of a live replica. It fails no probe. */
+export async function writesOf(
+  context: AgentContext,
+  migration: MigrationState,
+): Promise<Pick<SoakAnswer, 'writes'>> {
+  if (migration.mode !== 'live') return {};
+  const status = await statusOf(context, migration);
+  const disk = await fullTarget(context, migration);
+  if (disk === null) {
+    const slow = slowMirrorOf(status);
+    return slow === null ? {} : { writes: findingOf(slow) };
+  }
+  const warning = `the node cannot write, because the disk of ${disk.path} is full`;
+  const rollback = `return to the source with "quorumshift rollback ${replicaText(migration.input.replica)}", or `;
+  const canRollBack = !disk.hasSource && status?.stage === 'dual';
+  const remedy = `${canRollBack ? rollback : ''}free some space there`;
+  const code = canRollBack ? 'replica.disk-full' : 'disk.full';
+  return { writes: { ...findingOf({ warning, remedy }), code } };
+}
+
+function findingOf({ warning: measured, remedy }: Warning): Finding {
+  return {
+    check: writesCheck,
+    ok: true,
+    measured,
+    limit: 'both sides take writes promptly',
+    remedy,
+  };
+}
+
+function slowMirrorOf(status: ReplicaStatus | null): Warning | null {
+  if (status?.slowMirror === undefined) return null;
+  const { replica, slowMirror: warning, mirrorWasPrimary: wasPrimary } = status;
+  return { warning, remedy: slowMirrorRemedy(replica, { wasPrimary, isByHand: false }) };
+}
+
+/** Null if the storage host does not answer, which the steps report themselves. */
+function statusOf(context: AgentContext, { input }: MigrationState): Promise<ReplicaStatus | null> {
+  return hostStatus(context, input.replica).catch(() => null);
+}
+
+function counterOf(pauses: Pauses | undefined): PauseCounter {
+  if (pauses === undefined) return {};
+  const hostHeldMs = pauses.totals.reduce((sum, { totalMs }) => sum + totalMs, 0);
+  return { hostSince: pauses.since, hostHeldMs };
+}
