@@ -12,6 +12,7 @@ import type { ServedReplica } from './served-replica.ts';
 
 /** A mirror is reported as slow if it doubles the time of most appends, and adds this much. */
 const slowMirrorMs = 100;
+const fewestAppends = 3;
 
 /** Lists the replica `only` if the storage host has it, and otherwise all. */
 export function replicaStatuses(hosted: HostedReplicas, only = ''): Promise<ReplicaStatus[]> {
@@ -110,8 +111,10 @@ function outOfSpaceOf(failure: Error | null): string | undefined {
 
 function slowMirrorOf(served: ServedReplica): string | undefined {
   const { mirror } = served.mirror.sides;
-  const { primary, lag } = served.latencies();
-  const isSlow = lag.count >= 3 && lag.p50Ms >= Math.max(slowMirrorMs, primary.p50Ms);
+  // In a whole minute, the many fast appends before a slowdown would outnumber the slow ones.
+  const latest = served.latencies(5_000);
+  const { primary, lag } = latest.lag.count >= fewestAppends ? latest : served.latencies();
+  const isSlow = lag.count >= fewestAppends && lag.p50Ms >= Math.max(slowMirrorMs, primary.p50Ms);
   if (mirror === null || !isSlow) return undefined;
   return `the mirror ${mirror.uris.log} is slow, and delays most appends by ${lag.p50Ms.toFixed(0)} ms`;
 }

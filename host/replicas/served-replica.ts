@@ -258,10 +258,10 @@ export class ServedReplica {
     this.#options.appended?.(took);
   }
 
-  /** The latencies of the last minute. */
-  latencies(): ReplicaLatencies {
+  /** The latencies of the last minute, or of a shorter time. */
+  latencies(withinMs: number = recentMs): ReplicaLatencies {
     const { append, primary, mirror, lag } = this.#latencies;
-    const since = performance.now() - recentMs;
+    const since = performance.now() - withinMs;
     return {
       append: append.summary(since),
       primary: primary.summary(since),

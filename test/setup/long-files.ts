@@ -148,6 +148,7 @@ export const gateAndAll: readonly string[] = [
   'host/replicas/moved-parts.test.ts',
   'host/replicas/never-empty.test.ts',
   'host/replicas/other-writer.test.ts',
+  'host/service/',
   'host/replicas/refused-state.test.ts',
   'host/replicas/registered-replicas.test.ts',
   'host/storage-host.test.ts',

@@ -21,6 +21,7 @@ const inMemory = [
   'host/mirror/live-rollback.test.ts',
   'host/replicas/moved-parts.test.ts',
   'host/replicas/never-empty.test.ts',
+  'host/service/',
 ];
 
 const file = relative('dist/test', expect.getState().testPath ?? '').replace(/js$/, 'ts');

@@ -213,7 +213,10 @@ export class MachineDriver {
   }
 }
 
-function attemptOf(attempt: number, { heartbeat = () => {} }: Scenario): Attempt {
+export function attemptOf(
+  attempt: number,
+  { heartbeat = () => {} }: Pick<Scenario, 'heartbeat'> = {},
+): Attempt {
   const taskToken = Buffer.from('a task');
   return { attempt, taskToken, signal: new AbortController().signal, heartbeat };
 }

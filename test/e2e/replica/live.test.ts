@@ -1,4 +1,5 @@
-import { rm, stat, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -7,11 +8,14 @@ import type { Phase } from '../../../core/phases.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import type { TemporalServer } from '../../../worker/dev/temporal-server.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
+import { runCli } from '../../cli/run-cli.ts';
 import type { HostProcess } from '../../host/support/host-process.ts';
 import { readEntries } from '../../host/support/host-session.ts';
 import { OwnStorageProcess } from '../../host/support/own-storage-process.ts';
 import { SteadyWriter } from '../../host/support/steady-writer.ts';
+import { leaveFree } from '../../setup/full-disk.ts';
 import { isLong } from '../../setup/long.ts';
+import { mayMount } from '../../setup/may-mount.ts';
 import { startTestServer, unhurried } from '../../setup/test-server.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -183,6 +187,49 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
       former: null,
     });
   });
+
+  test.runIf(mayMount())(
+    'the disk of its target fills in the soak: the status names it and the rollback, which works [CUT-5] [DUAL-10]',
+    async () => {
+      const disk = join(environment.data, 'disk');
+      await mkdir(disk);
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m', 'quorumshift-test', disk]);
+      const name = `kv/${environment.replica.member}`;
+      const run = async (...args: string[]): Promise<string> => {
+        const { stdout, stderr } = await runCli([
+          ...args,
+          '--address',
+          server.address,
+          '--namespace',
+          server.namespace,
+        ]);
+        return stdout.toString() + stderr;
+      };
+      try {
+        const writer = write();
+        const policy = { finalize: 'manual', probeEverySeconds: 1 } as const;
+        await environment.client.start(
+          input('sqlite', { target: environment.uri('sqlite', 'disk/b'), policy }),
+        );
+        await waiting('finalize');
+        await leaveFree(disk, 0);
+        await expect(writer.done).rejects.toThrow(/full|space/);
+        await expect.poll(() => run('status', name)).toContain(`${disk} is full`);
+        const status = await run('status', name);
+        console.log(status);
+        expect(status).toMatch(/writers waited .* at the step mirror, .* at the cutover/);
+        expect(status).toContain(`quorumshift rollback ${name}`);
+        expect(status).not.toContain('quorumshift finalize');
+        console.log(await run('rollback', name));
+        expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
+        console.log(await run('status', name));
+        expect(await run('status', name)).toContain(`quorumshift replica drop ${name}`);
+        await expectAll(writer.last);
+      } finally {
+        execFileSync('umount', ['--lazy', disk]);
+      }
+    },
+  );
 
   test('the way back is lost in the soak: a rollback goes back into a fresh instance [DUAL-8] [CUT-5] [I3]', async () => {
     const { client, replica } = environment;

@@ -9,6 +9,7 @@ import type { HostConfig } from '../../../schemas/host-config.ts';
 import { isLong } from '../../setup/long.ts';
 import { missing } from '../../setup/toolchain.ts';
 import type { ReplicaCommand } from '../../soak/replica-operator.ts';
+import { LiveSteps } from '../service/live-steps.ts';
 import { openReplica } from '../support/host-session.ts';
 import { FaultyHost, type DiskFault } from './faulty-host.ts';
 import { sample } from '../../setup/sampling.ts';
@@ -134,6 +135,32 @@ describe.skipIf(missing('cc'))('no room, an EIO of fsync, a read-only file syste
 });
 
 describe.skipIf(missing('cc'))('a mirror', () => {
+  test('that is slow within its limit is named in the soak, with a command that ends the delay [DUAL-10]', async () => {
+    const host = await started('local');
+    const directory = `${host.place.directory}/n1`;
+    const steps = new LiveSteps(host.place, {
+      source: `local://${directory}`,
+      target: `local://${host.place.directory}/b`,
+    });
+    await steps.runTo('soak');
+    await host.fault(
+      ...(['sync', 'write'] as const).map((kind) => ({ kind, delayMs: 300, directory })),
+    );
+    await expect
+      .poll(() => steps.probe(), { interval: 500 })
+      .toMatchObject({
+        failure: null,
+        writes: {
+          measured: expect.stringContaining(`${directory}/log is slow`),
+          remedy: expect.stringContaining('"quorumshift finalize kv/n1"'),
+        },
+      });
+    expect((await host.operator.show())?.situation).toContain('is slow');
+    await host.fault();
+    await steps.runTo('ended');
+    expect((await host.operator.show())?.situation).not.toContain('is slow');
+  });
+
   test('that is slow is left after its limit; the other replica does not wait [DUAL-8]', async () => {
     const { host, sides } = await paired('rocksdb', 'local', { mirrorLimitMs: 200 });
     const [faulty, other] = host.writers;

@@ -56,6 +56,8 @@ describe('what a host tells of itself', () => {
     expect(of('append_seconds_count', '{replica="kv/n1"}')).toBe(30);
     expect(of('append_seconds_sum', '{replica="kv/n1"}')).toBeGreaterThan(0);
     expect(of('appended_entries_total', '{replica="kv/n1"}')).toBe(30);
+    expect(of('write_pauses_total', '{replica="kv/n1",reason="join"}')).toBe(1);
+    expect(of('write_pause_seconds_total', '{replica="kv/n1",reason="join"}')).toBeGreaterThan(0);
     expect(of('replica_served', '{replica="kv/n1"}')).toBe(1);
     expect(of('replica_served', '{replica="kv/n2"}')).toBe(0);
     expect(of('replica_dual', '{replica="kv/n1"}')).toBe(1);
