@@ -56,7 +56,7 @@ export function reportText(report: MergedReport, { verbose = false }: TextOption
     ...soakLines(view.soakEndsMs),
     ...waitingLines(view.waiting),
     ...refusalLines(status),
-    ...(view.outcome === null ? warningLines(status) : []),
+    ...warningLines(status, view),
     ...failed,
     ...(status.reason == null || failure !== null ? [] : [`because  ${oneLine(status.reason)}`]),
     ...closingLines(view),
@@ -102,8 +102,10 @@ function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): stri
   return `${phase.padEnd(20)}${result.padEnd(12)}${took}`.trimEnd();
 }
 
-function warningLines({ findings }: MigrationStatus): string[] {
-  return findings.filter(isWarning).map(({ check, measured, remedy }) => {
+/** After the end, only the warning about a target that a rollback has kept still matters. */
+function warningLines({ findings }: MigrationStatus, { outcome }: ReplicaView): string[] {
+  const current = findings.filter(({ check }) => outcome === null || check === 'discard');
+  return current.filter(isWarning).map(({ check, measured, remedy }) => {
     const todo = check === writesCheck ? ` (${remedy})` : '';
     return `${pc.yellow('warning')}  ${measured}${todo}`;
   });

@@ -121,7 +121,9 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
     pause: isEnding,
     throttle: isEnding || status.view?.mode === 'binary',
     approve: isDecided,
-    complete: isDecided && waiting?.kind !== 'failed',
+    complete:
+      (isDecided && waiting?.kind !== 'failed') ||
+      fullDiskAdvice(status.findings ?? [])?.canRollBack === true,
   });
   const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
   const shown = {
@@ -150,7 +152,7 @@ function ownWait(status: ReplicaStatus): Wait | null {
     return heldRollback(status.waiting);
   const full = fullDiskAdvice(status.findings ?? []);
   if (full && (waiting?.kind === 'soak' || waiting?.kind === 'finalize'))
-    return { ...waiting, remedy: full.remedy };
+    return { ...waiting, remedy: full.remedy, code: 'replica.disk-full' };
   if (waiting?.kind !== 'approval') return waiting;
   const { actions, coordinator } = status;
   if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };

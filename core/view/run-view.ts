@@ -120,6 +120,8 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
   if (waiting === null) return headlineOf(stage);
   if (waiting.kind === 'health' && waiting.code === 'preflight.failed')
     return { ...headlineOf('waiting-health'), text: 'Preflight checks failed' };
+  if (waiting.code === 'replica.disk-full')
+    return { ...headlineOf(`waiting-${waiting.kind}`), text: 'Disk full', tone: 'failed' };
   const isUrgent = [...troubles, 'paused'].includes(waiting.kind);
   const isStageFirst = ['rolling-back', 'finalizing'].includes(stage) || waiting.kind === 'member';
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);

@@ -216,13 +216,11 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
         await expect(writer.done).rejects.toThrow(/full|space/);
         await expect.poll(() => run('status', name)).toContain(`${disk} is full`);
         const status = await run('status', name);
-        console.log(status);
         expect(status).toMatch(/writers waited .* at the step mirror, .* at the cutover/);
         expect(status).toContain(`quorumshift rollback ${name}`);
-        expect(status).not.toContain('quorumshift finalize');
-        console.log(await run('rollback', name));
+        expect(status).not.toMatch(/quorumshift finalize|finalize or roll back|you may.*finalize/);
+        await run('rollback', name);
         expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-        console.log(await run('status', name));
         expect(await run('status', name)).toContain(`quorumshift replica drop ${name}`);
         await expectAll(writer.last);
       } finally {

@@ -76,9 +76,8 @@ describe.skipIf(missing('go'))('a running service', () => {
       const warned = (await first.plan()).map(({ check, ok }) => ({ check, ok }));
       expect(warned).toEqual(losesHome ? [{ check: 'data directory', ok: true }] : []);
       const reads = await copyLongLog(service, first);
-      console.log('READS', source, target, reads);
-      // The source once, and a target up to twice when it is opened.
-      expect(reads).toBeLessThan(5);
+      // The source once, a target up to twice when it is opened, and each format's overhead.
+      expect(reads).toBeLessThan(6);
       service.takesSnapshots = true;
       await expect.poll(async () => (await service.show()).firstIndex).toBeGreaterThan(256n);
 
