@@ -9,7 +9,6 @@
 import type { EntryBatch } from './entry-batch.ts';
 import type { ExternalDatabase } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
-import type { OtherFiles, SideFiles } from './side-files.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
@@ -289,6 +288,21 @@ export interface StagingProgress {
   readonly firstIndex: bigint;
   /** Opaque to the family; at most 64 KiB. */
   readonly note: Readonly<Record<string, unknown>>;
+}
+
+/** The small files of a program that a copy carries, by name (CUT-23). */
+export type SideFiles = ReadonlyMap<string, Buffer>;
+
+/** A file in an instance's directories that no copy would carry. */
+export interface StrayFile {
+  readonly path: string;
+  /** Completes a sentence that begins with the path. */
+  readonly reason: string;
+}
+
+export interface OtherFiles {
+  readonly sideFiles: SideFiles;
+  readonly strays: readonly StrayFile[];
 }
 
 /** Addresses of one instance. `snapshot` is empty where a replica keeps none (braft allows it). */

@@ -13,12 +13,13 @@ import type {
   InstanceUris,
   Mutation,
   ReadOptions,
+  SideFiles,
   SnapshotStorage,
   SnapshotWriter,
 } from './contracts.ts';
 import { lastIndexOf, termAt, type EntryBatch } from './entry-batch.ts';
 import { planMutation, type MutationPlan } from './mutation-plan.ts';
-import { withSideFiles, type SideFiles } from './side-files.ts';
+import { withSideFiles } from './side-files.ts';
 import { requireKept } from './snapshots/snapshot-listing.ts';
 
 /** The size is large enough for bulk work, and small beside the memory bound. */

@@ -5,23 +5,9 @@
 import { join } from 'node:path';
 
 import { fail } from '../core/errors.ts';
-import type { RaftMeta } from './contracts.ts';
+import type { RaftMeta, SideFiles, StrayFile } from './contracts.ts';
 import { isErrno } from './files/durable-files.ts';
 import type { FileLayer } from './files/file-layer.ts';
-
-/** The content of each, by its name. */
-export type SideFiles = ReadonlyMap<string, Buffer>;
-
-export interface StrayFile {
-  readonly path: string;
-  /** Completes a sentence that begins with the path. */
-  readonly reason: string;
-}
-
-export interface OtherFiles {
-  readonly sideFiles: SideFiles;
-  readonly strays: readonly StrayFile[];
-}
 
 /** Begins the auxiliary key of a side file. */
 export const sideFilePrefix = 'quorumshift/file/';

@@ -138,7 +138,7 @@ export class SideChecks {
 
   /** The losses that the writes in progress do not explain. */
   async #lastingLosses(sides: readonly Instance[], depth: Depth): Promise<Map<Instance, string>> {
-    const { pair, whileStill } = this.#options;
+    const { giveWay, pair, whileStill } = this.#options;
     // Nobody writes to a store that has failed.
     if (pair().instance.isPoisoned) return this.#look(sides, { depth, peeks: false });
     let doubtful = sides;
@@ -147,7 +147,9 @@ export class SideChecks {
       const found = await this.#look(doubtful, { depth, peeks: true });
       if (found.size === 0 || pair().instance.isPoisoned) return found;
       doubtful = [...found.keys()];
-      if (peek > 0 && pair().instance.state() === before) break;
+      await giveWay();
+      // Nothing was written meanwhile, so another look would find the same.
+      if (pair().instance.state() === before) break;
     }
     let lasting = new Map<Instance, string>();
     await whileStill(async () => {

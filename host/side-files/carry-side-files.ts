@@ -20,16 +20,11 @@ import {
   type Ledger,
   type LedgerEntry,
 } from '../../storage/binding/record/side-file-ledger.ts';
-import type { Instance } from '../../storage/contracts.ts';
+import type { Instance, SideFiles } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { replaceDurably } from '../../storage/files/durable-files.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
-import {
-  isSameContent,
-  sideFilePrefix,
-  sideFilesOf,
-  type SideFiles,
-} from '../../storage/side-files.ts';
+import { isSameContent, sideFilePrefix, sideFilesOf } from '../../storage/side-files.ts';
 import { newerVersion, type Version } from './newer-version.ts';
 
 export interface Carrying {

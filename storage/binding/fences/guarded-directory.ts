@@ -1,5 +1,5 @@
 /**
- * A guarded directory replaces the fence at the path of a live replica's source (CUT-7). Its program
+ * A guarded directory replaces the fence of a live replica's source (CUT-7). Its program
  * was never pointed elsewhere, so at its next start it may create that directory, and read its own
  * files there. The directory holds those files, the fence, and a guard at each name where a Raft
  * library would open or create a log.
@@ -10,10 +10,11 @@
 import { dirname, join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
+import type { SideFiles } from '../../contracts.ts';
 import { removeTree, writeSynced } from '../../files/durable-files.ts';
 import { innerFenceName, readFence, readInnerFence, type Fence } from '../../files/fence-text.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
-import { straysIn, type SideFiles } from '../../side-files.ts';
+import { straysIn } from '../../side-files.ts';
 import { guardsIn, guardText } from './family-guards.ts';
 import { writeFence } from './fence-file.ts';
 

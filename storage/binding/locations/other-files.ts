@@ -1,8 +1,8 @@
 /** Finds the files in an instance's directories that are not its Raft state (CUT-23). */
-import type { InstanceUris } from '../../contracts.ts';
+import type { InstanceUris, OtherFiles } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
-import { refuseStrays, straysIn, type OtherFiles } from '../../side-files.ts';
+import { refuseStrays, straysIn } from '../../side-files.ts';
 import { guardsIn } from '../fences/family-guards.ts';
 import { innerPaths } from '../fences/in-place.ts';
 

@@ -2,11 +2,11 @@
  * Mutations of a Raft directory, in LOG-1's order. The snapshot is published first. In `boltdb`,
  * the rest is one transaction. In `wal`, a cut and the vote are one, and the entries follow.
  */
-import type { DurableState, ReadOptions, SnapshotStorage } from '../../contracts.ts';
+import type { DurableState, ReadOptions, SideFiles, SnapshotStorage } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { StoreEngine } from '../../managed-instance.ts';
 import type { MutationPlan } from '../../mutation-plan.ts';
-import { withSideFiles, type SideFiles } from '../../side-files.ts';
+import { withSideFiles } from '../../side-files.ts';
 import type { RaftDirectory } from './raft-directory.ts';
 
 export class RaftEngine implements StoreEngine {

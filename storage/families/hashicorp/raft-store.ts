@@ -1,9 +1,8 @@
 /** What the two formats have in common: a log, and stable keys in a bbolt file. */
 import { fail } from '../../../core/errors.ts';
-import type { ReadOptions } from '../../contracts.ts';
+import type { ReadOptions, StrayFile } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
-import type { StrayFile } from '../../side-files.ts';
 import type { StableFile } from './stable-file.ts';
 
 /** Both inclusive. An empty range has `last === first - 1n`. */

@@ -5,16 +5,10 @@
 import { join } from 'node:path';
 
 import { hasCode } from '../../../core/errors.ts';
+import type { OtherFiles, SideFiles, StrayFile } from '../../contracts.ts';
 import { isErrno, readWhole, removeDurably, replaceDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
-import {
-  isSameContent,
-  namesIn,
-  refuseStrays,
-  type OtherFiles,
-  type SideFiles,
-  type StrayFile,
-} from '../../side-files.ts';
+import { isSameContent, namesIn, refuseStrays } from '../../side-files.ts';
 import type { StoreFormat } from './raft-store.ts';
 import type { RaftUri } from './raft-uri.ts';
 

@@ -13,6 +13,7 @@ import type {
   InstanceUris,
   OpenContext,
   OpenMode,
+  OtherFiles,
   StagingInstance,
 } from '../../contracts.ts';
 import { makeDirectories } from '../../files/durable-files.ts';
@@ -23,7 +24,7 @@ import {
   refuseStaging,
   writeStagingMarker,
 } from '../../files/staging-marker.ts';
-import { straysIn, type OtherFiles } from '../../side-files.ts';
+import { straysIn } from '../../side-files.ts';
 import {
   logRange,
   openForWriting,

@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { Operator } from '../support/hosts-of-a-test.ts';
-import { buildService, KvService } from './kv-service.ts';
+import { buildService, SingleVoter } from './single-voter.ts';
 
 async function overwrite(path: string, bytes: Buffer, position: number): Promise<void> {
   const file = await open(path, 'r+');
@@ -18,7 +18,7 @@ describe.skipIf(missing('go'))('a mirror that is being written', () => {
   beforeAll(buildService, 600_000);
 
   test('is refused if a batch that was validated is overwritten, and the pause is reported [CUT-11] [DUAL-10]', async () => {
-    const service = await KvService.start('boltdb');
+    const service = await SingleVoter.start('boltdb');
     const operator = new Operator(service.place);
     const directory = `${service.place.directory}/b`;
     await operator.mirror(`wal://${directory}`);

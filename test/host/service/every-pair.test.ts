@@ -13,7 +13,7 @@ import { sideFilesOf } from '../../../storage/side-files.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { formats, opened, oracle } from '../../storage/families/hashicorp/raft-directories.ts';
 import { durablePairs } from './durable-pairs.ts';
-import { buildService, KvService } from './kv-service.ts';
+import { buildService, SingleVoter } from './single-voter.ts';
 import { LiveSteps } from './live-steps.ts';
 
 const families = defaultFamilies();
@@ -23,13 +23,13 @@ function refusalOf(name: string): object {
 }
 
 /** How often the writers were held since the storage host started, except to take a cut. */
-async function pauseCounts(service: KvService): Promise<Record<string, number>> {
+async function pauseCounts(service: SingleVoter): Promise<Record<string, number>> {
   const held = (await service.show()).pauses?.totals.filter(({ reason }) => reason !== 'cut') ?? [];
   return Object.fromEntries(held.map(({ reason, count }) => [reason, count]));
 }
 
 /** Copies a log of 16 MiB under appends. Returns how many times its size was read for that. */
-async function copyLongLog(service: KvService, steps: LiveSteps): Promise<number> {
+async function copyLongLog(service: SingleVoter, steps: LiveSteps): Promise<number> {
   for (let i = 0; i < 16; i += 1) {
     const written = await Promise.all(Array.from({ length: 16 }, () => service.writeBallast()));
     expect(written).not.toContain(false);
@@ -40,7 +40,7 @@ async function copyLongLog(service: KvService, steps: LiveSteps): Promise<number
 }
 
 /** Kills the node and its storage host as soon as the journal announces the cutover. */
-async function killAtCutover(service: KvService, steps: LiveSteps): Promise<void> {
+async function killAtCutover(service: SingleVoter, steps: LiveSteps): Promise<void> {
   const journal = join(service.place.directory, 'state/replicas/kv/n1/journal.jsonl');
   const watcher = watch(journal);
   const killed = new Promise<void>((done) => {
@@ -63,7 +63,7 @@ describe.skipIf(missing('go'))('a running service', () => {
     'moves from $source.name to $target.name with every write and its own files, through a kill and a rollback [FAM-4] [CUT-7] [CUT-23] [DUAL-10] [I1]',
     { timeout: 480_000 },
     async (pair) => {
-      const service = await KvService.start(pair.source.name);
+      const service = await SingleVoter.start(pair.source.name);
       const home = service.dataDirectory;
       const source = `${pair.source.name}://${home}`;
       const target = `${pair.target.name}://${service.place.directory}/b`;

@@ -10,18 +10,18 @@ import { isExhaustive, sample } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { Operator } from '../support/hosts-of-a-test.ts';
 import { durableFamilies } from './durable-pairs.ts';
-import { buildService, KvService } from './kv-service.ts';
+import { buildService, SingleVoter } from './single-voter.ts';
 import { LiveSteps } from './live-steps.ts';
 
 interface Soaking {
-  readonly service: KvService;
+  readonly service: SingleVoter;
   readonly steps: LiveSteps;
   readonly source: string;
   readonly disk: string;
 }
 
 async function fullInSoak(family: string): Promise<Soaking> {
-  const service = await KvService.start('boltdb');
+  const service = await SingleVoter.start('boltdb');
   const disk = `${service.place.directory}/disk`;
   await mkdir(disk);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m', 'quorumshift-test', disk]);

@@ -1,4 +1,4 @@
-/** The files that a program writes into the directories of a pair, on a file system that crashes. */
+/** The files that a program writes beside its Raft state, on a file system that crashes. */
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 

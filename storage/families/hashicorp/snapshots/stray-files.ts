@@ -1,8 +1,9 @@
 /** Finds what hashicorp/raft's file snapshot store has not written in its `snapshots` directory. */
 import { basename, join } from 'node:path';
 
+import type { StrayFile } from '../../../contracts.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
-import { namesIn, type StrayFile } from '../../../side-files.ts';
+import { namesIn } from '../../../side-files.ts';
 import { metaName, stateName, tagName } from './state-file.ts';
 
 const snapshotNames = [metaName, stateName, tagName];

@@ -12,7 +12,6 @@ import { fail } from '../../../../core/errors.ts';
 import type { ReadOptions } from '../../../contracts.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import { makeDirectories } from '../../../files/durable-files.ts';
-import type { FileLayer } from '../../../files/file-layer.ts';
 import { namesIn, straysIn } from '../../../side-files.ts';
 import { withBoltFile } from '../bbolt/bolt-file.ts';
 import { createBoltFile } from '../bbolt/bolt-writer.ts';

@@ -1,5 +1,5 @@
 /**
- * One real hashicorp/raft node of examples/hashicorp-raft on its own storage host, and a client that
+ * One real node of examples/hashicorp-raft on its own storage host, and a client that
  * keeps writing. It is the only voter, so no peer can repair what its storage loses.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
@@ -22,7 +22,7 @@ import {
 } from '../support/host-process.ts';
 import { Operator } from '../support/hosts-of-a-test.ts';
 
-const program = resolve('dist/kv-service');
+const program = resolve('dist/single-voter');
 const writeEveryMs = 10;
 const writesPerSnapshot = 50;
 
@@ -31,7 +31,7 @@ export async function buildService(): Promise<void> {
   expect(await go('examples/hashicorp-raft', args)).toMatchObject({ code: 0 });
 }
 
-export class KvService {
+export class SingleVoter {
   readonly place: HostPlace;
   /** The service creates it at each start. At first, it also holds the Raft state. */
   dataDirectory: string;
@@ -50,8 +50,8 @@ export class KvService {
   }
 
   /** It ends with the test. */
-  static async start(scheme: string): Promise<KvService> {
-    const service = new KvService(await makeHostPlace({ n1: scheme }), await freePorts(2));
+  static async start(scheme: string): Promise<SingleVoter> {
+    const service = new SingleVoter(await makeHostPlace({ n1: scheme }), await freePorts(2));
     const writing = service.#keepWriting();
     onTestFinished(async () => {
       service.#stopping.abort();
