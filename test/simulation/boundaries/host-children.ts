@@ -13,27 +13,28 @@ export interface Program {
 /** By the name of the file. They import this module, so it cannot import them. */
 export const programs = new Map<string, Program>();
 
-type How = { readonly signal?: AbortSignal };
+type How = { readonly signal?: AbortSignal; readonly env?: NodeJS.ProcessEnv };
 type Ended = (error: unknown, stdout: string) => void;
 
-export function execFile(...[, args, { signal }, ended]: [string, string[], How, Ended]): void {
-  run(args, signal).then(
+export function execFile(...[, args, how, ended]: [string, string[], How, Ended]): void {
+  run(args, how).then(
     ({ stdout }) => ended(null, stdout),
     (error: unknown) => ended(error, ''),
   );
 }
 
 Object.assign(execFile, {
-  [promisify.custom]: (_node: string, args: string[], { signal }: How) =>
-    Object.assign(run(args, signal), { child: {} }),
+  [promisify.custom]: (_node: string, args: string[], how: How) =>
+    Object.assign(run(args, how), { child: {} }),
 });
 
-async function run(args: string[], signal: AbortSignal | undefined): Promise<{ stdout: string }> {
+async function run(args: string[], { signal, env = {} }: How): Promise<{ stdout: string }> {
   const program = programs.get(basename(args[0] ?? ''));
   if (program === undefined) throw new Error(`${args[0]} is not simulated`);
   const output = { stdout: '', stderr: '' };
   const process = {
     argv: ['node', ...args],
+    env,
     exitCode: 0,
     stdin: { once: () => {}, resume: () => {}, unref: () => {} },
     stdout: { write: (text: string) => (output.stdout += text) },

@@ -42,6 +42,7 @@ class LiveSimulation implements LiveObserver {
   readonly #faults: LiveFaults;
   /** At most so many writes fall into a step; some nodes are idle. */
   readonly #writesInStep: number;
+  readonly #hasFaults: boolean;
   #failedRuns = 0;
   #isOver = false;
 
@@ -61,6 +62,7 @@ class LiveSimulation implements LiveObserver {
     const operator = (this.#operator = new LiveOperator(server, { input, machine, model }));
     this.#faults = new LiveFaults({ server, machine, node, model, operator }, plan.faults);
     this.#world = world;
+    this.#hasFaults = plan.faults.some(({ kind }) => kind !== 'operator rolls back');
     this.#writesInStep = world.pick([0, 2, 4]);
   }
 
@@ -171,6 +173,7 @@ class LiveSimulation implements LiveObserver {
   async #checkOutcome(outcome: string | null | undefined, shown: ReplicaStatus): Promise<void> {
     const wrong = (text: string) => this.#world.violate('the outcome is wrong', text);
     if (shown.migrationId !== '') wrong(`${outcome}, but ${shown.migrationId} owns the replica`);
+    if (this.#operator.hasPromoted && !this.#hasFaults) wrong('a healthy pair needed a promotion');
     if (this.#operator.hasPromoted) return;
     const wanted = directories[outcome === 'finalized' ? 'target' : 'source'];
     const actual = shown.primary?.logUri;
