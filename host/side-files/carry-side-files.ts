@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { fail } from '../../core/errors.ts';
 import type { BindingRecord, MirrorState } from '../../schemas/binding-record.ts';
+import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { makeFor } from '../../storage/binding/locations/instance-access.ts';
 import { otherFilesOf } from '../../storage/binding/locations/other-files.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
@@ -22,7 +23,7 @@ import {
 } from '../../storage/binding/record/side-file-ledger.ts';
 import type { Instance, SideFiles } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
-import { replaceDurably } from '../../storage/files/durable-files.ts';
+import { isErrno, replaceDurably } from '../../storage/files/durable-files.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import { isSameContent, sideFilePrefix, sideFilesOf } from '../../storage/side-files.ts';
 import { newerVersion, type Version } from './newer-version.ts';
@@ -84,6 +85,9 @@ export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
     changes.map(({ name, bytes }) => [sideFilePrefix + name, bytes ?? null]),
   );
   if (changes.length > 0) await pair.instance.apply({ meta: { auxiliary } });
+  if (writable.length > 1) {
+    for (const change of changes) await keepPrivate(carrying, sides, change);
+  }
   // A copy in progress, or a mirror that was just detached, may still have an earlier version.
   const after = pair.engine.mirror === null ? during : settled(ledger, decisions);
   if (changes.length > 0 || !isDeepStrictEqual(after, stored)) await writeLedger(store, after);
@@ -157,8 +161,30 @@ async function keepReplaced(
   const last = replaces.findLast((one) => one !== undefined);
   if (last === undefined) return;
   const kept = join(directory.root, 'replaced-files');
-  const owner = await files.accessOf?.(directory.root);
+  const owner = await files.accessOf?.(directory.root, { alone: true });
   await makeFor(files, kept, owner ? { uid: owner.uid, gid: owner.gid, mode: 0o700 } : null);
   const temporary = join(kept, 'quorumshift.tmp');
   await replaceDurably(files, { path: join(kept, basename(name)), temporary }, last);
+}
+
+/** Takes from a new copy the permissions that its original does not give. */
+async function keepPrivate(
+  { families, store: { files } }: Carrying,
+  sides: ReadonlyMap<string, Instance>,
+  { name, side }: Decision,
+): Promise<void> {
+  const paths = [...sides].map(([log, { uris }]) => ({
+    log,
+    path: join(ownPaths(families, uris)[0] ?? '', name),
+  }));
+  const [original, copy] = paths[0]?.log === side ? paths : paths.toReversed();
+  if (!original || !copy || !files.accessOf) return;
+  try {
+    const { mode } = await files.accessOf(original.path);
+    const access = await files.accessOf(copy.path);
+    await files.giveAccess?.(copy.path, { ...access, mode: access.mode & (mode | 0o700) });
+  } catch (error) {
+    // The file was removed, or the copy is another user's and was there before.
+    if (!isErrno(error, 'ENOENT') && !isErrno(error, 'EPERM')) throw error;
+  }
 }

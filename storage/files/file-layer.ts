@@ -155,8 +155,11 @@ export interface FileLayer {
   readonly writerOf?: (path: string) => Promise<string | null>;
   /** Resolves symbolic links; rejects with ENOENT when nothing is there. */
   realPath(path: string): Promise<string>;
-  /** Who may use the directory's content. Absent where files have no owners. */
-  readonly accessOf?: (directory: string) => Promise<PathAccess>;
+  /**
+   * Who may use the directory's content or, with `alone`, the directory itself. Absent where files
+   * have no owners.
+   */
+  readonly accessOf?: (directory: string, how?: { readonly alone: boolean }) => Promise<PathAccess>;
   /**
    * Sets the access of the file, or of the directory and all its content. Durable when resolved.
    */

@@ -82,10 +82,11 @@ function closedBits({ mode }: Pick<Stats, 'mode'>, needed: number): number {
  * Who may use the directory's content: its owner and permissions, less those whom a directory above
  * it, or its files, keep out. A file has just its own.
  */
-export async function accessOf(directory: string): Promise<PathAccess> {
+export async function accessOf(directory: string, { alone = false } = {}): Promise<PathAccess> {
   const real = await realpath(directory);
   const top = seenAccess(real, await stat(real));
-  if (top.attributes?.file !== undefined) return { ...top, mode: top.mode & permissionBits };
+  if (alone || top.attributes?.file !== undefined)
+    return { ...top, mode: top.mode & permissionBits };
   const { uid, gid, mode } = top;
   const above = await directoriesAbove(real);
   const inside = await contentOf(real);

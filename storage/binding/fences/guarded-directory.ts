@@ -37,7 +37,7 @@ export async function guardPath(
   await files.makeDirectory(draft);
   for (const name of content.guardNames) await writeSynced(files, join(draft, name), guardText);
   await writeFence(files, join(draft, innerFenceName), fence);
-  const access = await files.accessOf?.(fence.parked);
+  const access = await files.accessOf?.(fence.parked, { alone: true });
   if (access !== undefined) await files.giveAccess?.(draft, access);
   for (const [name, bytes] of content.sideFiles) {
     const [from, to] = [join(fence.parked, name), join(draft, name)];

@@ -32,13 +32,8 @@ async function started(family: string, settings: Partial<HostConfig> = {}): Prom
   return host;
 }
 
-/** Runs it until it is done: a cut that is overtaken is taken again. */
 async function operate(host: FaultyHost, command: ReplicaCommand, uri?: string): Promise<void> {
-  for (;;) {
-    const { code, stderr } = await host.operator.run(command, uri);
-    if (code === 0) return;
-    expect(stderr).toContain('image.source-changed');
-  }
+  expect(await host.operator.run(command, uri)).toMatchObject({ code: 0 });
 }
 
 interface Sides {

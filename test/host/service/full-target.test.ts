@@ -47,7 +47,7 @@ describe.skipIf(missing('go') || !mayMount())('a target whose disk is full', () 
     async ({ name }) => {
       const { service, steps, source, disk } = await fullInSoak(name);
       expect((await steps.probe()).writes).toMatchObject({
-        measured: expect.stringContaining(`${disk} is full`),
+        measured: expect.stringContaining(`the disk of ${disk}`),
         remedy: expect.stringContaining('quorumshift rollback kv/n1'),
       });
       await expect(steps.runTo('ended')).rejects.toMatchObject(diskFull(disk));

@@ -28,6 +28,7 @@ interface Between {
   readonly source: string;
   readonly target: string;
   readonly deleteSource?: boolean;
+  readonly compact?: true;
 }
 
 export class LiveSteps {
@@ -49,7 +50,9 @@ export class LiveSteps {
       reserveBytes: 0,
     });
     const [source, target] = [families.expand(between.source), families.expand(between.target)];
-    const input = { ...migrationInput(id, { ...between, source, target }), replica: replica('n1') };
+    const usual = migrationInput(id, { ...between, source, target: families.expand('local:///b') });
+    const policy = { ...usual.policy, ...(between.compact && { compact: between.compact }) };
+    const input = { ...usual, target, policy, replica: replica('n1') };
     this.#context = { ...machine, config };
     this.#driver = new MachineDriver(this.#context, { name: id, input });
   }
