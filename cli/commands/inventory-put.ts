@@ -26,8 +26,8 @@ export async function put(file: string, options: PutOptions): Promise<void> {
     (await byApi(options)?.putInventory(given, { dryRun })) ?? (await putHere(inventory, options));
   const { revision, difference, schedules = [] } = answer;
   print(options.output, { t: 'inventory-put', file, ...answer }, () => {
-    const changes = (['added', 'removed', 'changed'] as const).flatMap((how) =>
-      difference[how].length === 0 ? [] : [`${how.padEnd(8)} ${difference[how].join(', ')}`],
+    const changes = (['added', 'removed', 'changed', 'reordered'] as const).flatMap((how) =>
+      difference[how]?.length ? [`${how.padEnd(8)} ${difference[how].join(', ')}`] : [],
     );
     return [
       revision === null

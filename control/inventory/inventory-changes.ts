@@ -7,6 +7,8 @@ export interface InventoryChanges {
   readonly added: readonly string[];
   readonly removed: readonly string[];
   readonly changed: readonly string[];
+  /** Absent if the order is the same. */
+  readonly reordered?: readonly string[];
 }
 
 export function inventoryChanges(
@@ -16,11 +18,20 @@ export function inventoryChanges(
   const old = byName(before?.clusters ?? []);
   const young = byName(after.clusters);
   const names = [...young.keys()];
+  const reordered = reorderedNames([...old.keys()], names);
   return {
     added: names.filter((name) => !old.has(name)),
     removed: [...old.keys()].filter((name) => !young.has(name)),
     changed: names.filter((name) => old.has(name) && old.get(name) !== young.get(name)),
+    ...(reordered.length > 0 && { reordered }),
   };
+}
+
+/** The names that have another position among those in both lists, in their new order. */
+export function reorderedNames(before: readonly string[], after: readonly string[]): string[] {
+  const [old, young] = [new Set(before), new Set(after)];
+  const kept = before.filter((name) => young.has(name));
+  return after.filter((name) => old.has(name)).filter((name, at) => kept[at] !== name);
 }
 
 /** With the cluster in the place of its namesake, or at the end. Null removes that one. */

@@ -2,6 +2,7 @@
 import { hasCode } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
+import { reorderedNames } from '../inventory/inventory-changes.ts';
 import type { DeclaredCluster, DeclaredInventory } from '../inventory/inventory-file.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { selectClusters, type Selection } from './rollout-input.ts';
@@ -33,7 +34,7 @@ export function pinnedClusters(store: ControlStore, snapshot: string) {
   return store.snapshots.first({ snapshot, limit: 2 ** 31 - 1 });
 }
 
-/** Such as "adds a, b; removes c". Null if both have the same clusters and members. */
+/** Such as "adds a, b; removes c". Null if both have the same clusters, order and members. */
 export function clusterChanges(from: readonly Cluster[], to: readonly Cluster[]): string | null {
   const [before, after] = [membersByCluster(from), membersByCluster(to)];
   const names = [...after.keys()];
@@ -41,6 +42,7 @@ export function clusterChanges(from: readonly Cluster[], to: readonly Cluster[])
     adds: names.filter((name) => !before.has(name)),
     changes: names.filter((name) => before.has(name) && before.get(name) !== after.get(name)),
     removes: [...before.keys()].filter((name) => !after.has(name)),
+    reorders: reorderedNames([...before.keys()], names),
   }).flatMap(([verb, all]) => {
     const more = all.length > shownNames ? ` and ${all.length - shownNames} more` : '';
     return all.length === 0 ? [] : `${verb} ${all.slice(0, shownNames).join(', ')}${more}`;

@@ -52,6 +52,7 @@ export const inventoryDifferenceSchema = z
     added: z.array(z.string()),
     removed: z.array(z.string()),
     changed: z.array(z.string()),
+    reordered: z.array(z.string()).describe('in their new order; absent if none').exactOptional(),
   })
   .meta({ id: 'InventoryDifference' });
 

@@ -190,4 +190,16 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, 
       schedules: [{ schedule: 'old', change: 'adds b' }],
     });
   });
+
+  test('gets another canary when the inventory is reordered, and stays paused [OPS-11]', async () => {
+    await schedules.pause('old', 'holidays');
+    expect(await store('b', 'a', 'c')).toMatchObject({
+      difference: { changed: [], reordered: ['b', 'a'] },
+      schedules: [{ schedule: 'old', change: 'reorders b, a', problem: null }],
+    });
+    expect(await show('old')).toMatchObject({ paused: true, note: 'holidays', outdated: false });
+    await writeFile(fleet.path('later.json'), JSON.stringify(only('c', 'b', 'a')));
+    // Its own clusters keep their order.
+    expect(await cli(`inventory put ${fleet.path('later.json')}`)).toMatch(/reordered c, b, a\n$/);
+  });
 });
