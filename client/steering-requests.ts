@@ -188,9 +188,10 @@ export const clusterRequests = {
     role: 'approve',
     body: 'member',
     description: 'skip a member',
-    summary: 'Skip a member that is not in progress',
+    summary: 'Skip a member that is not in progress, or has left its group',
     command: { example: 'n2' },
-    send: ({ clusters }, cluster, { member }, options) => clusters.skip(cluster, member, options),
+    send: ({ clusters }, cluster, { member, departed }, options) =>
+      clusters.skip(cluster, member, departed === true ? { ...options, departed } : options),
   },
   rollback: {
     role: 'approve',

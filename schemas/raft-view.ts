@@ -19,6 +19,8 @@ const raftIdSchema = z.string().min(1).max(256);
 
 const memberSchema = z.object({
   raftId: raftIdSchema,
+  // Any other value is dropped, as an additional field is.
+  name: z.string().min(1).max(64).optional().catch(undefined),
   voter: z.boolean(),
   witness: z.boolean().exactOptional(),
   healthy: z.boolean().exactOptional(),

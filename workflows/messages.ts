@@ -181,6 +181,9 @@ export const acquireLeaseSignal = defineSignal<[LeaseRequest]>('acquireLease');
 export const releaseLeaseSignal =
   defineSignal<[{ readonly holder: string; readonly requestId: string }]>('releaseLease');
 
+/** The holder's member is no longer in the group, so it puts no voter at risk. */
+export const holderLeftSignal = defineSignal<[{ readonly holder: string }]>('holderLeft');
+
 /** The response to a requester: whether the lock is granted, or why not yet. */
 export interface LeaseAnswer {
   readonly group: string;
@@ -332,6 +335,8 @@ export interface MigrateFleetRequest extends Signed, WithSiteTerms {
   readonly snapshot: string;
   readonly policy: RolloutPolicy;
   readonly requestedBy: string;
+  /** When a scheduled run was due. Its deadline counts from then. */
+  readonly dueMs?: number | undefined;
   readonly searchAttributes?: readonly string[];
 }
 

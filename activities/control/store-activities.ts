@@ -103,7 +103,7 @@ async function describeRun(client: Client, workflowId: string): Promise<RunAnswe
 
 async function describeSchedule(client: Client, schedule: string): Promise<ScheduleAnswer> {
   try {
-    const { info } = await client.withDeadline(
+    const { info, raw } = await client.withDeadline(
       Date.now() + askTimeoutMs,
       (): Promise<ScheduleDescription> => client.schedule.getHandle(schedule).describe(),
     );
@@ -112,6 +112,10 @@ async function describeSchedule(client: Client, schedule: string): Promise<Sched
       exists: true,
       missed: info.numActionsMissedCatchupWindow,
       nextAtMs: next === undefined ? null : next.getTime(),
+      // Temporal does not mark them, but only a trigger's time has a fraction of a second.
+      triggered: (raw.info?.recentActions ?? [])
+        .filter(({ scheduleTime }) => (scheduleTime?.nanos ?? 0) > 0)
+        .flatMap(({ startWorkflowResult }) => startWorkflowResult?.workflowId ?? []),
     };
   } catch (error) {
     if (!(error instanceof ScheduleNotFoundError)) throw error;

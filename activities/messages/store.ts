@@ -41,6 +41,8 @@ export interface ScheduleAnswer {
   /** The total number of runs that did not start within the catch-up window. */
   readonly missed: number;
   readonly nextAtMs: number | null;
+  /** The workflow ids of the recent runs that an operator has triggered. */
+  readonly triggered?: readonly string[];
 }
 
 /** Activities on `quorumshift-store`, which run on the machine that has the control store. */
@@ -79,6 +81,8 @@ export interface StoreActivities {
     readonly fleet: string;
     readonly rolloutId: string;
     readonly snapshot: string;
+    /** Recorded as its start, instead of the present time. */
+    readonly dueMs?: number | undefined;
   }): Promise<{ readonly fresh: boolean; readonly startedMs: number }>;
   /** Durable when it returns; a later result of the same cluster and rollout replaces it. */
   recordResult(

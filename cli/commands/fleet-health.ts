@@ -5,7 +5,13 @@ import { readControlConfig } from '../../control/control-config-file.ts';
 import { fleetHealth } from '../../control/health/fleet-health.ts';
 import { fail } from '../../core/errors.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
-import { ageText, outcomeText } from '../../core/view/health-view.ts';
+import {
+  ageText,
+  earlierUsageMs,
+  hasFailedRun,
+  outcomeText,
+  riskText,
+} from '../../core/view/health-view.ts';
 import type { ClusterHealth } from '../../schemas/http/cluster-health.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { withControlStore, type ControlStoreOptions } from '../options/control-store-options.ts';
@@ -62,20 +68,22 @@ function healthText(clusters: readonly ClusterHealth[]): string {
 }
 
 function cellsOf(row: ClusterHealth): string[] {
-  const { checkedMs, usage, lastResult, nextRun, problems } = row;
-  const blocked = problems.length > 0 ? ', at risk' : '';
+  const { checkedMs, usage, lastResult, nextRun } = row;
+  const result = lastResult === null ? '-' : aged(outcomeText(lastResult), lastResult.atMs);
   return [
     row.cluster,
     checkedMs === null ? 'not checked yet' : aged(row.health, checkedMs),
     usage?.families.join(', ') ?? '-',
-    usage === null ? '-' : aged(bytesText(usage.bytes), usage.atMs),
+    usage === null ? '-' : aged(bytesText(usage.bytes), earlierUsageMs(row)),
     usage?.reclaimableBytes == null ? '-' : bytesText(usage.reclaimableBytes),
     usage === null ? '-' : `${usage.diskPercent} % on ${usage.diskHost}`,
-    lastResult === null ? '-' : aged(outcomeText(lastResult), lastResult.atMs),
-    nextRun === null ? '-' : `${new Date(nextRun.atMs).toISOString().slice(0, 16)}Z${blocked}`,
+    hasFailedRun(row) ? 'failed, still open' : result,
+    nextRun === null
+      ? '-'
+      : `${new Date(nextRun.atMs).toISOString().slice(0, 16)}Z${riskText(row)}`,
   ];
 }
 
-function aged(text: string, atMs: number): string {
-  return `${text} (${ageText(Date.now() - atMs)})`;
+function aged(text: string, atMs: number | null): string {
+  return atMs === null ? text : `${text} (${ageText(Date.now() - atMs)})`;
 }

@@ -43,7 +43,13 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   ],
   proof: [new Option('--proof <digest>', 'digest of the proof').makeOptionMandatory()],
   loss: [new Argument('<loss>', 'a loss that the status offers').choices(lossNames), reason],
-  member: [new Argument('<member>')],
+  member: [
+    new Argument('<member>'),
+    new Option(
+      '--departed',
+      'give up a member that has left the Raft configuration, and keep its copies',
+    ),
+  ],
   memberOrAll: [
     new Option(
       '--member <name>',

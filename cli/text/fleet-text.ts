@@ -162,7 +162,9 @@ export function scheduleText(report: ScheduleReport): string {
   if (skipped > 0)
     lines.push(`skipped  ${skipped}, because the previous run was still in progress`);
   if (missed > 0)
-    lines.push(`${pc.red('missed')}   ${missed}, because Temporal was down when they were due`);
+    lines.push(
+      `${pc.red('missed')}   ${missed}, because Temporal or the control worker was down when they were due`,
+    );
   return lines.join('\n');
 }
 

@@ -1,15 +1,21 @@
 /** Asks a cluster's machines for its health, its size, and what would block its next runs. */
+import { setTimeout as delay } from 'node:timers/promises';
+
 import type { Client } from '@temporalio/client';
 
+import { packageVersion } from '../../activities/package-version.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { isUnchecked } from '../../core/migration/warnings.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { Refusal } from '../../core/raft/quorum.ts';
+import { failedProblem } from '../../core/view/health-view.ts';
 import type { ClusterHealth, HealthProblem } from '../../schemas/http/cluster-health.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import type { SurveyedPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
+import { HealthChecks, type HealthCheck } from '../temporal/health-checks.ts';
 import { runPlan } from '../temporal/run-plan.ts';
+import { failedRun, type FailedRun } from './failed-run.ts';
 import type { CheckSubject, NextRun } from './fleet-subjects.ts';
 
 export interface ClusterFindings extends Pick<
@@ -24,19 +30,51 @@ export const clustersAtOnce = 8;
 
 const mostProblems = 12;
 
-/** @throws `control.unreachable` */
+const refusedKey =
+  'its agent does not trust the schedule’s key, or the schedule is not signed (copy "trusted-keys" to its machine, as enroll does, or update the schedule with the current key)';
+
+/** A busy agent or an election has this long before the cluster is asked again. */
+const askAgainMs = 3_000;
+const mostAsks = 3;
+
+/** By machine, its failed checks. The clusters of one round share them. */
+export type MachineProblems = Map<string, Promise<HealthCheck[]>>;
+
+interface Round {
+  /** The problems of the cluster's last check. */
+  readonly known?: readonly HealthProblem[] | undefined;
+  readonly machines?: MachineProblems;
+}
+
+/** Asks again before it reports a new problem. @throws `control.unreachable` */
 export async function checkCluster(
   client: Client,
   subject: CheckSubject,
+  { known = [], machines = new Map() }: Round = {},
+): Promise<ClusterFindings> {
+  const seen = new Set(known.map(({ key }) => key));
+  for (let asks = 1; ; asks += 1) {
+    const found = await askCluster(client, subject, machines);
+    if (asks === mostAsks || found.problems.every(({ key }) => seen.has(key))) return found;
+    for (const { key } of found.problems) seen.add(key);
+    await delay(askAgainMs);
+  }
+}
+
+async function askCluster(
+  client: Client,
+  subject: CheckSubject,
+  machines: MachineProblems,
 ): Promise<ClusterFindings> {
   const { cluster, runs } = subject;
   const ask = (
     survey: 'usage' | 'checks',
-    { members, policy }: Pick<ClusterRollout, 'members' | 'policy'>,
+    { members, policy, orderKey }: Pick<NextRun, 'members' | 'policy' | 'orderKey'>,
   ) =>
     runPlan<typeof planCluster>(client, {
       workflow: 'planCluster',
       survey,
+      orderKey,
       input: {
         contractVersion,
         rolloutId: 'check',
@@ -56,7 +94,19 @@ export async function checkCluster(
     });
     const plans: SurveyedPlan[] = [];
     for (const run of runs) if (!run.isRunning) plans.push(await ask('checks', run));
-    return judgeCluster(present, { plans, runs });
+    const moving = subject.members.filter(({ member }) =>
+      present.survey?.inTransition.includes(member),
+    );
+    const failed = await failedRun(client, cluster, moving);
+    const doctor = new HealthChecks({ client, version: packageVersion() });
+    const answering = present.members.filter(({ problem }) => problem === null);
+    const asked = answering.map(({ host }) => {
+      const checks = machines.get(host) ?? doctor.besidesPlan(host);
+      machines.set(host, checks);
+      return checks;
+    });
+    const ofMachines = (await Promise.all(asked)).flat();
+    return judgeCluster(present, { plans, runs, failed, ofMachines });
   } catch (error) {
     if (hasCode(error, 'control.unreachable')) throw error;
     return notChecked(messageOf(error));
@@ -73,7 +123,11 @@ export function judgeCluster(
   {
     plans,
     runs,
+    failed = null,
+    ofMachines = [],
   }: {
+    readonly failed?: FailedRun | null;
+    readonly ofMachines?: readonly HealthCheck[];
     readonly plans: readonly SurveyedPlan[];
     readonly runs: readonly Pick<NextRun, 'schedule' | 'atMs' | 'isRunning'>[];
   },
@@ -85,12 +139,24 @@ export function judgeCluster(
   const problems = new Map<string, string>();
   const add = (member: string | null, what: string, text: string) =>
     problems.set(`${member ?? ''}/${what}`, member === null ? text : `${member}: ${text}`);
-  const ill = refusals.filter(({ member }) =>
-    member === null ? !isMigrating : !survey.inTransition.includes(member),
-  );
-  const refused = isMigrating ? [] : plans.flatMap((plan) => plan.refusals);
-  for (const { member, kind, reason } of [...ill, ...refused]) add(member, kind, reason);
-  if (isMigrating && runs.length > 0 && !runs.some(({ isRunning }) => isRunning))
+  if (failed !== null) {
+    const { key, text } = failedProblem(
+      failed,
+      runs.map(({ schedule }) => schedule),
+    );
+    problems.set(key, text);
+  }
+  // A migration excuses its stopped member only while it continues.
+  const isExcused = ({ member, kind }: Refusal): boolean =>
+    member === null
+      ? isMigrating && (kind !== 'not-as-declared' || survey.inTransition.length > 0)
+      : survey.inTransition.includes(member) && (failed === null || kind === 'at-risk');
+  const ill = withoutGuesses(refusals.filter((one) => !isExcused(one)));
+  const refused = withoutGuesses(isMigrating ? [] : plans.flatMap((plan) => plan.refusals));
+  for (const { member, kind, reason } of [...refused, ...ill]) add(member, kind, reason);
+  for (const { check, measured, remedy } of ofMachines)
+    add(null, check, `${check}: ${measured}. ${remedy}`);
+  if (isMigrating && failed === null && runs.length > 0 && !runs.some(({ isRunning }) => isRunning))
     add(null, 'open', 'A migration is open. Finalize it or roll it back before the next run.');
   for (const { member, problem, isSurveyed } of members) {
     if (problem !== null) add(member, 'unreachable', problem);
@@ -105,7 +171,8 @@ export function judgeCluster(
     if (problem !== null) add(member, 'unreachable', problem);
     for (const { check, ok, measured, remedy, expiresMs = Infinity } of findings) {
       const late = runs.find(({ atMs }) => expiresMs <= atMs);
-      if (!ok) add(member, check, `${check}: ${measured} (${remedy})`);
+      if (!ok && check === 'key for orders') add(member, check, refusedKey);
+      else if (!ok) add(member, check, `${check}: ${measured} (${remedy})`);
       else if (late)
         add(
           member,
@@ -119,7 +186,7 @@ export function judgeCluster(
     findings.flatMap((one) => one.expiresMs ?? []),
   );
   return {
-    health: ill.length > 0 ? 'unhealthy' : isMigrating ? 'migrating' : 'healthy',
+    health: healthOf(ill, isMigrating),
     problems: [...problems]
       .slice(0, mostProblems)
       .map(([key, text]): HealthProblem => ({ key, text: text.slice(0, 800) })),
@@ -127,6 +194,24 @@ export function judgeCluster(
     expiresMs: expiries.length === 0 ? null : Math.min(...expiries),
     unchecked: [...unchecked],
   };
+}
+
+const isOfInventory = ({ kind, member }: Refusal): boolean =>
+  kind === 'not-as-declared' && member === null;
+
+/** The quorum and the leader cannot be judged while the group has other members than declared. */
+function withoutGuesses(refusals: readonly Refusal[]): readonly Refusal[] {
+  const reasons = new Set(refusals.filter(isOfInventory).map(({ reason }) => reason));
+  if (reasons.size === 0) return refusals;
+  return [
+    { kind: 'not-as-declared', member: null, reason: [...reasons].join('; ') },
+    ...refusals.filter(({ member }) => member !== null),
+  ];
+}
+
+function healthOf(ill: readonly Refusal[], isMigrating: boolean): ClusterHealth['health'] {
+  if (ill.length > 0) return ill.every(isOfInventory) ? 'unknown' : 'unhealthy';
+  return isMigrating ? 'migrating' : 'healthy';
 }
 
 /** Null unless every member was measured, because a part would look like a compaction. */

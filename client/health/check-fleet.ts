@@ -12,8 +12,10 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { clusterWorkflowId, scheduleId } from '../../core/ids.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { hasFailedRun } from '../../core/view/health-view.ts';
 import { inParallel } from '../in-parallel.ts';
-import { checkCluster, clustersAtOnce } from './check-cluster.ts';
+import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
+import { listedAsFailed } from './failed-run.ts';
 import { fleetSubjects, type CheckSubject } from './fleet-subjects.ts';
 
 export interface FleetChecker {
@@ -32,41 +34,54 @@ const hourMs = 3_600_000;
 export async function checkFleet(checker: FleetChecker, { all = false } = {}): Promise<void> {
   const { client, store } = checker;
   const { schedules, clusters } = await fleetSubjects(client, store);
-  await recordSchedules(checker, schedules);
+  await recordSchedules(checker, schedules, all);
   const known = new Map((await store.health.clusters()).map((one) => [one.cluster, one]));
   const results = await store.health.lastResults();
+  const failures = await store.health.openFailures();
+  const listed = await listedAsFailed(client);
+  const machines: MachineProblems = new Map();
   await inParallel(clusters, clustersAtOnce, async (subject) => {
     const before = known.get(subject.cluster);
     known.delete(subject.cluster);
     const endedMs = results.get(subject.cluster)?.lastResult?.atMs ?? 0;
-    const eventsMs = [endedMs, ...subject.runs.map(({ atMs }) => atMs - hourMs)];
+    const failedMs = failures.get(subject.cluster)?.atMs ?? 0;
+    const isListed = listed.has(subject.cluster);
+    const eventsMs = [endedMs, failedMs, ...subject.runs.map(({ atMs }) => atMs - hourMs)];
     const isNews =
       all ||
       before === undefined ||
+      isListed !== (before.isListed ?? false) ||
       eventsMs.some((ms) => before.checkedMs < ms && ms <= Date.now());
     // The start of a run is no reason for a check, but its end is.
     const hasChanged =
       !subject.runs.some(({ isRunning }) => isRunning) &&
       before?.subject !== subjectDigest(subject);
     if (isNews || hasChanged || before.dueMs <= Date.now())
-      await recordCluster(checker, subject, { before, isNews });
+      await recordCluster(checker, subject, { before, isNews, isListed, machines });
   });
   for (const name of known.keys()) await store.health.forget('cluster', name);
+}
+
+interface Occasion {
+  readonly before: ClusterCheck | undefined;
+  readonly isNews: boolean;
+  readonly isListed: boolean;
+  readonly machines: MachineProblems;
 }
 
 async function recordCluster(
   checker: FleetChecker,
   subject: CheckSubject,
-  { before, isNews }: { readonly before: ClusterCheck | undefined; readonly isNews: boolean },
+  { before, isNews, isListed, machines }: Occasion,
 ): Promise<void> {
   const { client, store, everyMs } = checker;
   const { cluster, runs } = subject;
   const checkedMs = Date.now();
-  const found = await checkCluster(client, subject);
+  const found = await checkCluster(client, subject, { known: before?.problems, machines });
   checker.signal?.throwIfAborted();
   const { health, usage, expiresMs } = found;
   // During a run the checks of a plan are left out, so their absence is no repair.
-  const isPartial = runs.some(({ isRunning }) => isRunning);
+  const isPartial = runs.some(({ isRunning }) => isRunning) && !(before && hasFailedRun(before));
   const problems =
     isPartial && found.problems.length === 0 ? (before?.problems ?? []) : found.problems;
   const [was, is] = [before?.problems ?? [], problems].map((some) =>
@@ -100,18 +115,21 @@ async function recordCluster(
     firstMs,
     sampledMs: isSampled ? usage.atMs : sampledMs,
     subject: subjectDigest(subject),
+    isListed,
   });
 }
 
 async function recordSchedules(
   checker: FleetChecker,
   checks: readonly ScheduleCheck[],
+  isAsked: boolean,
 ): Promise<void> {
   const { health } = checker.store;
   const known = new Map((await health.schedules()).map((one) => [one.schedule, one]));
   for (const check of checks) {
     const { schedule, skipped, problem } = check;
     const before = known.get(schedule) ?? { skipped: 0, problem: null, checkedMs: 0 };
+    const earlier = known.get(schedule)?.pause;
     known.delete(schedule);
     const say = (text: string, isFine: boolean) =>
       notify(checker, {
@@ -129,7 +147,13 @@ async function recordSchedules(
     }
     if (problem !== before.problem)
       await say(`schedule ${schedule}: ${problem ?? 'It is up to date again.'}`, problem === null);
-    await health.putSchedule(check);
+    const { sinceMs = check.checkedMs, isReported: wasReported = false } = earlier ?? {};
+    const isReported = wasReported || isAsked || check.checkedMs - sinceMs >= checker.everyMs;
+    const pause = check.pause && { ...check.pause, sinceMs, isReported };
+    if (pause && isReported && !wasReported)
+      await say(`schedule ${schedule}: ${pause.text}`, false);
+    if (wasReported && check.nextMs !== null) await say(`schedule ${schedule} was resumed`, true);
+    await health.putSchedule({ ...check, ...(pause && { pause }) });
   }
   for (const name of known.keys()) await health.forget('schedule', name);
 }

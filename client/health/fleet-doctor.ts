@@ -4,7 +4,7 @@ import type { Client } from '@temporalio/client';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { inParallel } from '../in-parallel.ts';
 import type { HealthCheck } from '../temporal/health-checks.ts';
-import { checkCluster, clustersAtOnce } from './check-cluster.ts';
+import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
 import { fleetSubjects } from './fleet-subjects.ts';
 
 /** @throws `control.unreachable` */
@@ -20,8 +20,14 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
           remedy: problem,
         },
   );
+  const ofPauses = schedules.flatMap(({ schedule, pause }) =>
+    pause
+      ? { check: `schedule ${schedule}`, ok: true, measured: 'paused', remedy: pause.text }
+      : [],
+  );
+  const machines: MachineProblems = new Map();
   const ofClusters = await inParallel(clusters, clustersAtOnce, async (subject) => {
-    const { health, problems, unchecked } = await checkCluster(client, subject);
+    const { health, problems, unchecked } = await checkCluster(client, subject, { machines });
     const check = `cluster ${subject.cluster}`;
     const names = subject.runs.map(({ schedule }) => schedule).join(', ');
     const next = `the next run of ${names}`;
@@ -35,5 +41,5 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
     if (open.length > 0) return open.map((measured) => ({ check, ok: true, measured, remedy }));
     return [{ check, ok: true, measured: names === '' ? health : `ready for ${next}`, remedy: '' }];
   });
-  return [...ofSchedules, ...ofClusters.flat()];
+  return [...ofSchedules, ...ofPauses, ...ofClusters.flat()];
 }

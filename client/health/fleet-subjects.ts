@@ -6,13 +6,17 @@ import { pinnedClusters, whyOutdated } from '../../control/rollouts/outdated-sch
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { ScheduleClient } from '../temporal/schedule-client.ts';
+import { readOrders } from '../../worker/agent/orders/grants.ts';
+import { emptyMark } from '../schedules/follow-inventory.ts';
+import { ScheduleClient, type ScheduleReport } from '../temporal/schedule-client.ts';
 
 export interface NextRun extends Pick<ClusterRollout, 'members' | 'policy'> {
   readonly schedule: string;
   readonly atMs: number;
   /** Whether the schedule's previous run is still in progress. */
   readonly isRunning: boolean;
+  /** The key that has signed the schedule; null if none has. */
+  readonly orderKey?: string | null;
 }
 
 export interface CheckSubject extends Pick<ClusterRollout, 'cluster' | 'members'> {
@@ -40,18 +44,28 @@ export async function fleetSubjects(
     subjects.set(cluster, { cluster, members, runs: [] });
   }
   const schedules: ScheduleCheck[] = [];
-  for (const report of await new ScheduleClient({ client }).list({ limit: Infinity })) {
+  const reader = new ScheduleClient({ client });
+  for (const report of await reader.list({ limit: Infinity })) {
     const { schedule, snapshot, paused, next, recent, running, skipped } = report;
     const nextMs = paused || next[0] === undefined ? null : Date.parse(next[0]);
     const pinned = await pinnedClusters(store, snapshot);
     const policy = pinned.length === 0 ? null : (await store.snapshots.info(snapshot)).policy;
     const served = pinned.slice(0, planWaves(policy?.waves ?? [], pinned.length).at(-1)?.to);
+    const { signed = {} } = await reader.definition(schedule);
+    const orderKey = readOrders(Object.values(signed))[0]?.key ?? null;
     const isOver = nextMs === null && !paused;
     for (const { cluster, members } of isOver ? [] : served) {
       const subject = subjects.get(cluster) ?? { cluster, members, runs: [] };
       subjects.set(cluster, subject);
       if (nextMs !== null && policy !== null)
-        subject.runs.push({ schedule, atMs: nextMs, members, policy, isRunning: running > 0 });
+        subject.runs.push({
+          schedule,
+          atMs: nextMs,
+          members,
+          policy,
+          isRunning: running > 0,
+          orderKey,
+        });
     }
     schedules.push({
       schedule,
@@ -60,8 +74,18 @@ export async function fleetSubjects(
       lastMs: recent[0] === undefined ? null : Date.parse(recent[0].scheduledAt),
       skipped,
       problem: policy === null && !isOver ? unpinned : await whyOutdated(store, report, inventory),
+      ...pauseOf(report),
       checkedMs: Date.now(),
     });
   }
   return { schedules, clusters: [...subjects.values()] };
+}
+
+/** Empty also if the schedule would not run anyway. */
+function pauseOf({ schedule, paused, note, when }: ScheduleReport): Pick<ScheduleCheck, 'pause'> {
+  const isOver = 'at' in when && Date.parse(when.at) <= Date.now();
+  if (!paused || isOver || note.endsWith(emptyMark)) return {};
+  const why = note === '' ? '' : ` (${note})`;
+  const text = `It is paused${why}, so no run starts. Run "quorumshift schedule resume ${schedule}".`;
+  return { pause: { text, sinceMs: Date.now(), isReported: false } };
 }

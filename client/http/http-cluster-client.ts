@@ -9,6 +9,7 @@ import type {
   ClusterReportSeen,
   StartedRollout,
 } from '../temporal/cluster-client.ts';
+import type { SkipOptions } from '../temporal/cluster-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
@@ -94,8 +95,8 @@ export class HttpClusterClient implements Clusters {
     return this.#api.steer('/v1/clusters/{cluster}/throttle', { path: { cluster }, body, options });
   }
 
-  skip(cluster: string, member: string, options?: OperationOptions): Promise<Accepted> {
-    const body = { member };
+  skip(cluster: string, member: string, options?: SkipOptions): Promise<Accepted> {
+    const body = { member, ...(options?.departed && { departed: true }) };
     return this.#api.steer('/v1/clusters/{cluster}/skip', { path: { cluster }, body, options });
   }
 

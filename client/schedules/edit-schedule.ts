@@ -161,6 +161,7 @@ export async function withDeclarations(
       ...report,
       policy: info.policy,
       selection,
+      pinnedClusters: (await pinnedClusters(store, report.snapshot)).map(({ cluster }) => cluster),
       followInventory: report.followInventory === true && declared?.followInventory === true,
       outdated: why !== null,
       notes: [...(why === null ? [] : [why]), ...(report.notes ?? [])],

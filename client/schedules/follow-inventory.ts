@@ -23,7 +23,7 @@ import {
 } from './pinning.ts';
 
 /** Ends the note of a schedule that resumes when it has a cluster again. Schedules store it. */
-const emptyMark = '[paused while it selects no cluster]';
+export const emptyMark = '[paused while it selects no cluster]';
 
 const attempts = 10;
 

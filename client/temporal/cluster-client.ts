@@ -75,6 +75,11 @@ export interface ClusterListing extends ListedRun {
   readonly rolloutId: string | null;
 }
 
+export interface SkipOptions extends OperationOptions {
+  /** Gives up a member that has left the Raft configuration, whatever its migration was doing. */
+  readonly departed?: boolean;
+}
+
 export class ClusterClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
@@ -320,8 +325,9 @@ export class ClusterClient {
   }
 
   /** Skips the member. @throws `rollout.illegal-action` while its migration is in progress */
-  skip(cluster: string, member: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'skip', { options, extra: { member } });
+  skip(cluster: string, member: string, options?: SkipOptions): Promise<Accepted> {
+    const extra = { member, ...(options?.departed && { departed: true }) };
+    return this.#update(cluster, 'skip', { options, extra });
   }
 
   /**

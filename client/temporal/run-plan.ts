@@ -34,12 +34,15 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     readonly host: string;
     /** Would sign the start; null if the client has no key. */
     readonly signer?: OrderSigner | null;
+    /** Instead of a signer, the key of an order that exists. */
+    readonly orderKey?: string | null | undefined;
     readonly site?: SiteTerms;
     readonly survey?: 'usage' | 'checks';
   },
 ): Promise<Awaited<ReturnType<Plan>>> {
-  const { workflow, input, subject, host, signer, survey, site = strictTerms } = request;
-  const scope = signer === undefined ? {} : { orderKey: signer && (await signer.publicKey()) };
+  const { workflow, input, subject, host, signer, orderKey, survey, site = strictTerms } = request;
+  const scope =
+    signer === undefined ? { orderKey } : { orderKey: signer && (await signer.publicKey()) };
   const handle: WorkflowHandle<Answering<Plan>> = await client.workflow.start(workflow, {
     workflowId: `plan/${subject.workflowId}/${randomUUID()}`,
     taskQueue: controlTaskQueue,

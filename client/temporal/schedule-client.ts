@@ -72,7 +72,7 @@ export interface ScheduleReport {
   /** The newest first. */
   readonly recent: readonly ScheduledRun[];
   readonly running: number;
-  /** Runs that could not begin within a minute of their time, because the server was down. */
+  /** Runs that could not begin in time, because Temporal or the control worker was down. */
   readonly missed: number;
   /** Runs that were skipped because the previous run was still in progress. */
   readonly skipped: number;
@@ -87,9 +87,10 @@ export interface ScheduleReport {
   /** Changes with its settings, its pause and its pinned configuration. */
   readonly revision?: string;
   readonly followInventory?: boolean;
-  /** These three come from the control store, and are absent without it. */
+  /** These four come from the control store, and are absent without it. */
   readonly policy?: FleetSchedule['policy'];
   readonly selection?: Selection;
+  readonly pinnedClusters?: readonly string[];
   readonly outdated?: boolean;
 }
 
@@ -240,7 +241,6 @@ export class ScheduleClient {
   /** @throws `schedule.not-found` */
   async describe(schedule: string): Promise<ScheduleReport> {
     const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
-    if (report.overlap === 'skip') return report;
     return { ...report, missed: report.missed + (await this.#lateRuns(schedule)) };
   }
 

@@ -1,5 +1,5 @@
 /** One row for each cluster, from the store alone. */
-import { urgencyOf } from '../../core/view/health-view.ts';
+import { failedProblem, hasFailedRun, urgencyOf } from '../../core/view/health-view.ts';
 import type { ClusterHealth } from '../../schemas/http/cluster-health.ts';
 import type { ControlStore } from '../store/control-store.ts';
 
@@ -13,11 +13,12 @@ const overdue = {
 
 /** Clusters with problems come first. */
 export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]> {
-  const [stored, checked, all, results] = await Promise.all([
+  const [stored, checked, all, results, failures] = await Promise.all([
     store.inventories.current(),
     store.health.clusters(),
     store.health.schedules(),
     store.health.lastResults(),
+    store.health.openFailures(),
   ]);
   const checks = new Map(checked.map((one) => [one.cluster, one]));
   const schedules = all
@@ -25,6 +26,9 @@ export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]>
       one.nextMs === null ? [] : { ...one, atMs: one.nextMs, names: new Set(one.clusters) },
     )
     .toSorted((a, b) => a.atMs - b.atMs);
+  const pauses = all.flatMap(({ schedule, pause, clusters }) =>
+    pause?.isReported ? { schedule, problem: pause.text, names: new Set(clusters) } : [],
+  );
   const declared = stored?.inventory.clusters.map(({ cluster }) => cluster) ?? [];
   const names = [...new Set([...declared, ...checks.keys()])].toSorted();
   const rows = names.map((cluster): ClusterHealth => {
@@ -33,16 +37,28 @@ export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]>
     const [next] = own;
     const isLate = check !== undefined && Date.now() > check.dueMs + lateMs;
     const dueMs = Math.max(0, ...own.map(({ lastMs }) => lastMs ?? 0));
-    const ofSchedules = own.flatMap(({ schedule, problem }) =>
+    const failure = failures.get(cluster);
+    // The last check does not know of it, and so does not tell whether a server is down.
+    const isUnseen = check && failure && failure.atMs > check.checkedMs && !hasFailedRun(check);
+    const command = `quorumshift cluster status ${cluster}`;
+    const blocked = own.map(({ schedule }) => schedule);
+    const ofRun = isUnseen ? [failedProblem({ ...failure, command }, blocked)] : [];
+    const paused = pauses.filter((one) => one.names.has(cluster));
+    const ofSchedules = [...own, ...paused].flatMap(({ schedule, problem }) =>
       problem === null
         ? []
         : { key: `schedule/${schedule}`, text: `schedule ${schedule}: ${problem}` },
     );
     return {
       cluster,
-      health: check === undefined || isLate ? 'unknown' : check.health,
+      health: check === undefined || isLate || isUnseen ? 'unknown' : check.health,
       checkedMs: check?.checkedMs ?? null,
-      problems: [...(isLate ? [overdue] : []), ...(check?.problems ?? []), ...ofSchedules],
+      problems: [
+        ...ofRun,
+        ...(isLate ? [overdue] : []),
+        ...(check?.problems ?? []),
+        ...ofSchedules,
+      ],
       usage: check?.usage ?? null,
       expiresMs: check?.expiresMs ?? null,
       ...(results.get(cluster) ?? { lastResult: null, lastSuccessMs: null }),

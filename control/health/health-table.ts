@@ -20,6 +20,8 @@ export interface ClusterCheck extends Pick<
   readonly sampledMs: number;
   /** A digest of the members and schedules that were checked. */
   readonly subject: string;
+  /** Whether Temporal listed a failed run of it. */
+  readonly isListed?: boolean;
 }
 
 export interface ScheduleCheck {
@@ -30,6 +32,12 @@ export interface ScheduleCheck {
   readonly lastMs: number | null;
   readonly skipped: number;
   readonly problem: string | null;
+  /** Present while an operator has paused it. A short pause is not reported. */
+  readonly pause?: {
+    readonly text: string;
+    readonly sinceMs: number;
+    readonly isReported: boolean;
+  };
   readonly checkedMs: number;
 }
 
@@ -42,9 +50,6 @@ const shownRuns = 20;
 const results = `SELECT c.*, CASE WHEN s.policy LIKE '%"compact":true%' THEN 1 ELSE 0 END AS compact
   FROM cluster_result c LEFT JOIN rollout r ON r.fleet = c.fleet AND r.rollout_id = c.rollout_id
   LEFT JOIN snapshot s ON s.digest = r.snapshot`;
-
-/** A size that was measured further from a run than this says nothing about that run. */
-const nearMs = 26 * 3_600_000;
 
 export class HealthTable {
   readonly #tables: StoreDatabase;
@@ -109,6 +114,23 @@ export class HealthTable {
     );
   }
 
+  /** By checked cluster, the failure in the audit log that no decision has followed yet. */
+  openFailures(): Map<string, { atMs: number; reason: string }> {
+    const rows = this.#tables.all(
+      `SELECT c.name, a.at, a.reason FROM last_check c CROSS JOIN audit a
+         WHERE c.kind = 'cluster' AND a.action = 'stop' AND a.seq = (
+           SELECT seq FROM audit WHERE subject = 'cluster/' || c.name
+             AND action IN ('stop', 'start', 'resume', 'skip', 'rollback', 'end')
+             ORDER BY seq DESC LIMIT 1)`,
+    );
+    return new Map(
+      rows.map((row) => [
+        text(row, 'name'),
+        { atMs: Date.parse(text(row, 'at')), reason: text(row, 'reason') },
+      ]),
+    );
+  }
+
   history(cluster: string): ClusterHistory {
     const sizes = this.#tables.all(
       'SELECT * FROM cluster_size WHERE cluster = ? ORDER BY at',
@@ -137,19 +159,13 @@ export class HealthTable {
     return rows.map((row) => {
       const [rolloutId, startedMs] = [text(row, 'rollout_id'), count(row, 'started_at')];
       const ended = this.#tables.all(
-        `SELECT outcome, count(*) AS clusters, CAST(sum(
-           (SELECT bytes FROM cluster_size z WHERE z.cluster = c.cluster
-              AND z.at BETWEEN ? AND ? ORDER BY z.at DESC LIMIT 1) -
-           (SELECT bytes FROM cluster_size z WHERE z.cluster = c.cluster
-              AND z.at BETWEEN c.at AND c.at + ${nearMs} ORDER BY z.at LIMIT 1)) AS BIGINT) AS freed
-         FROM cluster_result c WHERE fleet = ? AND rollout_id = ?
+        `SELECT outcome, count(*) AS clusters, CAST(sum(freed) AS BIGINT) AS freed
+         FROM cluster_result WHERE fleet = ? AND rollout_id = ?
          GROUP BY outcome ORDER BY outcome`,
-        startedMs - nearMs,
-        startedMs,
         fleet,
         rolloutId,
       );
-      const freed = countOrNull(ended.find((one) => one['outcome'] === 'finalized') ?? {}, 'freed');
+      const freed = ended.flatMap((one) => countOrNull(one, 'freed') ?? []);
       return {
         rolloutId,
         startedMs,
@@ -158,7 +174,7 @@ export class HealthTable {
           outcome: text(one, 'outcome'),
           clusters: count(one, 'clusters'),
         })),
-        freedBytes: freed === null ? null : Math.max(0, freed),
+        freedBytes: freed.length === 0 ? null : freed.reduce((a, b) => a + b),
       };
     });
   }

@@ -59,8 +59,8 @@ export class InventoryTable {
   }
 
   /**
-   * Also returns the changes. Ignores `expected` if the given inventory is already current, because the
-   * caller's first attempt may have stored it.
+   * Also returns the changes. Ignores `expected` if this inventory is already current, because
+   * the caller's first attempt may have stored it.
    * @throws `inventory.changed` or `request.exists`, with nothing changed
    */
   replace(replacement: InventoryReplacement): {

@@ -15,6 +15,8 @@ export interface ClusterResult {
   readonly cluster: string;
   readonly outcome: 'finalized' | 'rolled-back' | 'partly' | 'abandoned' | 'skipped';
   readonly reason: string | null;
+  /** As its rollout reported it. */
+  readonly freedBytes?: number;
 }
 
 export class RolloutTable {
@@ -28,9 +30,14 @@ export class RolloutTable {
    * Durably records that the rollout has begun, and returns `fresh` the first time.
    * @throws `rollout.conflict` when the id was used with another pinned configuration
    */
-  open({ fleet, rolloutId, snapshot }: FleetRollout & { readonly snapshot: string }): {
+  open({
+    fleet,
+    rolloutId,
+    snapshot,
+    dueMs,
+  }: FleetRollout & { readonly snapshot: string; readonly dueMs?: number | undefined }): {
     readonly fresh: boolean;
-    /** When the rollout first began. */
+    /** When the rollout first began, or was due. */
     readonly startedMs: number;
   } {
     const opened = this.#tables.change(() => {
@@ -40,7 +47,7 @@ export class RolloutTable {
         rolloutId,
       );
       if (row === null) {
-        const startedMs = Date.now();
+        const startedMs = dueMs ?? Date.now();
         this.#tables.run(
           'INSERT INTO rollout(fleet, rollout_id, snapshot, started_at) VALUES (?, ?, ?, ?)',
           fleet,
@@ -68,18 +75,27 @@ export class RolloutTable {
   }
 
   /** Durable; a later result of the same cluster replaces it. */
-  record({ fleet, rolloutId, cluster, outcome, reason }: FleetRollout & ClusterResult): void {
+  record({
+    fleet,
+    rolloutId,
+    cluster,
+    outcome,
+    reason,
+    freedBytes,
+  }: FleetRollout & ClusterResult): void {
     this.#tables.run(
-      `INSERT INTO cluster_result(fleet, rollout_id, cluster, outcome, reason, at)
-         VALUES (?, ?, ?, ?, ?, ?)
+      `INSERT INTO cluster_result(fleet, rollout_id, cluster, outcome, reason, at, freed)
+         VALUES (?, ?, ?, ?, ?, ?, ?)
          ON CONFLICT (fleet, rollout_id, cluster)
-         DO UPDATE SET outcome = excluded.outcome, reason = excluded.reason, at = excluded.at`,
+         DO UPDATE SET outcome = excluded.outcome, reason = excluded.reason, at = excluded.at,
+           freed = excluded.freed`,
       fleet,
       rolloutId,
       cluster,
       outcome,
       reason,
       Date.now(),
+      freedBytes === undefined ? null : Math.round(freedBytes),
     );
   }
 

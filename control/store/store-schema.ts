@@ -78,6 +78,7 @@ const versions = (auditRules: string): readonly string[] => [
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX cluster_result_at ON cluster_result(cluster, at, outcome);
   `,
+  'ALTER TABLE cluster_result ADD COLUMN freed INTEGER;',
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */

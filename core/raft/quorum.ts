@@ -50,6 +50,8 @@ export interface GroupHealth {
   readonly isLiteral?: boolean;
   /** A candidate that is under way counts as stopped even if it leads, as in earlier releases. */
   readonly assumesStop?: boolean;
+  /** The names of its undeclared members. Absent if there are none, and in replays. */
+  readonly undeclared?: readonly string[];
 }
 
 export interface Candidate {
@@ -117,17 +119,18 @@ export function refusalsOf(given: GroupHealth, candidate: Candidate): readonly R
   for (const { member, halfWay } of isUnderWay ? others : group.members) {
     if (halfWay !== null) refusals.push(atRisk(member, halfWay));
   }
+  refusals.push(...(group.undeclared ?? []).map(notDeclared));
   if (leader === null) {
     refusals.push({
       kind: 'no-leader',
       member: null,
-      reason: 'no member is the leader of the newest term',
+      reason: `no member${group.undeclared ? ' of the inventory' : ''} is the leader of the newest term`,
     });
     return refusals;
   }
   // A stopped member that autopilot has removed is added again only after its cutover.
   const mayBeOut = isStopped && hasTrait(leader.raft, 'removesStopped');
-  refusals.push(...ofConfiguration(leader, group.members, mayBeOut ? candidate.member : null));
+  refusals.push(...ofConfiguration(leader, group, mayBeOut ? candidate.member : null));
   const short =
     quorumWithout({ group, leader, candidate }) ?? dataWithout({ group, leader, candidate });
   if (short !== null) refusals.push({ kind: 'no-quorum', member: null, reason: short });
@@ -195,19 +198,33 @@ function configurationText({ members }: RaftView): string {
  */
 function ofConfiguration(
   leader: SeenMember,
-  members: readonly SeenMember[],
+  { members, undeclared }: GroupHealth,
   excused: string | null,
 ): Refusal[] {
   const configured = new Set(leader.raft?.members.map(({ raftId }) => raftId));
   const declared = new Set(members.map(({ raftId }) => raftId));
   return [
     ...[...configured]
-      .filter((raftId) => !declared.has(raftId))
+      .filter((raftId) => !declared.has(raftId) && undeclared === undefined)
       .map((raftId) => `the group has a member ${raftId} that is not in the inventory`),
     ...members
       .filter(({ member, raftId }) => !configured.has(raftId) && member !== excused)
       .map(({ member, raftId }) => `${member} (${raftId}) is not a member of the group`),
   ].map((reason) => ({ kind: 'not-as-declared', member: null, reason }));
+}
+
+/** The names of the undeclared members, by the leader's configuration or else by a follower's. */
+export function undeclaredNames(given: readonly SeenMember[]): string[] {
+  const members = withDeclaredViews(given);
+  const { raft } = leaderAmong(members) ?? members.find((one) => one.raft?.leader != null) ?? {};
+  return (raft?.members ?? [])
+    .filter((peer) => members.every(({ raftId }) => raftId !== peer.raftId))
+    .map(({ name, raftId }) => name ?? raftId);
+}
+
+function notDeclared(name: string): Refusal {
+  const reason = `the group has a member ${name} that is not in the inventory: add it, for an enrolled cluster by running enroll again`;
+  return { kind: 'not-as-declared', member: null, reason };
 }
 
 interface Risk {
@@ -229,6 +246,8 @@ function quorumWithout({ group, leader, candidate }: Risk): string | null {
   // A group of one or two never tolerates a loss, so it is enough that no member stops.
   const counted = candidate.staysUp && voters.size <= 2 ? healthy : rest;
   if (counted.length >= majority) return null;
+  if (group.undeclared !== undefined)
+    return `the group may not be able to spare ${candidate.member}, because the health of ${group.undeclared.join(', ')} is unknown`;
   const reason = `without ${candidate.member} there are ${rest.length} healthy voters of ${voters.size}, and ${majority} are needed`;
   const unpromoted = group.members
     .filter(({ raft, raftId }) => hasTrait(raft, 'removesStopped') && !voters.has(raftId))

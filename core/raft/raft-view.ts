@@ -25,6 +25,8 @@ export interface RaftView {
   /** The latest configuration that it has. */
   readonly members: readonly {
     readonly raftId: string;
+    /** What operators call it, if that is not its id. */
+    readonly name?: string | undefined;
     readonly voter: boolean;
     readonly witness?: boolean;
     /** The leader's own rating of that member, if its program has one. */

@@ -1,6 +1,7 @@
 /** The view of a cluster's rollout (run-view.ts). */
 import { isSpared, type Effect, type WithEffect } from '../migration/compaction.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
+import { giveUpCommand } from '../raft/departure.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import type { ProgressView } from './progress-view.ts';
@@ -54,6 +55,7 @@ export interface ReportedCluster extends ReportedStatus {
   readonly members: readonly ReportedMember[];
   /** Of the members that have not begun. */
   readonly order: readonly string[];
+  readonly departed?: readonly string[];
   readonly bytesPerSecond?: number | null;
 }
 
@@ -147,7 +149,9 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
     complete: isFinalizing || isBack,
   });
   const answer = answerTo(waiting, actions);
+  const [left] = status.departed ?? [];
   const next =
+    (left && giveUpCommand(rollout.cluster, left)) ??
     choiceCommand(report.migrations) ??
     (answer && `quorumshift cluster ${answer} ${rollout.cluster}`);
   const shown = { headline: openHeadline(stage, waiting), waiting };

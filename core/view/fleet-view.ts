@@ -1,4 +1,5 @@
 /** The view of a fleet's rollout (run-view.ts): its waves, their clusters, and their members. */
+import { giveUpCommand } from '../raft/departure.ts';
 import type { Places } from '../text/instance-text.ts';
 import { clusterView, type ClusterReport } from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -32,6 +33,7 @@ interface OpenCluster {
   readonly paused?: boolean;
   readonly wave?: number;
   readonly isBlocked?: boolean;
+  readonly departed?: readonly string[];
 }
 
 interface ReportedFleet extends ReportedStatus, ReportedWaves {
@@ -152,7 +154,10 @@ function whileOpen(
   const answer = answerTo(shown, actions);
   const hasFailed = shown?.kind === 'failed' || shown?.kind === 'budget';
   const choice = hasFailed ? choiceCommand(reports.flatMap((one) => one.migrations)) : null;
-  const next = choice ?? (answer && `quorumshift fleet ${answer} ${fleet}`);
+  const [giveUp] = clusters.flatMap(({ cluster, departed = [] }) =>
+    departed.map((member) => giveUpCommand(cluster, member)),
+  );
+  const next = giveUp ?? choice ?? (answer && `quorumshift fleet ${answer} ${fleet}`);
   return { headline: openHeadline(stage, shown), waiting: shown, actions, next };
 }
 

@@ -1,11 +1,45 @@
 /** The order and the words of the fleet's table, for every interface. */
 
+/** The key of the problem of a cluster whose run waits for an operator. */
+const failedKey = '/failed';
+
+/** @param schedules those whose next run it blocks */
+export function failedProblem(
+  { reason, command }: { readonly reason: string; readonly command: string },
+  schedules: readonly string[],
+): { key: string; text: string } {
+  const next = schedules.length === 0 ? 'rollout' : `run of ${schedules.join(', ')}`;
+  const text = `A run has failed, and blocks the next ${next} (see "${command}"): ${reason}`;
+  return { key: failedKey, text: text.slice(0, 800) };
+}
+
+export function hasFailedRun({ problems }: { readonly problems: readonly unknown[] }): boolean {
+  return problems.some(
+    (one) => typeof one === 'object' && one !== null && 'key' in one && one.key === failedKey,
+  );
+}
+
+/** Follows the time of the next run. */
+export function riskText(row: { readonly problems: readonly unknown[] }): string {
+  if (hasFailedRun(row)) return ', blocked';
+  return row.problems.length > 0 ? ', at risk' : '';
+}
+
+/** When the sizes were measured, if an earlier check did that; else null. */
+export function earlierUsageMs(row: {
+  readonly checkedMs: number | null;
+  readonly usage: { readonly atMs: number } | null;
+}): number | null {
+  return row.usage !== null && row.usage.atMs < (row.checkedMs ?? 0) ? row.usage.atMs : null;
+}
+
 /** The highest comes first. */
 export function urgencyOf(row: {
   readonly health: string;
   readonly problems: readonly unknown[];
   readonly lastResult: { readonly outcome: string } | null;
 }): number {
+  if (hasFailedRun(row)) return row.health === 'unhealthy' ? 6 : 5;
   if (row.health === 'unhealthy') return 4;
   if (row.problems.length > 0) return 3;
   if (row.lastResult !== null && row.lastResult.outcome !== 'finalized') return 2;

@@ -62,7 +62,7 @@ export const scheduleRunsSchema = z
         startedMs: time,
         clusters: z.number(),
         outcomes: z.array(z.object({ outcome: z.string(), clusters: z.number() })),
-        freedBytes: z.number().nullable().describe('by the sizes measured before and after it'),
+        freedBytes: z.number().nullable().describe('as its clusters reported it'),
       }),
     ),
   })

@@ -66,7 +66,16 @@ export const startFleetSchema = z
   })
   .meta({ id: 'StartFleet' });
 
+const departedSchema = z
+  .array(z.string())
+  .describe('the members that have left the Raft configuration; absent if none')
+  .exactOptional();
+
 export const skipMemberSchema = z.strictObject({
+  departed: z
+    .boolean()
+    .describe('give up a member that has left the Raft configuration, and keep its copies')
+    .exactOptional(),
   member: nameSchema,
   reason: reasonSchema.exactOptional(),
 });
@@ -204,6 +213,7 @@ const clusterStatusSchema = z
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
     effect: effectSchema.exactOptional(),
+    departed: departedSchema,
     finalizeRefusal: z
       .object({ reason: z.string(), remedy: z.string(), code: z.string(), atMs: z.number() })
       .describe('why the last finalize has finalized no member')
@@ -315,6 +325,7 @@ const fleetStatusSchema = z
         wave: count.exactOptional(),
         /** It cannot begin and has touched no member, so it may be skipped. */
         isBlocked: z.literal(true).exactOptional(),
+        departed: departedSchema,
       }),
     ),
     skippedClusters: z

@@ -53,6 +53,7 @@ export const scheduleSchema = z
     followInventory: z.boolean().exactOptional(),
     policy: rolloutPolicySchema.exactOptional(),
     selection: selectionSchema.exactOptional(),
+    pinnedClusters: z.array(z.string()).describe('in the order of a run').exactOptional(),
     outdated: z.boolean().describe('the inventory differs, as its notes say').exactOptional(),
   })
   .meta({ id: 'Schedule' });

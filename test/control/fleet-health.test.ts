@@ -31,14 +31,33 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
       await store.rollouts.record({ ...run, cluster: 'a', outcome: 'finalized', reason: null });
       expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: null }]);
+      const ended = { outcome: 'finalized', reason: null, freedBytes: 3e9 } as const;
+      await store.rollouts.record({ ...run, cluster: 'a', ...ended });
       await store.health.putCluster(clusterCheck('a', Date.now() + 1, 1e9));
       await store.health.putCluster(clusterCheck('b', nowMs - 2 * dayMs, 1));
-      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: 4e9 }]);
+      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: 3e9 }]);
       expect((await store.health.history('a')).sizes).toHaveLength(keptSizes);
       expect(await fleetHealth(store)).toMatchObject([
         { cluster: 'b', health: 'unknown', problems: [{ key: 'overdue' }], lastSuccessMs: null },
         { cluster: 'a', health: 'healthy', problems: [], lastResult: { outcome: 'finalized' } },
       ]);
+    }));
+
+  test('a failure comes first before the next check has seen it, until it is resumed [OPS-12]', () =>
+    withStore(async (store) => {
+      const atMs = Date.now() - 1000;
+      await store.health.putCluster({ ...clusterCheck('a', atMs, 1), health: 'unhealthy' });
+      await store.health.putCluster(clusterCheck('b', atMs, 1));
+      const line = { by: 'quorumshift', subject: 'cluster/b', reason: 'n2 is down', digests: [] };
+      await store.audit.append({ ...line, id: '1', action: 'stop' });
+      await store.audit.append({ ...line, id: '2', action: 'take-back' });
+      expect((await fleetHealth(store))[0]).toMatchObject({
+        cluster: 'b',
+        health: 'unknown',
+        problems: [{ text: expect.stringMatching(/blocks the next .*n2 is down/) }],
+      });
+      await store.audit.append({ ...line, id: '3', action: 'resume' });
+      expect((await fleetHealth(store))[1]).toMatchObject({ cluster: 'b', problems: [] });
     }));
 });
 

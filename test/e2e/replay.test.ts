@@ -139,7 +139,7 @@ describe('the workflow of today', () => {
 
   test.runIf(update).each(Object.entries(recordedFleets))(
     'writes the histories of %s anew',
-    { timeout: 240_000 },
+    { timeout: 600_000 },
     async (_, { clusters, withPrograms, record, runs: kept }) => {
       const environment = await FleetEnvironment.create({ machines: 3, clusters, withPrograms });
       try {

@@ -159,6 +159,13 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       says: 'The rollout continues without a member that is not in progress.',
       asks: 'part',
     },
+    'skip --departed': {
+      label: 'Give up a member',
+      isDangerous: true,
+      role: 'approve',
+      says: 'The rollout continues without a member that has left the Raft configuration. Its copies are not deleted.',
+      asks: 'part',
+    },
     rollback: {
       label: 'Roll back',
       isDangerous: true,
@@ -281,6 +288,7 @@ export function requestOf({ kind, name }: Subject, action: string, given: Given)
   const body = {
     ...(reason !== '' && { reason }),
     ...(verb === 'accept' && { loss }),
+    ...(action === 'skip --departed' && { departed: true }),
     ...(override && { allow: [override] }),
     ...(asks === 'rate' && { bytesPerSecond: rate }),
     ...(asks === 'part' && { [kind === 'fleet' ? 'cluster' : 'member']: part }),

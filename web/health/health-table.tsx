@@ -3,7 +3,14 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 
 import { bytesText } from '../../core/text/amount-text.ts';
-import { ageText, outcomeText, urgencyOf } from '../../core/view/health-view.ts';
+import {
+  ageText,
+  earlierUsageMs,
+  hasFailedRun,
+  outcomeText,
+  riskText,
+  urgencyOf,
+} from '../../core/view/health-view.ts';
 import type { Schemas } from '../api.ts';
 import { now } from '../clock.ts';
 import { FoundList } from '../parts/found-list.tsx';
@@ -121,19 +128,23 @@ function ClusterRows({
             text={checkedMs === null ? 'Not checked yet' : capitalized(health)}
           />
         </Aged>
-        <Aged atMs={usage?.atMs}>{usage?.families.join(', ')}</Aged>
-        <Aged atMs={usage?.atMs}>{usage && bytesText(usage.bytes)}</Aged>
-        <Aged atMs={usage?.atMs}>
-          {usage?.reclaimableBytes == null ? null : bytesText(usage.reclaimableBytes)}
-        </Aged>
-        <Aged atMs={usage?.atMs}>{usage && `${usage.diskPercent} % on ${usage.diskHost}`}</Aged>
-        <Aged atMs={lastResult?.atMs}>{lastResult && capitalized(outcomeText(lastResult))}</Aged>
+        <Aged>{usage?.families.join(', ')}</Aged>
+        <Aged atMs={earlierUsageMs(row)}>{usage && bytesText(usage.bytes)}</Aged>
+        <Aged>{usage?.reclaimableBytes == null ? null : bytesText(usage.reclaimableBytes)}</Aged>
+        <Aged>{usage && `${usage.diskPercent} % on ${usage.diskHost}`}</Aged>
+        {hasFailedRun(row) ? (
+          <td>
+            <Mark tone="failed" text="Failed, still open" />
+          </td>
+        ) : (
+          <Aged atMs={lastResult?.atMs}>{lastResult && capitalized(outcomeText(lastResult))}</Aged>
+        )}
         <td>
           {nextRun === null ? '–' : <Time at={nextRun.atMs} />}
           {nextRun && (
             <small>
               {nextRun.schedule}
-              {problems.length > 0 && ', at risk'}
+              {riskText(row)}
             </small>
           )}
         </td>
@@ -160,7 +171,7 @@ function Aged({
   atMs,
   children,
 }: {
-  readonly atMs: number | null | undefined;
+  readonly atMs?: number | null | undefined;
   readonly children: ComponentChildren;
 }) {
   return (

@@ -35,7 +35,7 @@ export function ScheduleRuns({
                 <Time at={run.startedMs} />
               </td>
               <td>{outcomesText(run)}</td>
-              <td>{run.freedBytes === null ? '–' : `about ${bytesText(run.freedBytes)}`}</td>
+              <td>{run.freedBytes === null ? '–' : bytesText(run.freedBytes)}</td>
             </tr>
           ))}
         </tbody>

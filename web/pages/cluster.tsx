@@ -56,10 +56,16 @@ function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
   return (
     <Actions
       subject={{ kind: 'cluster', name: cluster }}
-      allowed={summary.actions}
+      allowed={summary.actions.map((one) =>
+        one === 'skip' && status.departed ? 'skip --departed' : one,
+      )}
       goal={summary}
       next={summary.next}
-      parts={{ skip: names(at('pending', 'failed', 'rolled-back')), rollback: names(begun) }}
+      parts={{
+        skip: names(at('pending', 'failed', 'rolled-back')),
+        'skip --departed': status.departed ?? [],
+        rollback: names(begun),
+      }}
       loses={`The old storage of ${names(soaking).join(', ')} will no longer be usable.`}
       concerns={{
         approve: listed('Members that cut over', at('moving', 'pending', 'failed')),

@@ -20,6 +20,7 @@ type Schedule = Schemas['ScheduleList']['items'][number];
 const everyMs = 5_000;
 
 const shownTimes = 3;
+const shownClusters = 20;
 
 export function Schedules() {
   const asked = () => answered(calls.GET('/v1/schedules'));
@@ -64,11 +65,15 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
       <Facts
         facts={{
           Fleet: hasRun ? <a href={linkTo('fleet', fleet)}>{fleet}</a> : fleet,
+          Clusters: clustersText(schedule),
           When: whenText(schedule),
           'Next runs': next.length === 0 ? 'none' : times(next),
           'Last runs': hasRun ? times(recent.map(({ startedAt }) => startedAt)) : null,
           Remarks: notes?.length ? <Lines texts={notes} /> : null,
-          Missed: missed > 0 ? `${missed}, because Temporal was down when they were due` : null,
+          Missed:
+            missed > 0
+              ? `${missed}, because Temporal or the control worker was down when they were due`
+              : null,
           Skipped:
             skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,
           Note: note === '' ? null : personOf(note),
@@ -85,6 +90,14 @@ function stateOf({ paused, running, next }: Schedule) {
   if (paused) return { tone: 'held', text: 'Paused' } as const;
   if (running > 0) return { tone: 'moving', text: 'A run is in progress' } as const;
   return { tone: 'waits', text: next.length === 0 ? 'Ended' : 'Waiting for its next run' } as const;
+}
+
+/** In the order of their rollout. */
+function clustersText({ pinnedClusters: names, followInventory }: Schedule): string | null {
+  if (names === undefined) return null;
+  const more = names.length > shownClusters ? ` and ${names.length - shownClusters} more` : '';
+  const follows = followInventory === true ? ' (follows the inventory)' : '';
+  return `${names.slice(0, shownClusters).join(', ')}${more}${follows}`;
 }
 
 function whenText({ when, timeZone }: Schedule): string {

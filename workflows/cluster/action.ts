@@ -29,6 +29,8 @@ export interface ClusterActions {
   /** Lets a member be stopped (without a proof) or cut over. */
   permit: { readonly member: string; readonly proof: ProofName | null };
   'roll-back': { readonly member: string; readonly back: Omit<Rollback, 'sentMs'> };
+  /** Ends the migration of a member that an operator has given up. */
+  drop: { readonly member: string };
   /** Applies the failure policy. */
   'handle-failure': { readonly member: string };
   'leave-out': { readonly reason: string };

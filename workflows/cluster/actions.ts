@@ -25,6 +25,7 @@ import {
 } from './audit-lines.ts';
 import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
+import { dropMember } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
@@ -101,12 +102,19 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) state.isAmended = true;
   },
 
+  async drop({ state, migrations }, { member: name }) {
+    const member = theMember(state, name);
+    await migrations.giveUp(member);
+    dropMember(state, member);
+  },
+
   'go-on': ({ state }) => allFound(state),
 
   /** Records name the migrations that have begun; others may be waiting to begin. */
   async 'find-members'({ state, migrations }) {
     const { rolloutId } = rolloutOf(state);
-    const { members } = await checkMembers(state);
+    const checked = await checkMembers(state);
+    const members = checked.members.filter(({ member }) => !theMember(state, member).givenUp);
     state.away = members
       .filter(({ isAway }) => isAway)
       .map(({ member, problem }) => {
@@ -301,7 +309,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async finalize({ state }) {
     if (rules.checksBeforeFinalize() && !(await checkBeforeFinalize(state))) return;
     for (const member of membersAt(state, 'soaking')) {
-      if (member.final === null) continue;
+      if (member.final === null || member.givenUp) continue;
       const { by } = member.final;
       member.final = { by, sentMs: Date.now() };
       sendOrder(state, member, { order: 'complete', by });

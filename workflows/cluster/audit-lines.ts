@@ -66,7 +66,8 @@ export function requestLine(
 function reasonOf(request: Parameters<typeof requestLine>[1]): string {
   if (request.name === 'throttle') return `${request.given.bytesPerSecond ?? 'no limit'}`;
   if (request.name === 'allow') return request.given.allow.join(', ');
-  if (request.name === 'skip') return request.given.member;
+  if (request.name === 'skip')
+    return `${request.given.member}${request.given.departed ? ', which has left the group' : ''}`;
   if (request.name === 'abandon') return request.given.reason;
   if (request.name === 'amend') {
     return request.given.members.map(({ member, host }) => `${member} on ${host}`).join(', ');

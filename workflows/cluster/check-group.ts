@@ -5,11 +5,12 @@ import type { BindingView } from '../../activities/contract.ts';
 import type { AnswerActivities } from '../../activities/members/signed-answers.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
-import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
+import { undeclaredNames, type GroupHealth, type SeenMember } from '../../core/raft/quorum.ts';
 import { groupSize } from '../../core/raft/stop-verdict.ts';
 import type { GroupRoster } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
+import { rules } from './rules.ts';
 
 export interface MemberCheck extends SeenMember {
   readonly binding: BindingView | null;
@@ -26,12 +27,20 @@ const answers = proxyLocalActivities<AnswerActivities>({ startToCloseTimeout: 10
 /** @param isSigned an answer counts only if its machine has signed it (OPS-9) */
 export async function checkGroup(
   { cluster, members, policy, voters = 0 }: GroupRoster,
-  { isSigned = false } = {},
+  { isSigned = false, unasked }: { isSigned?: boolean; unasked?: string | undefined } = {},
 ): Promise<GroupCheck> {
   const asked = isSigned ? { cluster, challenge: await answers.newChallenge() } : { cluster };
   const withPeers = policy.smallGroup === true;
-  const seen = await Promise.all(members.map((spec) => checkMember(spec, { ...asked, withPeers })));
-  const check = { members: seen, maxLagEntries: policy.maxLagEntries };
+  const seen = await Promise.all(
+    members.map(async (spec) =>
+      spec.member === unasked
+        ? unknownMember(spec, 'it was not asked')
+        : checkMember(spec, { ...asked, withPeers }),
+    ),
+  );
+  const undeclared = undeclaredNames(seen);
+  const named = undeclared.length > 0 && rules.namesUndeclared() && { undeclared };
+  const check = { members: seen, maxLagEntries: policy.maxLagEntries, ...named };
   if (!withPeers) return check;
   // A declared member that the group has dropped makes it degraded, not small.
   const sizes = seen.map(({ raft }) =>
@@ -48,7 +57,6 @@ async function checkMember(
     withPeers,
   }: { readonly cluster: string; readonly withPeers: boolean; readonly challenge?: string },
 ): Promise<MemberCheck> {
-  const unknown = { member, raftId, isAway: true, raft: null, halfWay: null, binding: null };
   try {
     const replica = { cluster, member };
     const more = withPeers && { withPeers, ...(source && { storage: source }) };
@@ -56,7 +64,7 @@ async function checkMember(
     const answer = await agentCalls(host).ask.readMember(request);
     if (challenge !== undefined) {
       const doubt = await answers.verifyAnswer({ host, replica, challenge, answer });
-      if (doubt !== null) return { ...unknown, problem: doubt };
+      if (doubt !== null) return unknownMember({ member, raftId }, doubt);
     }
     const { raft, problem, binding, absence } = answer;
     const phase = binding?.phase ?? null;
@@ -75,6 +83,13 @@ async function checkMember(
   } catch (error) {
     const { kind, reason } = failureOf(error);
     const problem = kind === 'agent-away' ? `the agent of machine ${host} does not answer` : reason;
-    return { ...unknown, problem };
+    return unknownMember({ member, raftId }, problem);
   }
+}
+
+function unknownMember(
+  { member, raftId }: Pick<SeenMember, 'member' | 'raftId'>,
+  problem: string,
+): MemberCheck {
+  return { member, raftId, isAway: true, raft: null, halfWay: null, binding: null, problem };
 }

@@ -4,7 +4,7 @@ import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
-import type { MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
+import type { Decision, MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
 
 export class Member {
   readonly spec: RolloutMember;
@@ -55,6 +55,8 @@ export class Member {
   lastSeen?: Marked['lastSeen'];
   /** Its machine went back in time during this migration. */
   wasReverted?: boolean;
+  /** It has left its group, and an operator has skipped it (departures.ts). */
+  givenUp?: Decision;
   /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */
@@ -99,6 +101,15 @@ export interface Rollback {
 /** Whether a migration of it may be running. */
 export function isOpen({ migrationId, report }: Member): boolean {
   return migrationId !== null && report?.outcome == null && report?.failed !== true;
+}
+
+/** It has failed, its probes fail, or its machine does not answer. */
+export function isTroubled({ stage, report }: Member): boolean {
+  return (
+    stage === 'failed' ||
+    report?.soakProblem != null ||
+    report?.waiting?.kind === 'host-unreachable'
+  );
 }
 
 /** Started, and not heard from yet. */

@@ -8,8 +8,13 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 
-import { replicaWorkflowId } from '../../core/ids.ts';
-import { coordinateSignal, memberOrderSignal, type GroupRoster } from '../messages.ts';
+import { groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import {
+  coordinateSignal,
+  holderLeftSignal,
+  memberOrderSignal,
+  type GroupRoster,
+} from '../messages.ts';
 import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { Children } from '../shared/children.ts';
@@ -62,6 +67,18 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (migrationId === null) return;
     const request = { coordinator: null, migrationId, asker };
     await this.outbox.send(this.#workflowIdOf(member), coordinateSignal, request);
+  }
+
+  /** Abandons the migration, and frees the lock that a lost machine would hold for ever. */
+  async giveUp(member: Member): Promise<void> {
+    const { givenUp, spec, step, attempt } = member;
+    if (givenUp === undefined) return;
+    const { cluster, rolloutId } = rolloutOf(this.state);
+    // A run that was started again could not read it from the lost machine.
+    member.migrationId ??= memberMigrationId({ rolloutId, step, attempt });
+    await this.send(spec.member, { order: 'abandon', ...givenUp });
+    const holder = this.#workflowIdOf(member);
+    await this.outbox.send(groupLeaseWorkflowId(cluster), holderLeftSignal, { holder });
   }
 
   /** @returns false when a migration of the replica runs already */

@@ -20,6 +20,7 @@ import { atRisk, freshCheck } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import {
   awaitsCutoverDown,
+  canBeSkipped,
   candidateOf,
   isBeginning,
   isDown,
@@ -69,6 +70,8 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   if (state.abandon !== null) return { do: 'end', outcome: 'abandoned' };
   if (state.rollout === null) return { do: 'read-rollout' };
+  const left = state.members.find(({ givenUp, stage }) => givenUp && stage !== 'skipped');
+  if (left !== undefined) return { do: 'drop', member: left.spec.member };
   if (state.amendment !== undefined) return { do: 'amend', members: state.amendment };
   return (
     toGiveUp(state, nowMs) ??
@@ -222,7 +225,7 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   const reason = undecided
     .map((member) => `${member.spec.member}: ${member.reason ?? member.stage}`)
     .join('; ');
-  const remedy = 'resume to try again, skip it, roll back, or abandon';
+  const remedy = `resume to try again, ${undecided.some(canBeSkipped) ? 'skip it, ' : ''}roll back, or abandon`;
   return waitFor({ kind: 'stopped', reason, remedy });
 }
 

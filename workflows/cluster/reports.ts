@@ -13,7 +13,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-import { clusterEffect, waitingOf } from './status.ts';
+import { clusterEffect, departedOf, departureOf, waitingOf } from './status.ts';
 
 /** @returns whether every report has been sent */
 export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolean {
@@ -23,7 +23,7 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     const stands = [stageOf(state, Date.now()), whyOf(waitingOf(state)), movedCount(state)];
     const undecided = membersAt(state, 'failed', 'rolled-back');
     const failed = undecided.map(({ spec, reason }) => [spec.member, reason]);
-    return JSON.stringify([coordinator, asked, stands, failed, state.outcome]);
+    return JSON.stringify([coordinator, asked, stands, failed, state.outcome, departedOf(state)]);
   };
   const hasNews = () => state.rollout !== null || state.log.missing !== undefined || state.isOver;
   const isHeard = () => fleet.coordinator !== null && hasNews();
@@ -85,7 +85,8 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     moved: movedCount(state),
     total: members.length,
     outcome: state.outcome,
-    reason: state.reason ?? undecided?.reason ?? null,
+    reason: state.reason ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
+    ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
     ...((state.paused || state.members.some(isWaitingPaused)) && { paused: true }),
     ...(state.outcome !== null && clusterEffect(state)),
     ...(isBlocked(state) && { isBlocked: true }),

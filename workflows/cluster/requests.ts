@@ -22,6 +22,7 @@ import {
 import { takeSigned } from '../shared/signed-orders.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
+import { askGroup, whyKept } from './departures.ts';
 import {
   canBeSkipped,
   canGoBack,
@@ -128,15 +129,22 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   skip: {
-    check: (state, { member: name }) => {
+    check: (state, { member: name, departed }) => {
       const member = knownMember(state, name);
-      const required = 'the member must not be in progress';
-      if (!canBeSkipped(member)) {
-        refuseIn(state, `skip ${name} in`, required, `${name} is ${member.stage}`);
-      }
+      if (departed === true ? member.stage !== 'finalized' : canBeSkipped(member)) return;
+      const required =
+        member.stage === 'finalized'
+          ? 'the member must not be finalized'
+          : 'the member must not be in progress, or must have left its group (--departed)';
+      refuseIn(state, `skip ${name} in`, required, `${name} is ${member.stage}`);
     },
-    apply: (state, { member: name }) => {
+    apply: (state, { member: name, departed, by }) => {
       const member = memberNamed(state, name);
+      if (member && departed === true && rules.knowsDepartures()) {
+        const reason = `${name} has left the group and was given up; its copies were not deleted`;
+        if (member.stage !== 'finalized') member.givenUp = { by, reason };
+        return;
+      }
       if (member === undefined || !canBeSkipped(member)) return;
       member.reason ??= 'an operator skipped it';
       Object.assign(member, { stage: 'skipped', migrationId: null, foreign: null });
@@ -227,6 +235,10 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       if (!state.isOver) return;
       refuseIn(state, name, 'it must not have ended', 'it is recording its outcome');
     },
+    verify: ({ name, given }) =>
+      name === 'skip' && given.departed === true && rules.knowsDepartures()
+        ? requireDeparted(state, given.member)
+        : null,
     accept: (request) => {
       const { name, given } = request;
       // A resume that only ends a pause leaves the second step to the fleet.
@@ -234,6 +246,12 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
   });
+}
+
+async function requireDeparted(state: ClusterState, name: string): Promise<void> {
+  const actual = whyKept(await askGroup(state, name), knownMember(state, name));
+  if (actual !== null)
+    refuseIn(state, `give up ${name} in`, 'it must have left the Raft configuration', actual);
 }
 
 /** Handles the cancellation of the workflow, whoever requested it. */

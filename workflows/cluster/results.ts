@@ -35,7 +35,7 @@ export function receiveReport(
   awaitsEnd: () => boolean = () => true,
 ): void {
   const member = memberNamed(state, report.member);
-  if (member === undefined) return;
+  if (member === undefined || member.givenUp !== undefined) return;
   const { contact } = member;
   contact.sinceMs = nowMs;
   // Started by an earlier run, and its record does not name it yet.

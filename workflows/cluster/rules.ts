@@ -77,6 +77,8 @@ export const rules = {
   checksBeforeFinalize: (): boolean => patched('finalize-checks-all'),
   keepsFailedPreflight: (): boolean => patched('failed-preflight-is-kept'),
   tellsSupersededMember: (): boolean => patched('superseded-member-is-told'),
+  namesUndeclared: (): boolean => patched('undeclared-are-named'),
+  knowsDepartures: (): boolean => patched('departed-members'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */

@@ -53,8 +53,8 @@ export interface ClusterRequests {
   approve: object;
   allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
-  /** Leaves the member where it is. It must not be in progress. */
-  skip: { readonly member: string };
+  /** Leaves the member where it is. It must not be in progress, or must have left its group. */
+  skip: { readonly member: string; readonly departed?: boolean };
   /** One member, or (null) all that have moved, the newest first. */
   rollback: {
     readonly member: string | null;
@@ -135,6 +135,8 @@ export class ClusterState extends ReplayedRules {
   /** `unhealthy-node` was allowed for the next finalize. */
   mayBeUnhealthy?: boolean;
   finalizeRefusal?: FinalizeRefusal;
+  /** While a member has trouble: since when, and who has left the group (departures.ts). */
+  departures?: { readonly sinceMs: number; readonly members: readonly string[] };
   abandon: Decision | null = null;
   /** A run under this id has requested a member's migration or a leadership transfer. */
   isTouched?: boolean;

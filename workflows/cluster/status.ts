@@ -1,5 +1,6 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { giveUpCommand } from '../../core/raft/departure.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
@@ -22,6 +23,26 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     outcome,
     ...clusterEffect(state),
     ...refusalOf(state),
+    ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
+  };
+}
+
+/** The members that have left the group, and that an operator can give up. */
+export function departedOf(state: ClusterState): string[] {
+  if (state.isOver || state.departures === undefined) return [];
+  const { members } = state.departures;
+  return membersAt(state, 'moving', 'soaking', 'failed')
+    .filter(({ spec, givenUp }) => givenUp === undefined && members.includes(spec.member))
+    .map(({ spec }) => spec.member);
+}
+
+/** Null if no member has left. */
+export function departureOf(state: ClusterState): Pick<RolloutWaiting, 'reason' | 'remedy'> | null {
+  const [name] = departedOf(state);
+  if (name === undefined) return null;
+  return {
+    reason: `${name} has left the Raft configuration`,
+    remedy: `bring it back, or give it up with "${giveUpCommand(rolloutOf(state).cluster, name)}", which deletes none of its copies`,
   };
 }
 
@@ -62,7 +83,9 @@ export function clusterEffect({ members }: ClusterState): WithEffect {
 /**
  * A store that accepts no lines blocks everything that follows, except requests that only pause.
  */
-export function waitingOf({ waiting, log }: ClusterState): RolloutWaiting | null {
+export function waitingOf(state: ClusterState): RolloutWaiting | null {
+  const { log } = state;
+  const waiting = state.waiting && { ...state.waiting, ...departureOf(state) };
   // Not `failed`, because a fleet would give away its slot, and it continues by itself.
   if (log.missing && log.problem === null) return { kind: 'host-unreachable', ...log.missing };
   if (log.problem === null) return waiting;
@@ -88,7 +111,7 @@ function actionsOf(state: ClusterState): string[] {
     ...(paused ? [] : ['pause']),
     ...(stands || isChecking || state.waiting?.kind === 'failed' ? ['resume'] : []),
     ...(state.approvedBy === null ? ['approve'] : []),
-    ...(members.some(canBeSkipped) ? ['skip'] : []),
+    ...(members.some(canBeSkipped) || departedOf(state).length > 0 ? ['skip'] : []),
     ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),
     ...(membersAt(state, 'soaking').length > 0 ? ['complete'] : []),
     'throttle',

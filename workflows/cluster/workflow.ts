@@ -30,6 +30,7 @@ import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
 import { noteWait } from './blocked.ts';
+import { watchDepartures } from './departures.ts';
 import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
@@ -38,7 +39,7 @@ import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
 import { ClusterState, stageOf, unreadRollout } from './state.ts';
-import { clusterEffect, clusterStanding, holdsLeader, waitingOf } from './status.ts';
+import { clusterEffect, clusterStanding, departureOf, holdsLeader, waitingOf } from './status.ts';
 
 export async function migrateCluster(
   request: MigrateClusterRequest | { readonly state: ClusterState },
@@ -66,6 +67,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
   void readMembership(state);
+  void watchDepartures(state);
   const { firstExecutionRunId: runId } = workflowInfo();
   // An earlier run would have been told that a migration was terminated.
   for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;
@@ -89,7 +91,8 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
   Object.assign(state, { isOver: true, waiting: null });
-  state.reason = (state.abandon ?? state.rollback)?.reason ?? state.gaveUp ?? null;
+  const { givenUp } = state.members.find((one) => one.givenUp) ?? {};
+  state.reason = (state.abandon ?? state.rollback ?? givenUp)?.reason ?? state.gaveUp ?? null;
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
@@ -127,6 +130,8 @@ function notifyAbout(state: ClusterState): () => boolean {
     const down = state.members.filter(isDown).map(({ spec }) => spec.member);
     const waiting =
       state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
+    const left = departureOf(state);
+    if (left) return { key: 'departed', kind: 'failed', text: `${left.reason} (${left.remedy})` };
     // Its fleet does not notify of this either. An automatic finalize may pass at its next try.
     if (state.finalizeRefusal && waiting?.code === state.finalizeRefusal.code) {
       return {
@@ -163,6 +168,7 @@ function effectLines(state: ClusterState): string[] {
 
 function showCluster(state: ClusterState): () => boolean {
   const values = () => {
+    if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
     const isPaused = state.paused && waiting?.kind === 'member' && rules.listsPause();

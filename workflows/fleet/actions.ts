@@ -42,9 +42,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   wait: ({ state }, { untilMs }) => untilNews(state, untilMs),
 
   async open({ state, log }) {
-    const { fleet, rolloutId, snapshot, requestedBy } = state.request;
+    const { fleet, rolloutId, snapshot, requestedBy, dueMs } = state.request;
     const { fresh, startedMs } = await untilStored(state, () =>
-      storeCalls().openRollout({ fleet, rolloutId, snapshot }),
+      storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
     );
     const adoptFrom = fresh ? null : 0;
     Object.assign(state, { isOpened: true, isResumed: !fresh, startedMs, adoptFrom });

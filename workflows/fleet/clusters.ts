@@ -87,7 +87,7 @@ export type PackedCluster =
 export function pack(member: FleetCluster, letters: number): PackedCluster {
   const { report, ...kept } = member;
   const { position, cluster, begun, standing, rollingBack, finalizes, counts } = member;
-  if (report !== null && (standing === 'under-way' || standing === 'failed')) {
+  if (report !== null && (standing === 'under-way' || standing === 'failed' || report.departed)) {
     return { ...kept, report: shortened(report, letters) };
   }
   const isIdle = standing === 'soaking' || standing === 'soaked';

@@ -10,9 +10,9 @@ import { clusterNamed, deadlineMsOf, noteEnded, notify, type FleetState } from '
 export function endCluster(
   state: FleetState,
   member: FleetCluster,
-  { outcome, reason }: Pick<ClusterResult, 'outcome' | 'reason'>,
+  ending: Omit<ClusterResult, 'cluster'>,
 ): void {
-  const result = { cluster: member.cluster, outcome, reason };
+  const result = { cluster: member.cluster, ...ending };
   noteEnded(state, member.position, result);
   Object.assign(member, { standing: 'ended', counts: false });
   state.endings = [...state.endings, result];
@@ -98,7 +98,8 @@ function receiveEnd(
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {
-    endCluster(state, member, { outcome, reason });
+    const { freedBytes } = report.effect ?? {};
+    endCluster(state, member, { outcome, reason, ...(freedBytes !== undefined && { freedBytes }) });
     Object.assign(state, totalEffect([state, report]));
     return;
   }

@@ -60,8 +60,8 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
 }
 
 /** Clusters that need an operator come first. */
-function rank({ standing, hasRefused }: FleetCluster): number {
-  if (hasRefused) return 0;
+function rank({ standing, hasRefused, report }: FleetCluster): number {
+  if (hasRefused || report?.departed) return 0;
   return ['failed', 'foreign', 'under-way', 'between-steps', 'ended'].indexOf(standing) >>> 0;
 }
 

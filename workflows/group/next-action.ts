@@ -22,6 +22,8 @@ export class GroupState {
   check: { readonly atMs: number; readonly afterMs: number } = { atMs: 0, afterMs: 0 };
   /** Since when nobody has held or requested the lock; null while somebody does. */
   idleSinceMs: number | null;
+  /** The requests of holders whose members have left the group. */
+  departed?: readonly string[];
   news = 0;
 
   constructor({ group, isUnsure = false }: GroupLeaseRequest, nowMs: number) {
@@ -118,6 +120,15 @@ export function takeRelease(
   state.holders = state.holders.filter((one) => !isOf(one, released));
   state.queue = state.queue.filter((one) => !isOf(one, released));
   if (state.holders.length + state.queue.length === 0) state.idleSinceMs = nowMs;
+  checkAtOnce(state);
+}
+
+/** Such a holder loses the lock once its workflow has ended, whatever its machine says. */
+export function takeDeparture(state: GroupState, holder: string): void {
+  const { departed = [] } = state;
+  state.departed = state.holders
+    .filter((one) => one.holder === holder || departed.includes(one.requestId))
+    .map(({ requestId }) => requestId);
   checkAtOnce(state);
 }
 

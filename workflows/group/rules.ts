@@ -6,4 +6,5 @@ import { patched } from '@temporalio/workflow';
 
 export const rules = {
   awaitsRejoining: (): boolean => patched('rejoining-members'),
+  releasesDeparted: (): boolean => patched('departed-holder'),
 };

@@ -10,6 +10,7 @@ import { isInTransition } from '../../core/phases.ts';
 import { whyNotServing } from '../../core/raft/stop-verdict.ts';
 import {
   acquireLeaseSignal,
+  holderLeftSignal,
   leaseAnswerSignal,
   leaseStatusQuery,
   releaseLeaseSignal,
@@ -23,6 +24,7 @@ import {
   grant,
   GroupState,
   nextAction,
+  takeDeparture,
   takeRejoining,
   takeRelease,
   takeRequest,
@@ -59,6 +61,9 @@ export async function groupLease(
   });
   setHandler(releaseLeaseSignal, (released) => {
     takeRelease(state, released, Date.now());
+  });
+  setHandler(holderLeftSignal, ({ holder }) => {
+    if (rules.releasesDeparted()) takeDeparture(state, holder);
   });
   for (;;) {
     const action = nextAction(state, Date.now());
@@ -129,6 +134,7 @@ async function whyHeld(state: GroupState, holder: Holder): Promise<string | null
   const name = replicaText(holder.replica);
   if (await answer(state, holder, { granted: true, reason: '' }))
     return `${name} is being migrated`;
+  if (state.departed?.includes(holder.requestId)) return null;
   const { host, agentId, replica } = holder;
   const gone = `${name}, whose workflow is gone,`;
   try {

@@ -301,6 +301,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       const { failure, isRepair, setting, lastSeen, ...disk } = await unlessExcused(state, () =>
         calls.probe.checkSoak({ ...request, site }),
       );
+      delete soak.isUnanswered;
       state.lastSeen ??= lastSeen;
       takeSpace(state, disk);
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;
@@ -317,6 +318,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
+      if (kind === 'agent-away' && rules.reportsUnansweredProbe()) soak.isUnanswered = true;
       // A probe cannot even begin if the state directory is on the disk that has filled.
       if (hasRunOutOfSpace(error) && !state.space) takeSpace(state, { space: { low: null } });
     }

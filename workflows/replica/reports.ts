@@ -47,6 +47,8 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
     lowSpaceOf(state),
+    // Probes that time out follow each other without a wait, whose reason would show them.
+    state.soak.isUnanswered,
   ];
 }
 

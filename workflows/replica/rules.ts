@@ -36,6 +36,7 @@ export const rules = {
   soaksOnIfUnhealthy: (): boolean => patched('unhealthy-finalize'),
   offersRollbackUnread: (): boolean => patched('unread-finalize'),
   keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
+  reportsUnansweredProbe: (): boolean => patched('unanswered-probe'),
 };
 
 /** Call this before a decision, because a replay may have ended since the last one. */

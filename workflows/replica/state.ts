@@ -239,6 +239,8 @@ export class SoakState {
   writes?: Finding | undefined;
   /** `unhealthy-node` was allowed, and no finalize has been refused since. */
   mayBeUnhealthy?: boolean;
+  /** No agent took the last probe. */
+  isUnanswered?: true;
 }
 
 interface WatchedSpace extends TightSpace {

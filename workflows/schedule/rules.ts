@@ -7,4 +7,5 @@ import { patched } from '@temporalio/workflow';
 export const rules = {
   missesLateRuns: (): boolean => patched('late-runs-are-missed'),
   countsLateRuns: (): boolean => patched('late-runs-are-counted'),
+  countsFromDueTime: (): boolean => patched('counts-from-due-time'),
 };

@@ -11,7 +11,12 @@ import {
   type ChildWorkflowHandle,
 } from '@temporalio/workflow';
 
-import { fleetWorkflowId, scheduledRolloutId, scheduleWatchWorkflowId } from '../../core/ids.ts';
+import {
+  fleetWorkflowId,
+  scheduledRolloutId,
+  scheduleId,
+  scheduleWatchWorkflowId,
+} from '../../core/ids.ts';
 import { strictTerms } from '../../core/migration/overrides.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
@@ -44,15 +49,29 @@ export async function scheduledFleet(
   const workflowId = fleetWorkflowId(fleet);
   const { busyUntilMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
   const hasWaited = busyUntilMs >= at.getTime() || lastFailure !== undefined;
-  const isLate = request.rolloutId === undefined && startTime.getTime() - at.getTime() > lateMs;
-  if (overlap !== 'skip' && isLate && !hasWaited && rules.missesLateRuns()) {
-    const reason = `${rolloutId} was missed, because Temporal was down when it was due`;
+  const isFirst = request.rolloutId === undefined;
+  const isStartedLate = startTime.getTime() - at.getTime() > lateMs;
+  let dueMs: number | undefined;
+  let isMissed: boolean;
+  if (isFirst && rules.countsFromDueTime()) {
+    const isBuffered =
+      overlap !== 'skip' && (busyUntilMs >= at.getTime() || (hasWaited && isStartedLate));
+    dueMs = isBuffered || (await isTriggered(schedule)) ? undefined : at.getTime();
+    const deadlineMs = (request.policy.deadlineSeconds ?? Infinity) * 1000;
+    isMissed = dueMs !== undefined && Date.now() - dueMs > Math.min(lateMs, deadlineMs);
+  } else {
+    isMissed =
+      overlap !== 'skip' && isFirst && isStartedLate && !hasWaited && rules.missesLateRuns();
+  }
+  if (isMissed) {
+    const down = isStartedLate ? 'Temporal' : 'the control worker';
+    const reason = `${rolloutId} was missed, because ${down} was down when it was due`;
     await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
     await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
     return { outcome: 'skipped', rolloutId, reason, busyUntilMs };
   }
   for (;;) {
-    const started = await start(request, rolloutId);
+    const started = await start(request, rolloutId, dueMs);
     if (started !== null)
       return { ...(await started.result()), rolloutId, busyUntilMs: Date.now() };
     const [run] = await store.describeRuns({ workflowIds: [workflowId] });
@@ -62,6 +81,8 @@ export async function scheduledFleet(
       await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
       return { outcome: 'skipped', rolloutId, reason };
     }
+    // A run that waits for another rollout has its whole deadline afterwards.
+    dueMs = undefined;
     await sleep(lookMs);
     // A rollout that soaks for a week keeps this run waiting for a week.
     if (workflowInfo().continueAsNewSuggested) {
@@ -70,10 +91,19 @@ export async function scheduledFleet(
   }
 }
 
+/** Whether an operator asked for this run. It waits for the store worker, as the rollout would. */
+async function isTriggered(schedule: string): Promise<boolean> {
+  const { triggered = [] } = await storeCalls().describeSchedule({
+    schedule: scheduleId(schedule),
+  });
+  return triggered.includes(workflowInfo().workflowId);
+}
+
 /** Null while another rollout of the fleet runs. */
 async function start(
   request: ScheduledFleetRequest,
   rolloutId: string,
+  dueMs: number | undefined,
 ): Promise<ChildWorkflowHandle<typeof migrateFleet> | null> {
   const { fleet, schedule, snapshot, policy, searchAttributes = [] } = request;
   const requestedBy = `schedule ${schedule}`;
@@ -88,6 +118,7 @@ async function start(
           snapshot,
           policy,
           requestedBy,
+          dueMs,
           searchAttributes,
           site: strictTerms,
           ...signed,

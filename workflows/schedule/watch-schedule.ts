@@ -3,9 +3,9 @@
  * server was down. A missed run cannot report itself, and a one-time schedule has no later run that
  * could.
  *
- * The server counts no run of a `buffer-one` schedule as missed. It starts the run late, and the
- * run reports itself. This workflow counts those runs in its memo, which clients read without a
- * worker.
+ * The server counts neither a late run of a `buffer-one` schedule, nor a run that no control worker
+ * took in time. Such a run reports itself. This workflow counts those runs in its memo, which
+ * clients read without a worker.
  */
 import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@temporalio/workflow';
 

@@ -223,7 +223,11 @@ function viewOf(
     commitIndex: stats.commit_index,
     appliedIndex: stats.applied_index,
     lastIndex: stats.last_log_index,
-    members: servers.map(({ ID, Voter }) => ({ raftId: ID, voter: Voter })),
+    members: servers.map(({ ID, Node, Address, Voter }) => ({
+      raftId: ID,
+      name: Node === '(unknown)' ? Address : Node,
+      voter: Voter,
+    })),
     // `latest_configuration_index` is always 0. The group's check compares the servers instead.
     changePending: false,
     ...(expected > servers.length && { expectedVoters: expected }),

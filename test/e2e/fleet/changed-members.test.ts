@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { lostMachine } from './lost-machine.ts';
 
 test.skipIf(missing('temporal'))(
   'a rollout whose group has another member continues with a corrected inventory [ROLL-3]',
@@ -45,5 +46,16 @@ test.skipIf(missing('temporal'))(
     await environment.kill('control');
     const { status, outcome, unanswered } = await environment.clusters.status('kv');
     expect([status, outcome, unanswered?.kind]).toEqual([null, 'finalized', 'timed-out']);
+  },
+);
+
+test.skipIf(missing('temporal'))(
+  'the printed command gives up a member that has left its group, and keeps its copies [ROLL-9]',
+  { timeout: 600_000 },
+  async () => {
+    const environment = await FleetEnvironment.create({ machines: 3, ...lostMachine });
+    onTestFinished(() => environment.close());
+    await environment.run();
+    await lostMachine.record(environment);
   },
 );

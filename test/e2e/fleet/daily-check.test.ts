@@ -1,11 +1,14 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { open, readFile, rename, writeFile } from 'node:fs/promises';
 
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { fleetHealth } from '../../../control/health/fleet-health.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
+import { enforceSigning, signedCli } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
@@ -67,8 +70,9 @@ test.skipIf(missing('temporal'))(
     expect(await fleet.cli('fleet', 'health', '--check')).toMatch(
       /a +healthy .* rocksdb .* succeeded/,
     );
+    const freedBytes = (await fleet.client.status('f')).status?.effect?.freedBytes ?? null;
     expect(await store.health.scheduledRuns('f')).toMatchObject([
-      { outcomes: [{ outcome: 'finalized', clusters: 1 }], freedBytes: expect.any(Number) },
+      { outcomes: [{ outcome: 'finalized', clusters: 1 }], freedBytes },
     ]);
 
     await writeFile(inventory, (await readFile(inventory, 'utf8')).replaceAll('a-n3', 'a-other'));
@@ -78,5 +82,98 @@ test.skipIf(missing('temporal'))(
       code: 8,
       stdout: expect.stringMatching(/problem schedule leap.*outdated.*problem cluster a/s),
     });
+  },
+);
+
+test.skipIf(missing('temporal') || !isExhaustive)(
+  'one slow answer is no problem, but a pause, a clock, a key, a new server and a failed run are [OPS-12]',
+  { timeout: 600_000 },
+  async () => {
+    const fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
+    onTestFinished(() => fleet.close());
+    await enforceSigning(fleet);
+    const cli = (line: string): Promise<string> => signedCli(fleet, ...line.split(' '));
+    const check = (): Promise<string> => cli('fleet health --check');
+    await fleet.run();
+    await cli(`inventory put ${fleet.path('inventory.yaml')}`);
+    await fleet.files({
+      target: undefined,
+      compact: true,
+      replica: { deleteSource: true },
+      finalize: 'per-cluster',
+    });
+    await cli(
+      `schedule create s --fleet f --clusters b --every 365d --policy ${fleet.path('policy.yaml')}`,
+    );
+
+    // The adapter's first query reads a pipe that stays empty.
+    const view = fleet.path('views', 'b', 'now', 'n2');
+    await rename(view, `${view}.kept`);
+    execFileSync('mkfifo', [view]);
+    const checked = check();
+    const pipe = await open(view, 'w');
+    onTestFinished(() => pipe.close());
+    await rename(`${view}.kept`, view);
+    expect(await checked).toMatch(/^b +healthy .*Z$/m);
+    expect(await fleet.notices()).toEqual([]);
+
+    await cli('schedule pause s');
+    const resume = /b: schedule s: It is paused.*"quorumshift (.*)"/.exec(await check())?.[1];
+    await fleet.untilNotified(/schedule s: It is paused/);
+    await cli(resume ?? '');
+
+    const keys = fleet.path('m1-keys', 'trusted-keys');
+    const trusted = await readFile(keys, 'utf8');
+    await cli(`key create other --key-dir ${fleet.path('other')}`);
+    await writeFile(keys, await readFile(fleet.path('other', 'trusted-keys')));
+    await writeFile(
+      fleet.path('slow-clock.cjs'),
+      `const { now } = Date;
+       Date = class extends Date {
+         constructor(...given) { super(...(given.length > 0 ? given : [Date.now()])); }
+         static now() { return now() - 90_000; }
+       };`,
+    );
+    await fleet.kill('m1');
+    vi.stubEnv('NODE_OPTIONS', `--require ${fleet.path('slow-clock.cjs')}`);
+    await fleet.run(['m1']).finally(() => vi.unstubAllEnvs());
+    const members = ['n1', 'n2', 'n3', 'x'].map((raftId) => ({
+      raftId,
+      name: `db-${raftId}`,
+      voter: true,
+    }));
+    await fleet.changeViews('a', { members });
+    const wrong = await check();
+    expect(wrong).toMatch(/b: clock of m1: at least \d+ ms behind/);
+    expect(wrong).toMatch(/b: n1: its agent does not trust the schedule’s key/);
+    expect(wrong).toMatch(/a: the group has a member db-x .* enroll/);
+    expect(wrong).not.toMatch(/paused|voters/);
+    await writeFile(keys, trusted);
+    await fleet.kill('m1');
+    await fleet.run(['m1']);
+    expect(await check()).not.toContain('b: ');
+
+    await fleet.breakProbe('b');
+    await cli('schedule trigger s');
+    await fleet.until('f', 'it has failed', ({ counts }) => counts.failed === 1);
+    await expect
+      .poll(() => cli('fleet health'))
+      .toMatch(/^cluster.*\nb .*failed, still open.*blocked/);
+    await fleet.untilReplica(
+      { cluster: 'b', member: 'n2' },
+      'it is stuck',
+      ({ waiting }) => waiting?.kind === 'failed',
+    );
+    await rename(view, `${view}.kept`);
+    expect(await check()).toMatch(/^cluster.*\nb +unhealthy [^]*blocks the next run of s/);
+    await rename(`${view}.kept`, view);
+    await fleet.mend('b');
+    await cli('fleet resume f');
+    expect(await fleet.outcome('f')).toBe('finalized');
+    expect(await check()).toMatch(/^b +healthy .*succeeded.*Z$/m);
+    const store = await openControlStore(fleet);
+    onTestFinished(() => store.close());
+    const { freedBytes } = (await fleet.client.status('f')).status?.effect ?? {};
+    expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes }]);
   },
 );

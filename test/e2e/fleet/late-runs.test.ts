@@ -3,18 +3,20 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { scheduledRolloutId, scheduleId } from '../../../core/ids.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
+import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
 const due = new Date('2024-02-29T04:00:00Z');
 
-describe.skipIf(missing('temporal'))('a late run of a buffer-one schedule', () => {
+describe.skipIf(missing('temporal'))('a late run of a schedule', () => {
   let fleet: FleetEnvironment;
   let schedules: ScheduleClient;
 
   // Without an agent, a rollout lasts until it is abandoned.
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
+    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b', 'c', 'd', 'e'] });
     schedules = new ScheduleClient({ client: fleet.temporal });
     await fleet.run(['control', 'api']);
   });
@@ -61,5 +63,50 @@ describe.skipIf(missing('temporal'))('a late run of a buffer-one schedule', () =
       .poll(async () => (await fleet.client.status('b')).rolloutId)
       .toBe(scheduledRolloutId(due));
     expect(await schedules.describe('b')).toMatchObject({ missed: 0 });
+    expect((await fleet.client.status('b')).status?.startedMs).toBeGreaterThan(due.getTime());
+  });
+
+  test('counts from its due time if the control worker was down, unless it was triggered', async () => {
+    await fleet.kill('control');
+    // Without a deadline, a run is missed only after 90 s.
+    const [lateMs, brief] = isExhaustive ? [91_000, {}] : [2_000, { deadlineSeconds: 1 }];
+    const startOnce = async (
+      name: string,
+      how: 'due' | 'triggered',
+      policy: Record<string, unknown>,
+    ): Promise<number> => {
+      const what = ['--fleet', name, '--clusters', name, ...(await fleet.files(policy))];
+      await fleet.cli('schedule', 'create', name, '--every', '365d', ...what);
+      const handle = fleet.temporal.schedule.getHandle(scheduleId(name));
+      if (how === 'triggered') await schedules.trigger(name);
+      else await handle.update((one) => ({ ...one, spec: { intervals: [{ every: 1000 }] } }));
+      const run = await eventually(
+        'a run',
+        async () => (await schedules.describe(name)).recent[0] ?? null,
+      );
+      await schedules.pause(name, 'one run is enough');
+      return Date.parse(run.scheduledAt);
+    };
+    await startOnce('c', 'due', brief);
+    const triggeredMs = await startOnce('d', 'triggered', brief);
+    await expect.poll(Date.now, { timeout: 2 * lateMs }).toBeGreaterThan(triggeredMs + lateMs);
+    const dueMs = await startOnce('e', 'due', { deadlineSeconds: '1h' });
+    await fleet.run(['control']);
+
+    await fleet.untilNotified(
+      /^schedule\/c failed: .* missed, because the control worker was down/,
+    );
+    await expect.poll(() => schedules.describe('c')).toMatchObject({ missed: 1 });
+    await expect(fleet.client.status('c')).rejects.toMatchObject({ code: 'rollout.not-found' });
+    const startOf = async (name: string): Promise<number> =>
+      (
+        await fleet.until(
+          name,
+          'it has begun',
+          ({ counts, outcome }) => counts.total > 0 || outcome !== null,
+        )
+      ).startedMs;
+    expect(await startOf('d')).toBeGreaterThan(triggeredMs + lateMs);
+    expect(await startOf('e')).toBe(dueMs);
   });
 });

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
+import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
 import { eventually } from '../support/eventually.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
@@ -107,3 +108,37 @@ async function recoverFromOutage(environment: ServerEnvironment): Promise<void> 
   await environment.untilMoreWrites();
   await servers.systemctl('start', 'n3');
 }
+
+test.skipIf(missing('temporal') || missing('openssl') || missing('consul') || !isExhaustive)(
+  'a Consul server that dies in the soak is given up, and the others are finalized [ROLL-9]',
+  { timeout: 900_000 },
+  async () => {
+    const environment = await ServerEnvironment.start('consul');
+    const unprobed = {
+      compact: true,
+      stopLeader: true,
+      soakSeconds: '1h',
+      replica: { probeEverySeconds: null },
+    };
+    await writeFile(environment.path('rollout/policy.yaml'), JSON.stringify(unprobed));
+    await environment.command('start');
+    await environment.until('one soaks', (status) =>
+      status.members.some(({ stage }) => stage === 'soaking'),
+    );
+    await environment.until('all soak', ({ stage }) => stage === 'soaking');
+    await environment.kill('n3');
+    await environment.servers.systemctl('stop', 'n3');
+    await new ClusterClient({ client: environment.temporal }).finalize('consul');
+    const { waiting } = await environment.until(
+      'n3 has left',
+      ({ departed }) => departed !== undefined,
+    );
+    await environment.succeed(
+      /"quorumshift (.*)"/.exec(waiting?.remedy ?? '')?.[1]?.split(' ') ?? [],
+    );
+    await environment.command('finalize');
+    const ended = await environment.until('its end', ({ outcome }) => outcome !== null);
+    expect(ended.members.map(({ stage }) => stage)).toEqual(['finalized', 'finalized', 'skipped']);
+    await environment.untilMoreWrites();
+  },
+);

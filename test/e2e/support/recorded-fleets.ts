@@ -12,6 +12,7 @@ import {
 } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
+import { lostMachine } from '../fleet/lost-machine.ts';
 import { eventually } from './migration-environment.ts';
 
 /** A fleet whose canary fails and is mended, and whose waves are approved. */
@@ -179,6 +180,7 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
   },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
+  'a lost machine': lostMachine,
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
 
@@ -201,7 +203,7 @@ export async function recordSchedule(environment: FleetEnvironment): Promise<voi
   const { client, temporal } = environment;
   const files = await environment.files({ finalize: 'per-cluster', approval: 'per-cluster' });
   await environment.cli('fleet', 'start', 'recorded', ...files, '--clusters', 'a', '--id', 'hand');
-  const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 5_000).toISOString();
+  const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 20_000).toISOString();
   const given = ['--fleet', 'recorded', '--clusters', 'b', '--at', at, '--overlap', 'buffer-one'];
   const approved = await environment.files({ finalize: 'per-cluster' });
   await environment.cli('schedule', 'create', 'recorded', ...approved, ...given);
@@ -211,13 +213,14 @@ export async function recordSchedule(environment: FleetEnvironment): Promise<voi
     const { events } = await temporal.workflow.getHandle(run.workflowId).fetchHistory();
     return events?.some((event) => event.timerStartedEventAttributes != null);
   });
+  // The watcher looks 90 s after the run was due, and then only once a day.
+  await new ScheduleClient({ client: temporal }).delete('recorded');
   await environment.clusters.approve('a');
   await client.result('recorded');
   await eventually('its run has ended', async () => {
     const runs = await runsOf(temporal, 'scheduledFleet');
     return runs.some(({ status }) => status.name === 'COMPLETED');
   });
-  await new ScheduleClient({ client: temporal }).delete('recorded');
   await temporal.workflow.getHandle(scheduleWatchWorkflowId('recorded')).result();
 }
 
