@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { install, launch, LauncherError, part, requireNode, root, run } from './prepare.mjs';
 
-/** Equal to what integrations/go/go.mod runs with. */
+/** Their output must build with the versions in integrations/go/go.mod. */
 const plugins = [
   'google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12',
   'google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2',

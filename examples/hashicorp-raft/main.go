@@ -24,6 +24,10 @@ import (
 // cachedEntries covers what followers lag behind ordinarily, without a read from the host.
 const cachedEntries = 512
 
+// appendTimeout makes a leader step down if its storage host stays down, so that another node is
+// elected. It is longer than a restart of the storage host.
+const appendTimeout = 10 * time.Second
+
 // shutdownWait is for a host that answers; with it gone the node ends all the same.
 const shutdownWait = 5 * time.Second
 
@@ -59,6 +63,7 @@ func run(ctx context.Context, o options) error {
 	logger := hclog.New(&hclog.LoggerOptions{Name: o.id, Level: hclog.Info})
 	store, err := raftstore.Open(ctx, raftstore.Options{
 		Socket: o.socket, Cluster: o.cluster, Member: o.id, Logger: logger,
+		AppendTimeout: appendTimeout,
 	})
 	if err != nil {
 		return err

@@ -28,14 +28,16 @@ func TestCallsOfEveryKindWaitTogether(t *testing.T) {
 	store := open(t, hosttest.Start(t, "local"), "local")
 	var calls sync.WaitGroup
 	call := func(once func(round int) error) {
-		calls.Go(func() {
+		calls.Add(1)
+		go func() {
+			defer calls.Done()
 			for round := range rounds {
 				if err := once(round); err != nil {
 					t.Error(err)
 					return
 				}
 			}
-		})
+		}()
 	}
 	call(func(round int) error {
 		index := uint64(2*round) + 1

@@ -29,7 +29,8 @@ func BenchmarkAppend(b *testing.B) {
 			futures := make([]raft.Future, inFlight)
 			data := make([]byte, 1024)
 			b.SetBytes(int64(len(data)))
-			for i := 0; b.Loop(); i++ {
+			b.ResetTimer()
+			for i := range b.N {
 				if previous := futures[i%inFlight]; previous != nil {
 					must(b, previous.Error())
 				}

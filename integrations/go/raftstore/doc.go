@@ -4,6 +4,7 @@
 //
 //	store, err := raftstore.Open(ctx, raftstore.Options{
 //		Socket: "/run/quorumshift/host.sock", Cluster: "kv", Member: "n1",
+//		AppendTimeout: 10 * time.Second,
 //	})
 //	…
 //	logs, err := raft.NewLogCache(512, store)

@@ -17,6 +17,8 @@ func Example() {
 	defer cancel()
 	store, err := raftstore.Open(ctx, raftstore.Options{
 		Socket: "/run/quorumshift/host.sock", Cluster: "kv", Member: "n1",
+		// A leader whose storage host stays down then steps down.
+		AppendTimeout: 10 * time.Second,
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -49,6 +49,8 @@ func (o Options) withDefaults() (Options, error) {
 // newOpener names one life of a store, so that the host tells its session from another process's.
 func newOpener() string {
 	var random [16]byte
-	rand.Read(random[:]) //nolint:errcheck // it never fails (crypto/rand)
+	if _, err := rand.Read(random[:]); err != nil {
+		panic(err) // Since Go 1.24, Read ends the program itself.
+	}
 	return hex.EncodeToString(random[:])
 }

@@ -137,7 +137,9 @@ func TestRandomOperationsThroughKillsAreWhatAModelSays(t *testing.T) {
 	stop := make(chan struct{})
 	var progress atomic.Int64
 	for _, family := range hosttest.Families {
-		working.Go(func() {
+		working.Add(1)
+		go func() {
+			defer working.Done()
 			store := open(t, host, family)
 			random := rand.New(rand.NewSource(seed))
 			m := &model{stable: map[string]string{}, term: 1}
@@ -154,7 +156,7 @@ func TestRandomOperationsThroughKillsAreWhatAModelSays(t *testing.T) {
 			}
 			must(t, store.Close())
 			m.check(t, open(t, host, family))
-		})
+		}()
 	}
 	random := rand.New(rand.NewSource(seed))
 	for range kills {

@@ -1,10 +1,18 @@
-import { describe, expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { go } from './go-module.ts';
 
 /** The first build with the race detector compiles gRPC: minutes, beside other test files. */
 const firstBuildMs = 600_000;
+
+const packages = 'quorumshift.dev/integrations/go/...';
 
 describe.skipIf(missing('go'))('the Go modules', () => {
   test.each([
@@ -24,8 +32,39 @@ describe.skipIf(missing('go'))('the Go modules', () => {
   test(
     'integrations/go: its tests pass under the race detector',
     async () => {
-      const { code, output } = await go('integrations/go', ['test', '-race', '-vet=off', './...']);
+      // The example requires the newest libraries, and the module itself the oldest.
+      const { code, output } = await go('examples/hashicorp-raft', [
+        'test',
+        '-race',
+        '-vet=off',
+        packages,
+      ]);
       expect(code, output).toBe(0);
+    },
+    firstBuildMs,
+  );
+
+  test.runIf(isExhaustive)(
+    'integrations/go: its tests pass with the oldest libraries, and the guide adds it to a project that keeps them',
+    async () => {
+      const { code, output } = await go('integrations/go', ['test', '-vet=off', packages]);
+      expect(code, output).toBe(0);
+
+      const cwd = await mkdtemp(join(tmpdir(), 'quorumshift-go-'));
+      onTestFinished(() => rm(cwd, { recursive: true }));
+      await writeFile(
+        join(cwd, 'go.mod'),
+        'module service\ngo 1.23.0\nrequire github.com/hashicorp/raft v1.4.0\n',
+      );
+      await cp('integrations/go/raftstore/example_test.go', join(cwd, 'service.go'));
+      const guide = await readFile('docs/integrate/go-integration.md', 'utf8');
+      const [, commands = ''] = /```sh\n(.*?)```/s.exec(guide) ?? [];
+      execFileSync('sh', ['-ec', commands.replace('/opt/quorumshift', '"$0"'), process.cwd()], {
+        cwd,
+      });
+      expect(await go(cwd, ['mod', 'tidy'])).toMatchObject({ code: 0 });
+      expect(await go(cwd, ['build', '.'])).toEqual({ code: 0, output: '' });
+      expect(await readFile(join(cwd, 'go.mod'), 'utf8')).toMatch(/go 1\.23\.0.*raft v1\.4\.0/s);
     },
     firstBuildMs,
   );

@@ -1,3 +1,4 @@
+import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { afterEach, describe, expect, test } from 'vitest';
@@ -71,7 +72,7 @@ async function addMember(kv: KvCluster, leader: string, member: object): Promise
 }
 
 describe.skipIf(missing('go'))('a real cluster asked by its agents', () => {
-  test('agrees about itself; its leadership goes where it is told to [ROLL-2] [ROLL-3]', async () => {
+  test('agrees about itself; its leadership goes where it is told to, and leaves a dead storage host [ROLL-2] [ROLL-3]', async () => {
     const kv = await started();
     const { leader, views } = await settled(kv);
     const voters = members.map((raftId) => ({ raftId, voter: true }));
@@ -97,6 +98,18 @@ describe.skipIf(missing('go'))('a real cluster asked by its agents', () => {
       code: 'member.transfer-failed',
       message: expect.stringContaining('it responded with status 307'),
     });
+
+    // Without its configuration, the storage host stays down.
+    const config = join(kv.directory(to), 'host.json');
+    await rename(config, `${config}.aside`);
+    await kv.kill(`${to} host`);
+    const [deposed = '', survivor = ''] = [to, other].map((one) => kv.nodes[members.indexOf(one)]);
+    await kv.until('another leader commits', () => kv.write(survivor, 'later', 'value'));
+    await rename(`${config}.aside`, config);
+    await kv.until(
+      'the former leader catches up',
+      async () => 'later' in (await kv.local(deposed)),
+    );
   });
 
   test('has a problem that is named where a member hangs or is gone [ROLL-2]', async () => {
