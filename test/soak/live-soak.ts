@@ -19,7 +19,7 @@ const { values } = parseArgs({
   options: {
     kills: { type: 'string', default: '200' },
     /** Of each replica, at least. */
-    migrations: { type: 'string', default: '3' },
+    migrations: { type: 'string', default: '5' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
     workflows: { type: 'boolean', default: false },
     'host-only': { type: 'boolean', default: false },

@@ -6,6 +6,7 @@ import { walFormat } from '../../../storage/families/hashicorp/wal/store.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { makeDirectories, removeTree, writeDurably } from '../../../storage/files/durable-files.ts';
 import { readFence } from '../../../storage/files/fence-text.ts';
+import { commandPayload } from '../../host/support/hashicorp-writes.ts';
 import { readSecret, writeSecret } from '../../storage/families/hashicorp/vault-db-file.ts';
 import type { Disks } from '../machine/disks.ts';
 import { ProcessFiles } from '../machine/process-files.ts';
@@ -127,10 +128,7 @@ export class RaftDirectory {
   }
 }
 
-/** A command of hashicorp/raft that has data, and neither a time nor extensions. */
 function entryAt(index: bigint) {
-  const header = Buffer.alloc(20);
-  header.set([1, 0, 4]);
-  const payload = Buffer.concat([header, Buffer.from(`entry ${index}`)]);
+  const payload = commandPayload(Buffer.from(`entry ${index}`));
   return { index, term: 1n, type: EntryType.DATA, payload };
 }

@@ -82,7 +82,7 @@ export class HostedNode {
     const added = Array.from({ length: this.#world.between(1, 3) }, () => `<w${this.#next()}>`);
     const list = added.map((token, i) => {
       const index = after + BigInt(i + 1);
-      return { index, term, type: EntryType.DATA, payload: Buffer.from(token) };
+      return { index, term, type: EntryType.DATA, payload: session.payloadOf(token) };
     });
     await session.write({ entries: { after, canonical: canonicalBytes(batchOf(list)) } });
     state.log = [...state.log, ...added.map((token) => ({ token, term }))];
@@ -93,9 +93,8 @@ export class HostedNode {
     const number = this.#next();
     const vote = `10.9.${number >> 8}.${number & 255}:1:0`;
     const term = state.term + 1n;
-    const metadata = { term, setAuxiliary: new Map(), removeAuxiliary: [] };
     this.#model.replacing(state.vote === null ? [] : [state.vote]);
-    await session.write({ metadata: { ...metadata, votedFor: Buffer.from(vote) } });
+    await session.vote(term, Buffer.from(vote));
     Object.assign(state, { term, vote });
     this.#model.acknowledged([vote]);
   }

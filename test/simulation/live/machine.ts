@@ -19,6 +19,7 @@ import { directories } from '../replica/model.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { HostFiles } from './host-files.ts';
+import type { FamilyPair } from './plan.ts';
 
 for (const name of ['digest-process.js', 'reopen-process.js']) {
   programs.set(name, (await import(`../../../host/disk-checks/${name}`)) as Program);
@@ -35,6 +36,12 @@ export interface Site {
   readonly directories: { readonly source: string; readonly target: string };
   readonly socket: string;
   readonly adapter?: () => MemberAdapter;
+  /** As in the plan. */
+  readonly hashicorp?: FamilyPair | undefined;
+}
+
+export function uriOf(site: Site, side: keyof FamilyPair): string {
+  return `${site.hashicorp?.[side] ?? 'local'}://${site.directories[side]}`;
 }
 
 export const replica = { cluster: 'kv', member: 'n1' } as const;
@@ -67,7 +74,7 @@ export class LiveMachine {
     this.#site = site;
     this.#observer = observer;
     this.disks = new Disks(server.world);
-    const replicas = [{ ...site.replica, uri: `local://${site.directories.source}`, create: true }];
+    const replicas = [{ ...site.replica, uri: uriOf(site, 'source'), create: true }];
     const given = { ...place, socket: site.socket, replicas, ...settings };
     this.#hostConfig = hostConfigSchema.parse(given);
     const hostAdminSocket = adminSocketOf(this.#hostConfig);

@@ -31,8 +31,14 @@ export interface LiveFault extends Omit<Fault, 'kind'> {
   readonly kind: LiveFaultKind;
 }
 
+const schemes = ['local', 'boltdb', 'wal'] as const;
+
+export type FamilyPair = Readonly<Record<'source' | 'target', (typeof schemes)[number]>>;
+
 export interface LivePlan extends Omit<Plan, 'faults' | 'inMemory'> {
   readonly host: Partial<HostConfig>;
+  /** The families of a hashicorp/raft node. If absent, a braft node has `local` on both sides. */
+  readonly hashicorp?: FamilyPair;
   readonly faults: readonly LiveFault[];
 }
 
@@ -47,6 +53,7 @@ export const reachable = [
   ...kinds.map((kind) => `fault ${kind}`),
   ...['mirror', 'primary'].map((side) => `request promote ${side}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
+  ...schemes.flatMap((source) => schemes.map((target) => `${source} to ${target}`)),
   'hand-back',
   'hand-back interrupted',
 ];
@@ -76,7 +83,9 @@ export function planOf(seed: number): LivePlan {
     soakSeconds: 60,
     validateEverySeconds: world.pick([null, 35]),
   };
-  return { seed, policy, host: { onMirrorFailure: world.oneIn(4) ? 'fail' : 'detach' }, faults };
+  const host = { onMirrorFailure: world.oneIn(4) ? 'fail' : 'detach' } as const;
+  const hashicorp = { source: world.pick(schemes), target: world.pick(schemes) };
+  return { seed, policy, host, faults, ...(!world.oneIn(3) && { hashicorp }) };
 }
 
 export function smallerPlans(plan: LivePlan): LivePlan[] {

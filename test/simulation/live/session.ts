@@ -4,6 +4,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js';
 import * as wire from '../../../host/proto/gen/storage_host.ts';
 import { protocolMajor } from '../../../host/protocol/messages.ts';
 import { entryAt, parseCanonicalRun } from '../../../storage/entry-batch.ts';
+import { commandPayload, snapshotMeta, voteKeys } from '../../host/support/hashicorp-writes.ts';
 import { tokensIn } from '../machine/raft-node.ts';
 import type { Site } from './machine.ts';
 
@@ -36,12 +37,14 @@ const noChange = { truncate: undefined, entries: undefined, metadata: undefined 
 export class Session {
   readonly #client: wire.StorageHostClient;
   readonly #replica: Site['replica'];
+  readonly #isHashicorp: boolean;
   #epoch = 0n;
   #sequence = 0n;
 
-  constructor({ socket, replica }: Site) {
+  constructor({ socket, replica, hashicorp }: Site) {
     this.#client = new wire.StorageHostClient(`unix:${socket}`, {} as ChannelCredentials);
     this.#replica = replica;
+    this.#isHashicorp = hashicorp !== undefined;
   }
 
   /** Reads everything, as a node that starts. */
@@ -82,13 +85,30 @@ export class Session {
     await asked<wire.WriteResponse>((answer) => this.#client.writeOne(request, answer));
   }
 
+  payloadOf(token: string): Buffer {
+    return this.#isHashicorp ? commandPayload(Buffer.from(token)) : Buffer.from(token);
+  }
+
+  /** Saves a vote in a new term. For hashicorp/raft that takes three writes. */
+  async vote(term: bigint, votedFor: Buffer): Promise<void> {
+    const updates = this.#isHashicorp
+      ? voteKeys(term, votedFor).map((key) => ({ setAuxiliary: new Map([key]) }))
+      : [{ term, votedFor, setAuxiliary: new Map<string, Buffer>() }];
+    for (const update of updates)
+      await this.write({ metadata: { ...update, removeAuxiliary: [] } });
+  }
+
   /** Also removes the entries before `index`. */
   async writeSnapshot(index: bigint, { term, data }: { term: bigint; data: Buffer }) {
     const place = { lastIncludedIndex: index, lastIncludedTerm: term };
-    const metadata = { ...place, peers: ['127.0.0.1:1:0'], oldPeers: [], auxiliary: new Map() };
+    const { peers, auxiliary } = this.#isHashicorp
+      ? snapshotMeta(index, term)
+      : { peers: ['127.0.0.1:1:0'], auxiliary: [] };
+    const values = new Map([...auxiliary].map(([key, value]) => [key, Buffer.from(value)]));
+    const metadata = { ...place, peers: [...peers], oldPeers: [], auxiliary: values };
     const parts: wire.WriteSnapshotRequest['part'][] = [
       { $case: 'begin', value: { replica: this.#replica, epoch: this.#epoch, metadata } },
-      { $case: 'file', value: { path: 'data', bytes: 0n } },
+      { $case: 'file', value: { path: this.#isHashicorp ? 'state.bin' : 'data', bytes: 0n } },
       { $case: 'bytes', value: data },
       { $case: 'end', value: this.#next({ truncate: { $case: 'firstKept', value: index } }) },
     ];
@@ -121,7 +141,7 @@ export class Session {
       const batch = parseCanonicalRun(run.canonical, run.first);
       return Array.from({ length: batch.count }, (_, i) => {
         const { payload, term } = entryAt(batch, i);
-        return { token: Buffer.from(payload).toString(), term };
+        return { token: Buffer.from(payload).toString('utf8', this.payloadOf('').length), term };
       });
     });
   }

@@ -17,7 +17,7 @@ import type { World } from '../world.ts';
 import { LiveFaults } from './faults.ts';
 import { handBackAndReturn } from './hand-back.ts';
 import { HostedNode } from './hosted-node.ts';
-import { LiveMachine, onlySite, replica, type LiveObserver } from './machine.ts';
+import { LiveMachine, onlySite, replica, uriOf, type LiveObserver, type Site } from './machine.ts';
 import { LiveModel } from './model.ts';
 import { LiveOperator } from './operator.ts';
 import type { LivePlan } from './plan.ts';
@@ -34,6 +34,7 @@ export async function simulateLive(world: World, plan: LivePlan): Promise<void> 
 
 class LiveSimulation implements LiveObserver {
   readonly #world: World;
+  readonly #site: Site;
   readonly #server: Server;
   readonly #machine: LiveMachine;
   readonly #model: LiveModel;
@@ -47,18 +48,18 @@ class LiveSimulation implements LiveObserver {
   #isOver = false;
 
   constructor(world: World, plan: LivePlan) {
-    const [source, target] = Object.values(directories).map((at) =>
-      families.expand(`local://${at}`),
-    );
+    const site = (this.#site = { ...onlySite, hashicorp: plan.hashicorp });
+    const source = families.expand(uriOf(site, 'source'));
+    const target = families.expand(uriOf(site, 'target'));
     const names = { contractVersion, migrationId: 'm1', replica, host, requestedBy: 'operator' };
     const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
     const server = (this.#server = new Server(world));
     const machine = (this.#machine = new LiveMachine(server, this, {
-      site: onlySite,
+      site,
       settings: plan.host,
     }));
     const model = (this.#model = new LiveModel(world, machine.disks));
-    const node = (this.#node = new HostedNode(world, model, onlySite));
+    const node = (this.#node = new HostedNode(world, model, site));
     const operator = (this.#operator = new LiveOperator(server, { input, machine, model }));
     this.#faults = new LiveFaults({ server, machine, node, model, operator }, plan.faults);
     this.#world = world;
@@ -165,7 +166,11 @@ class LiveSimulation implements LiveObserver {
     await this.#checkOutcome(outcome, shown);
     const [machine, node, model, faults] = [this.#machine, this.#node, this.#model, this.#faults];
     faults.disarm();
-    if (!model.isDamaged && faults.isCalm)
+    const { hashicorp } = this.#site;
+    if (hashicorp !== undefined && outcome === 'finalized')
+      this.#world.reached.add(`${hashicorp.source} to ${hashicorp.target}`);
+    // The Go client never takes its storage back.
+    if (!model.isDamaged && faults.isCalm && hashicorp === undefined)
       await handBackAndReturn(this.#world, { machine, node, model, faults });
     this.#isOver = true;
   }
@@ -175,9 +180,11 @@ class LiveSimulation implements LiveObserver {
     if (shown.migrationId !== '') wrong(`${outcome}, but ${shown.migrationId} owns the replica`);
     if (this.#operator.hasPromoted && !this.#hasFaults) wrong('a healthy pair needed a promotion');
     if (this.#operator.hasPromoted) return;
-    const wanted = directories[outcome === 'finalized' ? 'target' : 'source'];
+    const side = outcome === 'finalized' ? 'target' : 'source';
+    const wanted = directories[side];
     const actual = shown.primary?.logUri;
-    if (actual !== `local://${wanted}/log`) wrong(`${outcome}, but the primary is ${actual}`);
+    if (actual !== families.expand(uriOf(this.#site, side)).log)
+      wrong(`${outcome}, but the primary is ${actual}`);
     const missing = this.#model.isDamaged ? [] : await this.#model.missingAt(wanted);
     if (missing.length > 0) wrong(`${outcome}, but ${wanted} lacks ${missing.join(' ')}`);
   }

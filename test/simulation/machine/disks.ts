@@ -5,6 +5,8 @@
 import { dirname } from 'node:path';
 
 import type { InstanceUris } from '../../../storage/contracts.ts';
+import { boltdbFamily, raftFamily } from '../../../storage/families/hashicorp/family.ts';
+import { walFormat } from '../../../storage/families/hashicorp/wal/store.ts';
 import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { makeDirectories, readWhole, writeDurably } from '../../../storage/files/durable-files.ts';
@@ -16,8 +18,15 @@ import { nestedFamily } from './nested-family.ts';
 
 /** A few entries in each segment, so that a small log has several. */
 const local = createLocalFamily({ maxSegmentBytes: 120 });
+const wal = raftFamily(walFormat(256));
 
-export const families = new FamilyRegistry([local, nestedFamily(local), simulatedMemory]);
+export const families = new FamilyRegistry([
+  local,
+  nestedFamily(local),
+  simulatedMemory,
+  boltdbFamily,
+  wal,
+]);
 
 export const diskNames = ['old', 'new', 'state'] as const;
 

@@ -24,7 +24,8 @@ export function pathsOf(directory: string): string[] {
 export async function tokensAt(disks: Disks, directory: string): Promise<Set<string>> {
   if (directory === disks.inMemory) return tokensIn(await disks.memoryAt(directory));
   const contents: (Buffer | null)[] = [];
-  for (const path of pathsOf(directory)) {
+  const ofHashicorp = ['raft.db', 'wal', 'snapshots'].map((name) => `${directory}/${name}`);
+  for (const path of [...pathsOf(directory), ...ofHashicorp]) {
     contents.push(...(await treeAt(disks.at(path).files, path)).values());
   }
   return tokensIn(contents);

@@ -10,14 +10,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { seededRandom, type SeededRandom } from '../../../storage/testing/seeded-random.ts';
 import { makeHostPlace, type HostPlace } from '../../host/support/host-process.ts';
 import { CallingOperator } from '../replica-operator.ts';
+import { braftFamilies } from './family-tour.ts';
 import { HostWriter } from './host-writer.ts';
 import { KillableHost } from './killable-host.ts';
 import { checkReplica } from './live-end.ts';
 import { LiveReplica } from './live-replica.ts';
 import type { ReplicaView } from './movement.ts';
 
-/** Each begins with the family before its first target. */
-const members = { n1: 'local', n2: 'rocksdb', n3: 'sqlite', n4: 'local' } as const;
+/** The first family of each. The last one is written as by hashicorp/raft. */
+const members = { n1: 'local', n2: 'rocksdb', n3: 'sqlite', n4: 'boltdb' } as const;
+const isHashicorp = (member: string): boolean => member === 'n4';
 
 /** After it serves: too short for a migration, mostly; one life of some is long enough. */
 const shortLifeMs = 800;
@@ -29,7 +31,7 @@ const longestStartMs = 500;
 
 export interface HostCampaignOptions {
   readonly kills: number;
-  /** Of each replica; 3 are local → rocksdb → sqlite → local. */
+  /** Of each replica; 9 have every ordered pair of its families. */
   readonly fewestMigrations: number;
   readonly seed: number;
   readonly log: (line: string) => void;
@@ -82,14 +84,16 @@ class HostCampaign {
     this.#options = options;
     this.#random = seededRandom(seed);
     const names = Object.keys(members);
-    this.#writers = names.map((name, i) => new HostWriter(name, seededRandom(seed + 10 + i)));
+    this.#writers = names.map(
+      (name, i) => new HostWriter(name, seededRandom(seed + 10 + i), isHashicorp(name)),
+    );
     this.#replicas = names.map(
       (name, i) =>
         new LiveReplica({
           name,
           operator: new CallingOperator({ replica: `kv/${name}`, socket: place.adminSocket }),
           directory: join(place.directory, `${name}-places`),
-          firstFamily: i,
+          families: isHashicorp(name) ? ['boltdb', 'wal'] : braftFamilies,
           random: seededRandom(seed + 20 + i),
           cutOver: (cutover) => cutover(),
           log,

@@ -20,6 +20,7 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
+import { asHashicorpWrite } from '../../host/support/hashicorp-writes.ts';
 import { openReplica, WriteStream } from '../../host/support/host-session.ts';
 import { dumpReplica, mutationMessage, sendSnapshot } from '../replica-dump.ts';
 
@@ -37,6 +38,7 @@ interface Session {
 export class HostWriter {
   readonly member: string;
   readonly #random: SeededRandom;
+  readonly #isHashicorp: boolean;
   /** What was acknowledged. */
   #model: StateModel = emptyModel;
   /** What was sent and not answered. */
@@ -54,7 +56,8 @@ export class HostWriter {
   /** How often the whole state was compared. */
   checks = 0;
 
-  constructor(member: string, random: SeededRandom) {
+  constructor(member: string, random: SeededRandom, isHashicorp: boolean) {
+    this.#isHashicorp = isHashicorp;
     this.member = member;
     this.#random = random;
   }
@@ -101,7 +104,8 @@ export class HostWriter {
     this.checks += 1;
   }
 
-  async #writeOne(session: Session, mutation: ModelMutation): Promise<void> {
+  async #writeOne(session: Session, move: ModelMutation): Promise<void> {
+    const mutation = this.#isHashicorp ? asHashicorpWrite(this.#model, move) : move;
     const { snapshot, entries, ...rest } = mutation;
     this.#inFlight = mutation;
     this.#noteTerms(mutation);

@@ -27,7 +27,7 @@ const killsBetweenLooks = 5;
 
 export interface LiveCampaignOptions {
   readonly kills: number;
-  /** Of each replica; 3 are local → rocksdb → sqlite → local. */
+  /** Of each replica; 5 visit every family, and 25 every ordered pair. */
   readonly fewestMigrations: number;
   readonly seed: number;
   readonly log: (line: string) => void;
@@ -49,7 +49,7 @@ export interface LiveCampaignResult {
 
 /** @throws with what was broken; the cluster's directory is kept then, and named */
 export async function runLiveCampaign(options: LiveCampaignOptions): Promise<LiveCampaignResult> {
-  const cluster = await KvCluster.start({ trailingLogs });
+  const cluster = await KvCluster.start({ families: ['sqlite', 'boltdb', 'wal'], trailingLogs });
   try {
     const campaign = new LiveCampaign(cluster, options);
     const result = await campaign.run();

@@ -11,10 +11,9 @@ import type { ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.t
 import type { SeededRandom } from '../../../storage/testing/seeded-random.ts';
 import type { CommandResult } from '../operator-command.ts';
 import type { ReplicaCommand, ReplicaOperator } from '../replica-operator.ts';
+import { nextFamily } from './family-tour.ts';
 import type { MovedReplica } from './movement.ts';
 import type { ReplicaView } from './movement.ts';
-
-const families = ['rocksdb', 'sqlite', 'local'] as const;
 
 /** Until a host that was killed is asked again. */
 const retryMs = 100;
@@ -37,8 +36,7 @@ export interface LiveReplicaOptions {
   readonly operator: ReplicaOperator;
   /** Where its instances are made. */
   readonly directory: string;
-  /** It moves to the families in turn, this one first. */
-  readonly firstFamily: number;
+  readonly families: readonly string[];
   readonly random: SeededRandom;
   /** Runs a cutover; returns what it was answered. */
   readonly cutOver: (cutover: () => Promise<CommandResult>) => Promise<CommandResult>;
@@ -60,12 +58,10 @@ export class LiveReplica implements MovedReplica {
   #course: Course | null = null;
   #deadline = Infinity;
   #places = 0;
-  #families = 0;
 
   constructor(options: LiveReplicaOptions) {
     this.#options = options;
     this.name = options.name;
-    this.#families = options.firstFamily;
   }
 
   /** Moves it until `isOver`, or to where it `stopsAt`; a step that is under way is ended. */
@@ -112,8 +108,8 @@ export class LiveReplica implements MovedReplica {
   }
 
   #plan(primary: string): Course {
-    const { directory, random, log } = this.#options;
-    const family = families[this.#families % families.length] ?? 'local';
+    const { directory, families, random, log } = this.#options;
+    const family = nextFamily(families, primary, this.ended.finalized);
     this.#places += 1;
     this.#deadline = Date.now() + patienceMs;
     const target = `${family}://${join(directory, `m${this.#places}`)}`;
@@ -126,7 +122,6 @@ export class LiveReplica implements MovedReplica {
   /** What nothing names any more is taken away, as an operator would. */
   async #end(left: string | null, how: keyof LiveReplica['ended']): Promise<void> {
     this.ended[how] += 1;
-    if (how === 'finalized') this.#families += 1;
     this.#options.log(`${this.name}: ${how}`);
     this.#course = null;
     if (left !== null) await rm(pathOf(left), { recursive: true, force: true });

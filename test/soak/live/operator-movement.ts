@@ -3,6 +3,7 @@ import { join } from 'node:path';
 
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { CommandingOperator } from '../replica-operator.ts';
+import { hashicorpFamilies } from './family-tour.ts';
 import { LiveReplica } from './live-replica.ts';
 import type { Movement, MovementOptions } from './movement.ts';
 
@@ -16,8 +17,7 @@ export function moveByOperators(options: MovementOptions): Movement {
       name,
       operator,
       directory,
-      // They begin with local, rocksdb and sqlite.
-      firstFamily: i,
+      families: hashicorpFamilies,
       random: seededRandom(seed + i),
       cutOver: (cutover) => quiet.watch(cutover),
       log,

@@ -9,11 +9,10 @@ import type { MigrationEnvironment } from '../../e2e/support/migration-environme
 import { KillableFleet, type Victim as FleetVictim } from '../fleet/killable-fleet.ts';
 import { throughOutages, untilEnded } from '../migrating-replica.ts';
 import { CallingOperator } from '../replica-operator.ts';
+import { hashicorpFamilies, nextFamily } from './family-tour.ts';
 import { viewOf } from './live-replica.ts';
 import type { ReplicaView } from './movement.ts';
 import type { MovedReplica, Movement, MovementOptions } from './movement.ts';
-
-const families = ['rocksdb', 'sqlite', 'local'] as const;
 
 /** One migration of this many is rolled back by an operator while it soaks. */
 const rollbackOneIn = 4;
@@ -41,7 +40,7 @@ export async function moveByWorkflows(bin: string, options: MovementOptions): Pr
   const shared = ['server', 'control'] as const;
   return {
     replicas: fleet.machines.map((machine, i) => {
-      return new WorkflowReplica(machine, { firstFamily: i, random: seededRandom(seed + i), log });
+      return new WorkflowReplica(machine, { random: seededRandom(seed + i), log });
     }),
     victims: [
       ...shared.map((kind) => ({ kind, name: kind, kill: () => kill(kind) })),
@@ -55,8 +54,6 @@ export async function moveByWorkflows(bin: string, options: MovementOptions): Pr
 }
 
 interface WorkflowReplicaOptions {
-  /** It moves to the families in turn, this one first. */
-  readonly firstFamily: number;
   readonly random: SeededRandom;
   readonly log: (line: string) => void;
 }
@@ -104,10 +101,10 @@ class WorkflowReplica implements MovedReplica {
   }
 
   async #migrateFrom(source: string): Promise<void> {
-    const { random, firstFamily, log } = this.#options;
+    const { random, log } = this.#options;
     const { client, replica } = this.#machine;
     const back = random.below(rollbackOneIn) === 0;
-    const family = families[(firstFamily + this.ended.finalized) % families.length] ?? 'local';
+    const family = nextFamily(hashicorpFamilies, source, this.ended.finalized);
     this.#count += 1;
     const id = `m${this.#count}`;
     const target = `${family}://${join(this.#machine.data, id)}`;
