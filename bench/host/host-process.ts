@@ -12,6 +12,7 @@ import {
   StorageHostAdminClient,
   type CutOverResponse,
   type DropResponse,
+  type FinalizeResponse,
   type ListResponse,
 } from '../../host/proto/gen/storage_host_admin.ts';
 
@@ -94,6 +95,12 @@ export class HostProcess {
     return called((answer: Answer<CutOverResponse>) => this.#admin.cutOver(request, answer));
   }
 
+  /** Ends dual write, and deletes the source. */
+  finalize(member: string): Promise<FinalizeResponse> {
+    const request = { ...asked(member), deletes: true };
+    return called((answer: Answer<FinalizeResponse>) => this.#admin.finalize(request, answer));
+  }
+
   drop(member: string): Promise<DropResponse> {
     return called((answer: Answer<DropResponse>) => this.#admin.drop(asked(member), answer));
   }
@@ -117,6 +124,11 @@ export class HostProcess {
     // After the name, which may hold spaces: utime and stime, in ticks of 10 ms.
     const fields = this.#proc('stat').split(') ').at(-1)?.split(' ') ?? [];
     return (Number(fields[11]) + Number(fields[12])) / 100;
+  }
+
+  /** Counts the bytes that it and its ended children have read, also from sockets and the cache. */
+  readBytes(): number {
+    return Number(/^rchar: (\d+)$/m.exec(this.#proc('io'))?.[1]);
   }
 
   #proc(name: string): string {

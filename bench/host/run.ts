@@ -25,6 +25,7 @@ import { measureIdleReplicas } from './idle-replicas.ts';
 import { measureLiveMigration } from './live-migration.ts';
 import { buildLoad } from './load-process.ts';
 import type { Setting } from './setting.ts';
+import { measureWholeMigration } from './whole-migration.ts';
 import { measureWrittenBytes } from './written-bytes.ts';
 
 const { values } = parseArgs({
@@ -42,6 +43,12 @@ const sections: Readonly<Record<string, (setting: Setting) => Promise<readonly F
     measureLiveMigration(setting, '64MiB'),
   'Live migration of 1 GiB from local to rocksdb': (setting) =>
     measureLiveMigration(setting, quick ? '256MiB' : '1GiB'),
+  'Whole live migration from boltdb to wal': (setting) =>
+    measureWholeMigration(setting, ['boltdb', 'wal']),
+  'Whole live migration from wal to boltdb': (setting) =>
+    measureWholeMigration(setting, ['wal', 'boltdb']),
+  'Whole live migration from local to rocksdb': (setting) =>
+    measureWholeMigration(setting, ['local', 'rocksdb']),
   'Storage host (local) relative to in-process stores': measureGoStores,
   'Dual write (local and rocksdb) relative to the slower family': measureDualWrite,
   'Writes to a braft cluster of three nodes': measureBraftStorage,
