@@ -14,8 +14,10 @@ export interface FullDisk {
   readonly raftDir: string;
   readonly mountPoint: string;
   readonly freeBytes: number;
-  /** An estimate; null if the files cannot be read. */
+  /** An estimate; null if the files cannot be read, or only a trial can tell. */
   readonly trimmableBytes: number | null;
+  /** Why a trim frees no more, and what else takes the space, each with a remedy. */
+  readonly notes?: readonly string[];
   readonly isRunning: boolean;
 }
 

@@ -12,8 +12,14 @@ import {
   type OperatorCalls,
   type Purpose,
 } from './contract.ts';
-import { obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
-import { inspectScript, sessionScript, unpackScript, type Placement } from './machine-scripts.ts';
+import { fitsOnlyInMemory, obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
+import {
+  inspectScript,
+  memoryScript,
+  sessionScript,
+  unpackScript,
+  type Placement,
+} from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
 import {
   startAsRoot,
@@ -48,6 +54,8 @@ export class Link {
   readonly name: string;
   /** The machine's job when it was last connected. */
   job: Job | null = null;
+  /** The inspection found that only {@link openInMemory} can work. */
+  needsMemory = false;
   readonly #destination: Destination;
   readonly #options: LinkOptions;
   readonly #placement: Placement;
@@ -72,6 +80,7 @@ export class Link {
     const facts = await this.#run(script, 'migrate.unreachable');
     for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
     this.#has = valuesOf(facts, 'has');
+    this.needsMemory = fitsOnlyInMemory(facts, upload.needs);
     return obstaclesIn(facts, upload.needs, this.#options.purpose);
   }
 
@@ -89,6 +98,20 @@ export class Link {
       );
     }
     await this.#connect();
+  }
+
+  /** Connects without writing to a disk. Only the calls of full-disk.ts work then. */
+  async openInMemory(): Promise<void> {
+    const { upload, say } = this.#options;
+    say(`${this.name}: the agent does not fit on the disk, so the server is examined from memory`);
+    const shell = this.#start(memoryScript(upload));
+    shell.input.write(upload.bytes);
+    await this.#connect(shell);
+  }
+
+  /** Whether it has been opened, and not only inspected. */
+  get hasSession(): boolean {
+    return this.#session !== null;
   }
 
   /** @throws `migrate.unreachable`; `migrate.refused`, with any code in the detail `machineCode` */
@@ -157,8 +180,9 @@ export class Link {
     await this.#session?.ended;
   }
 
-  async #connect(): Promise<void> {
-    const shell = this.#start(sessionScript(this.#placement, this.#options.purpose));
+  async #connect(
+    shell: RootShell = this.#start(sessionScript(this.#placement, this.#options.purpose)),
+  ): Promise<void> {
     const peer = new Peer<MachineCalls>(shell.output, shell.input, this.#served);
     const ended = peer.closed.then(async () => {
       await this.#served.hangUp?.();

@@ -52,6 +52,22 @@ export function obstaclesIn(
   ].flatMap((text) => (text === false ? [] : oneLine(text)));
 }
 
+/** Whether only a lack of disk space keeps the agent out, while the memory has room for it. */
+export function fitsOnlyInMemory(facts: string, needs: UploadNeeds): boolean {
+  return (
+    !isInUse(facts) &&
+    obstaclesIn(facts, needs).length > 0 &&
+    obstaclesIn(facts, { ...needs, diskBytes: 0 }).length === 0 &&
+    bytesIn(facts, 'memory') >= 2 * needs.diskBytes
+  );
+}
+
+/** Multiplies a count by its unit. An amount that was not measured is no obstacle. */
+function bytesIn(facts: string, name: string): number {
+  const [count = Infinity, unit = 1] = valuesOf(facts, name)[0]?.split(' ').map(Number) ?? [];
+  return count * unit;
+}
+
 export function warningsIn(facts: string, { addonGlibc }: UploadNeeds): string[] {
   const glibc = glibcIn(facts);
   const [directory = ''] = valuesOf(facts, 'directory');
@@ -113,17 +129,18 @@ function ofLibraries(facts: string, needs: UploadNeeds): (string | false)[] {
 
 function ofDirectory(facts: string, { diskBytes }: UploadNeeds): string | false {
   const [directory = ''] = valuesOf(facts, 'directory');
-  const [blocks = NaN, blockBytes = NaN] = valuesOf(facts, 'free')[0]?.split(' ').map(Number) ?? [];
+  const free = bytesIn(facts, 'free');
   const flaws = valuesOf(facts, 'flaw').map((flaw) => flawTexts[flaw] ?? flaw);
-  if (blocks * blockBytes < diskBytes)
-    flaws.push(
-      `has ${bytesText(blocks * blockBytes)} free, of ${bytesText(diskBytes)} that the agent needs`,
-    );
+  if (free < diskBytes)
+    flaws.push(`has ${bytesText(free)} free, of ${bytesText(diskBytes)} that the agent needs`);
   if (/^(\/var)?\/tmp\/?$/.test(directory))
     flaws.push('is emptied by the system, and can be changed by other users');
-  const other = valuesOf(facts, 'usable').find((one) => one !== directory) ?? '<directory>';
-  return (
-    flaws.length > 0 &&
-    `${directory} ${flaws.join(' and ')}; choose another directory, as with --remote-dir ${other}`
+  const other = valuesOf(facts, 'usable').find(
+    (one) => one !== directory && bytesIn(facts, `free:${one}`) >= diskBytes,
   );
+  const remedy =
+    other === undefined && free < diskBytes
+      ? 'free some space, or name a directory on another disk with --remote-dir'
+      : `choose another directory, as with --remote-dir ${other ?? '<directory>'}`;
+  return flaws.length > 0 && `${directory} ${flaws.join(' and ')}; ${remedy}`;
 }

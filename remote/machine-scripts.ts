@@ -7,6 +7,7 @@ import { basename, dirname } from 'node:path';
 import { programDirectory } from './enrollment.ts';
 import { quoted } from '../core/text/shell-word.ts';
 import { home, jobFile, statusCommand, type Purpose } from './contract.ts';
+import type { Upload } from './upload.ts';
 
 export interface Placement {
   readonly digest: string;
@@ -50,7 +51,8 @@ export function inspectScript(
     'systemctl -q is-active fapolicyd 2>/dev/null && echo has=fapolicyd',
     'label() { grep -qs 1 /sys/fs/selinux/enforce && stat -Lc %C "$1" | cut -d : -f 3 | grep -vxE "usr_t|bin_t"; }',
     'for type in $(label "$dir"); do echo label=$type; done',
-    `for other in ${otherDirectories}; do [ -w $other ] && [ -z "$(flaws $other; label $other)" ] && echo usable=$other; done`,
+    `for other in ${otherDirectories}; do [ -w $other ] && [ -z "$(flaws $other; label $other)" ] && echo usable=$other && stat -fc "free:$other=%a %S" $other; done`,
+    'while read -r name kib rest; do [ $name = MemAvailable: ] && echo "memory=$kib 1024"; done </proc/meminfo',
     'true',
   ].join('; ');
 }
@@ -64,12 +66,7 @@ export function unpackScript(
   hasBuild = false,
 ): string {
   const build = runtime(digest, programDirectory);
-  const unpack = [
-    'cat >upload',
-    `echo '${digest}  upload' | sha256sum -c --quiet >&2`,
-    'tar -xzif upload',
-    'rm upload',
-  ];
+  const unpack = ['cat >upload', ...verifyAndUnpack(digest)];
   return [
     `real=${quoted(`${directory}/${basename(home)}`)}`,
     `if [ -d ${programDirectory} ]; then real=$(dirname "$(realpath ${programDirectory})")/${basename(home)}; fi`,
@@ -92,6 +89,27 @@ export function unpackScript(
 
 export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate'): string {
   return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js ${purpose}`;
+}
+
+/**
+ * Unpacks the upload from standard input into memory, and runs trim-main.ts there. It mounts its own
+ * tmpfs, because /run is often small, and mounted with noexec.
+ */
+export function memoryScript({ digest, bytes, needs }: Upload): string {
+  return [
+    'new=$(mktemp -d /run/quorumshift-trim.XXXXXX)',
+    `trap 'cd /; umount -l "$new" || true; rmdir "$new"' EXIT`,
+    "trap 'exit 1' HUP INT PIPE TERM",
+    `mount -t tmpfs -o mode=700,size=${needs.diskBytes} quorumshift "$new"`,
+    'cd "$new"',
+    `head -c ${bytes.length} >upload`,
+    ...verifyAndUnpack(digest),
+    'bin/node dist/remote/machine/trim-main.js',
+  ].join('; ');
+}
+
+function verifyAndUnpack(digest: string): string[] {
+  return [`echo '${digest}  upload' | sha256sum -c --quiet >&2`, 'tar -xzif upload', 'rm upload'];
 }
 
 /** Changes nothing. An installation of 6acfd42 prints only its job. */

@@ -22,6 +22,24 @@ export class Machines {
     return link;
   }
 
+  /** Opens a machine in memory after {@link openFirst} has failed. @throws `cause` if it cannot */
+  async openInMemory(destination: Destination, cause: unknown): Promise<Link> {
+    const link = this.#opened.get(destination);
+    if (link?.needsMemory !== true) throw cause;
+    await link.openInMemory();
+    return link;
+  }
+
+  /** Forgets the machines that have no installation, so that they are inspected and opened again. */
+  async closeUninstalled(): Promise<void> {
+    for (const [destination, link] of this.#opened) {
+      if (link.hasSession && !link.needsMemory) continue;
+      await link.close();
+      this.#opened.delete(destination);
+      for (const [host, named] of this.links) if (named === link) this.links.delete(host);
+    }
+  }
+
   /** Uploads nothing before all are found fit. */
   async openAll(destinations: ReadonlyMap<string, Destination>): Promise<void> {
     const fresh: Link[] = [];

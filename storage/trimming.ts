@@ -9,12 +9,23 @@ export interface TrimmedFile {
   readonly path: string;
   readonly bytesBefore: number;
   readonly bytesAfter: number;
+  /** Why much more could be freed, and how. */
+  readonly note?: string;
 }
 
 export interface TrimOptions {
   readonly pace?: Pace;
   /** Runs when all files are locked and checked. If it throws, none is changed. */
   readonly confirm?: () => Promise<void>;
+  /** No server writes into these files, so it loses nothing if root's reserve takes the blocks. */
+  readonly areOldCopies?: boolean;
+}
+
+export interface TrimForecast {
+  /** About what the owner of the files gains; 0 if the trim would be refused. */
+  readonly bytes: number;
+  /** Why that is less than the free pages, each with a remedy. */
+  readonly limits: readonly string[];
 }
 
 export interface TrimmedDirectory {
@@ -30,8 +41,12 @@ export interface TrimmableFiles {
 }
 
 export interface Trimming {
-  /** An estimate. The files may be in use. @throws `data.corrupt` */
+  /** Estimates the free pages. The files may be in use. @throws `data.corrupt` */
   trimmableBytes(files: FileLayer, paths: readonly string[]): Promise<number>;
+  /** Predicts a trim of the files as they are now. They may be in use. @throws `data.corrupt` */
+  forecast?(files: FileLayer, paths: TrimmableFiles): Promise<TrimForecast>;
+  /** Lists what takes the space in a data directory, with remedies. @throws `instance.fenced` */
+  describeUsage?(files: FileLayer, directory: string): Promise<string[]>;
   /** Durable when resolved. @throws `instance.locked`, `data.corrupt`, `trim.failed` */
   trimFiles(
     files: FileLayer,

@@ -2,13 +2,20 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 
+import { messageOf } from '../../core/errors.ts';
 import { isAllowed, overrideText, type SiteTerms } from '../../core/migration/overrides.ts';
-import { afterTrim, fitsCopy, neededBytes, shortage } from '../../core/migration/space-budget.ts';
+import {
+  afterTrim,
+  fitsCopy,
+  neededBytes,
+  shortage,
+  type SpaceBudget,
+} from '../../core/migration/space-budget.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { isErrno, removeTree } from '../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
-import { noHolesText } from '../../storage/trimming.ts';
+import { noHolesText, trimmingOf } from '../../storage/trimming.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { Obstacle, type Check } from '../preflight/findings.ts';
 import { measureBudget, type Copied } from './measure-budget.ts';
@@ -25,9 +32,11 @@ export async function checkBudget(
   await check('free space', `at least ${bytesText(neededBytes(budget))}`, async () => {
     const found = shortage(budget);
     if (found === null) return bytesText(budget.freeBytes);
-    const gain = `about ${bytesText(budget.freePageBytes)}`;
     const helps = shortage(afterTrim(budget)) === null;
-    const obstacle = helps ? await trimObstacle(context.files, copied) : null;
+    const { bytes, obstacle } = helps
+      ? await judgeTrim(context, copied, budget)
+      : { bytes: 0, obstacle: null };
+    const gain = `about ${bytesText(bytes)}`;
     const mayTrim = helps && obstacle === null;
     if (mayTrim && isAllowed(terms, 'trim-source')) {
       const warning = `${bytesText(budget.freeBytes)} is free, so the source is trimmed while its node is stopped, which frees ${gain}`;
@@ -44,12 +53,30 @@ export async function checkBudget(
   });
 }
 
+/** Predicts what a trim really frees, and says why if that is not enough. */
+async function judgeTrim(
+  { files, families }: AgentContext,
+  copied: Copied,
+  budget: SpaceBudget,
+): Promise<{ readonly bytes: number; readonly obstacle: string | null }> {
+  const forecast = await trimmingOf(families)
+    .forecast?.(files, { current: copied.paths, old: [] })
+    .catch((error: unknown) => ({ bytes: 0, limits: [messageOf(error)] }));
+  const { bytes = budget.freePageBytes, limits = [] } = forecast ?? {};
+  const freePageBytes = Math.max(0, budget.freePageBytes - bytes);
+  if (shortage({ ...budget, freeBytes: budget.freeBytes + bytes, freePageBytes }) === null)
+    return { bytes, obstacle: await trimObstacle(files, copied) };
+  return { bytes, obstacle: limits.join('; ') || `a trim would free only ${bytesText(bytes)}` };
+}
+
 /** Finds out before the stop whether a trim would fail. Leaves nothing behind. */
 async function trimObstacle(files: FileLayer, { paths, disk }: Copied): Promise<string | null> {
   for (const path of paths) {
     if (((await files.stat(path))?.links ?? 1) > 1)
       return `${path} cannot be trimmed, because it has a second hard link`;
   }
+  if ((await files.diskSpace?.(disk.path))?.keepsExtents === true)
+    return 'on btrfs the gain of a trim cannot be predicted; stop this server, and try "quorumshift trim" first';
   const probe = join(disk.path, `.quorumshift-probe-${randomUUID()}`);
   try {
     await files.allocate?.(probe, fenceBytes);

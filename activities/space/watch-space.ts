@@ -115,6 +115,7 @@ export async function watchSpace(
   try {
     const paths = await parkedBoltFiles(contextOf(agent, migration), migration);
     const trimmed = await trimmingOf(agent.families).trimFiles(agent.files, paths, {
+      areOldCopies: true,
       pace: async () => signal.throwIfAborted(),
       confirm: async () => void onTarget(await store.read(), request),
     });

@@ -11,16 +11,9 @@ import { oneLine } from '../text/output.ts';
 import { firstSecrets, renewSecrets } from './credentials.ts';
 import { declaredCluster, type Draft } from './declared-cluster.ts';
 import { configureAgain, discoveredCluster, findServers } from './discovered-cluster.ts';
-import {
-  destinationsOf,
-  firstDestination,
-  goalOf,
-  readSecrets,
-  usage,
-  type MigrateOptions,
-} from './options.ts';
+import { destinationsOf, goalOf, readSecrets, usage, type MigrateOptions } from './options.ts';
 import { hasRun } from './run-directory.ts';
-import { despiteFullDisks, helpOpenJob } from './space/stopped-servers.ts';
+import { despiteFullDisks, helpOpenJob, openDespiteFullDisk } from './space/stopped-servers.ts';
 
 export async function findJob(
   machines: Machines,
@@ -52,12 +45,13 @@ export async function findJob(
       `a migration of ${job.rollout.cluster} with another inventory or policy is open: continue with those, or add --finalize or --rollback`,
     );
   }
-  const first = await machines.openFirst(firstDestination(options));
+  const search = await openDespiteFullDisk({ machines, options, say, program });
+  const { first } = search;
   if (first.job === null) {
     if (!allowsReverted(options)) requireStart(options);
     const chosen = await firstSecrets({ program, secrets, say });
     await first.call('keepSecrets', chosen);
-    return despiteFullDisks({ machines, options, say, first, program }, async () => {
+    return despiteFullDisks(search, async () => {
       const servers = await findServers(machines, first, { ...options, program });
       const open = await commonJob(machines, options);
       if (open !== null) return continued(machines, open, { options, program, secrets, say });

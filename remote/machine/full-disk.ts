@@ -38,14 +38,23 @@ export const fullDiskCalls: FullDiskCalls = {
   async fullDisk(given) {
     const server = await installedServer(given);
     if (server === null) return null;
-    const { freeBytes } = await diskSpace(server.raftDir);
+    const { freeBytes, keepsExtents } = await diskSpace(server.raftDir);
     if (freeBytes >= leastFreeBytes) return null;
-    const { current, old } = await trimming.filesIn(files, server.raftDir);
-    const trimmable = await trimming.trimmableBytes(files, [...current, ...old]).catch(() => null);
+    const paths = await trimming.filesIn(files, server.raftDir);
+    const forecast = await trimming.forecast?.(files, paths).catch(() => undefined);
+    const usage = await trimming.describeUsage?.(files, server.raftDir).catch(() => []);
+    const notes = [...(forecast?.limits ?? []), ...(usage ?? [])];
+    const isUnknown = forecast === undefined || (keepsExtents === true && forecast.bytes > 0);
     let mountPoint = await realpath(server.raftDir);
     while (mountPoint !== '/' && !(await isMountPoint(mountPoint)))
       mountPoint = dirname(mountPoint);
-    return { ...server, mountPoint, freeBytes, trimmableBytes: trimmable };
+    return {
+      ...server,
+      mountPoint,
+      freeBytes,
+      trimmableBytes: isUnknown ? null : forecast.bytes,
+      notes,
+    };
   },
 
   async storedPeers(given) {

@@ -49,6 +49,17 @@ export interface DiskSpace {
   readonly freeBytes: number;
   /** The same with the blocks that are reserved for root. */
   readonly unusedBytes: number;
+  /** Present if freed blocks may go to root instead of the path's owner. */
+  readonly reserve?: RootReserve;
+  /** As on btrfs, an extent stays allocated while any part of it is in use. */
+  readonly keepsExtents?: boolean;
+}
+
+export interface RootReserve {
+  /** The bytes that must be freed before another user gains any. */
+  readonly owedBytes: number;
+  /** The size of the reserve could not be read, so the default was used. */
+  readonly isAssumed: boolean;
 }
 
 export interface FileHandle {
@@ -64,6 +75,8 @@ export interface FileHandle {
   truncate(bytes: number): Promise<void>;
   /** Frees the whole blocks in the range, which then read as zeros. Absent if there is no disk. */
   punchHole?(range: ByteRange): Promise<void>;
+  /** Commits the whole file system, which then counts the blocks of new holes as free. */
+  syncFileSystem?(): Promise<void>;
   /** Makes bytes and size durable. After a rejection the file's state is unknown (LOG-8). */
   sync(): Promise<void>;
   size(): Promise<number>;

@@ -36,7 +36,8 @@ import koffi from 'koffi';
 import { fail } from '../../core/errors.ts';
 import { atGuardedPath } from '../os/guarded-path.ts';
 import { programOf } from '../os/process-info.ts';
-import { punchHole } from '../os/punch-hole.ts';
+import { btrfsMagic, punchHole, syncFileSystem } from '../os/punch-hole.ts';
+import { rootReserve } from '../os/root-reserve.ts';
 import { writerOf } from '../os/writing-process.ts';
 import { isErrno, writeSynced } from './durable-files.ts';
 import type {
@@ -151,6 +152,10 @@ class NodeFileHandle implements FileHandle {
 
   truncate(bytes: number): Promise<void> {
     return ftruncateAsync(this.#fd, bytes).catch(this.#named);
+  }
+
+  syncFileSystem(): Promise<void> {
+    return syncFileSystem(this.#fd);
   }
 
   punchHole(range: ByteRange): Promise<void> {
@@ -331,8 +336,14 @@ function describeProcess(pid: number): string {
 }
 
 export async function diskSpace(path: string): Promise<DiskSpace> {
-  const { bavail, bfree, bsize } = await promisify(statfs)(path);
-  return { freeBytes: bavail * bsize, unusedBytes: bfree * bsize };
+  const disk = await promisify(statfs)(path);
+  const reserve = await rootReserve(path, disk);
+  return {
+    freeBytes: disk.bavail * disk.bsize,
+    unusedBytes: disk.bfree * disk.bsize,
+    ...(reserve && { reserve }),
+    ...(disk.type === btrfsMagic && { keepsExtents: true }),
+  };
 }
 
 export const nodeFileLayer: FileLayer = {

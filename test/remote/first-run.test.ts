@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { vaultAdapter } from '../../activities/members/adapters/vault-adapter.ts';
-import { obstaclesIn, warningsIn } from '../../remote/machine-obstacles.ts';
+import { fitsOnlyInMemory, obstaclesIn, warningsIn } from '../../remote/machine-obstacles.ts';
 import { inspectScript } from '../../remote/machine-scripts.ts';
 import { findAccess } from '../../remote/machine/server-access.ts';
 import { shellCredentials } from '../../remote/shell-credentials.ts';
@@ -114,6 +114,13 @@ describe('a machine’s obstacles', () => {
     ).toMatch(
       /systemd.*agent.*tar.*needs 2\.36.*libnode.*noexec and has 40.* KiB free.*--remote-dir \/srv/,
     );
+  });
+
+  test('name no directory on the same full disk, and leave only the memory [SPACE-7]', () => {
+    const facts = `${fit}free=0 4096\nusable=/srv\nfree:/srv=0 4096\n`;
+    expect(obstaclesIn(facts, needs).join()).toContain('on another disk');
+    const more = ['memory=900000 1024', 'memory=9000 1024', 'has=job', 'lacks=tar'];
+    expect(more.filter((fact) => fitsOnlyInMemory(facts + fact, needs))).toEqual([more[0]]);
   });
 
   test.for([

@@ -191,6 +191,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/live.test.ts',
   'storage/families/hashicorp/odd-states.test.ts',
   'storage/families/hashicorp/rewrite.test.ts',
+  'storage/families/hashicorp/trim-disks.test.ts',
   'storage/families/hashicorp/trim.test.ts',
   'storage/families/large-entries.test.ts',
   'storage/families/local/crash.test.ts',
@@ -258,7 +259,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
-    'Fills the disks of four clusters. activities/steps/full-disk and e2e/replica/low-space have the rules',
+    'Fills the disks of five clusters. activities/steps/full-disk and e2e/replica/low-space have the rules',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',

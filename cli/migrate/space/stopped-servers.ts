@@ -14,6 +14,7 @@ import { directoryOf } from '../../../storage/binding/fences/in-place.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import {
   destinationOf,
+  firstDestination,
   firstNames,
   namedDestinations,
   overridesOf,
@@ -43,34 +44,67 @@ const usefulBytes = 2 ** 20;
 /** How the three programs answer without a leader, which the disks of other servers may explain. */
 const leaderless = /status 500|no (cluster )?leader|not active/i;
 
+interface Search extends Command {
+  readonly first: Link;
+  readonly program: ProgramName;
+  /** The servers have just been trimmed and started. */
+  readonly isRecovering?: boolean;
+}
+
+/**
+ * Connects to the first machine. If its disk has no room for the agent, a trim from memory is offered.
+ * @throws `migrate.disk-full`, `migrate.refused`, `migrate.unreachable`
+ */
+export async function openDespiteFullDisk(command: Omit<Search, 'first'>): Promise<Search> {
+  const { machines, options } = command;
+  const destination = firstDestination(options);
+  try {
+    return { ...command, first: await machines.openFirst(destination) };
+  } catch (cause) {
+    if (options.finalize === true || options.rollback === true) throw cause;
+    await trimOrThrow(
+      { ...command, first: await machines.openInMemory(destination, cause) },
+      cause,
+    );
+  }
+  return { ...command, first: await machines.openFirst(destination), isRecovering: true };
+}
+
 /**
  * Runs `discover`, and again if it has failed because of disks that could be trimmed.
  * @throws `migrate.disk-full`, or what `discover` throws
  */
 export async function despiteFullDisks<Found extends object>(
-  command: Command & { readonly first: Link; readonly program: ProgramName },
+  command: Search,
   discover: () => Promise<Found>,
 ): Promise<Found & { readonly recoversUntilMs?: number }> {
   try {
-    return await discover();
+    if (command.isRecovering !== true) return await discover();
   } catch (cause) {
-    const full = hasCode(cause, 'migrate.refused') ? await fullServers(command, cause) : [];
-    if (full.length === 0) throw cause;
-    if (!(await offerTrim(command, full))) {
-      const disks = full.map((one) => `\n  ${diskText(one)}; ${wayOut(one.disk)}`).join('');
-      throw fail('migrate.disk-full', { disks, reason: messageOf(cause) }, { cause });
-    }
+    await trimOrThrow(command, cause);
   }
-  await command.machines.closeUnnamed(command.first);
   const unseal = command.program === 'vault' ? '; unseal those that need it' : '';
   command.say(`waiting for the servers to elect a leader${unseal}`);
   for (const untilMs = Date.now() + recoveryMs; ; await delay(retryMs)) {
     try {
       return { ...(await discover()), recoversUntilMs: Date.now() + recoveryMs };
     } catch (error) {
-      if (!hasCode(error, 'migrate.refused') || Date.now() > untilMs) throw error;
+      const isUnfit = [...command.machines.links.values()].some((link) => !link.hasSession);
+      if (!hasCode(error, 'migrate.refused') || isUnfit || Date.now() > untilMs) throw error;
     }
   }
+}
+
+/** Trims and starts the servers whose full disks may explain `cause`, if the operator agrees. */
+async function trimOrThrow(command: Search, cause: unknown): Promise<void> {
+  const full = hasCode(cause, 'migrate.refused') ? await fullServers(command, cause) : [];
+  if (full.length === 0) throw cause;
+  if (!(await offerTrim(command, full))) {
+    const disks = full.map((one) => `\n  ${diskText(one)}; ${wayOut(one.disk)}`).join('');
+    throw fail('migrate.disk-full', { disks, reason: messageOf(cause) }, { cause });
+  }
+  await command.machines.closeUnnamed(command.first);
+  await command.machines.closeUninstalled();
 }
 
 /** The same offer in an open migration, for the servers that it has not stopped itself. */
@@ -92,7 +126,7 @@ export async function helpOpenJob(command: Command, { rollout }: Job): Promise<v
 }
 
 async function fullServers(
-  { machines, options, say, first, program }: Parameters<typeof despiteFullDisks>[0],
+  { machines, options, say, first, program }: Search,
   cause: unknown,
 ): Promise<FullServer[]> {
   const about = (...names: string[]): DiskQuestion => ({
@@ -102,14 +136,17 @@ async function fullServers(
   const ofFirst = about(...firstNames(options));
   const full = await ifFull(first, ofFirst);
   const others = new Map([...machines.links].filter(([, link]) => link !== first));
+  const warn = (error: unknown): void =>
+    say(`warning: a disk was not checked: ${messageOf(error)}`);
+  for (const link of others.values()) if (link.needsMemory) await link.openInMemory().catch(warn);
   const searches = options.ssh !== undefined && machines.links.size === 0;
   if (searches && (full.length > 0 || leaderless.test(messageOf(cause)))) {
     const peers = await first.call('storedPeers', ofFirst).catch(() => []);
     for (const [name, destination] of peerDestinations(options, peers)) {
-      await machines.openFirst(destination).then(
-        (link) => others.set(name, link),
-        (error: unknown) => say(`warning: a disk was not checked: ${messageOf(error)}`),
-      );
+      await machines
+        .openFirst(destination)
+        .catch((error: unknown) => machines.openInMemory(destination, error))
+        .then((link) => others.set(name, link), warn);
     }
   }
   for (const [name, link] of others) {
@@ -173,7 +210,12 @@ function diskText({ link, disk }: FullServer): string {
 }
 
 function wayOut(disk: FullDisk): string {
-  if (!isWorthTrim(disk)) return 'delete other files there, or enlarge the disk';
+  const notes = (disk.notes ?? []).map((note) => `\n    ${oneLine(note)}`).join('');
+  return `${nextStep(disk)}${notes}`;
+}
+
+function nextStep(disk: FullDisk): string {
+  if (!isWorthTrim(disk)) return 'free some space there, or enlarge the disk';
   const again = 'run this command with "--allow trim-source" to trim and start it';
   return disk.isRunning
     ? `if it no longer serves, run "systemctl stop ${oneLine(disk.unit)}" there, and then ${again}`

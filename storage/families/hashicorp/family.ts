@@ -20,8 +20,10 @@ import { parseRaftUri } from './raft-uri.ts';
 import { filesBesideStore, recoveryName, snapshotsName } from './side-files.ts';
 import { straysAmongSnapshots } from './snapshots/stray-files.ts';
 import { storedServers } from './stored-servers.ts';
+import { describeUsage } from './trim/space-usage.ts';
 import { boltFilesIn, trimDirectory } from './trim/trim-directory.ts';
 import { trimFiles, trimmableBytes } from './trim/trim-files.ts';
+import { forecast } from './trim/trim-forecast.ts';
 import { vaultDbPath } from './vault-index.ts';
 import { walFormat } from './wal/store.ts';
 
@@ -84,7 +86,14 @@ export function raftFamily(format: StoreFormat): Family {
     recoveryFile: (uris) => join(parseRaftUri(uris).directory, recoveryName),
     externalSnapshot: (uris) => vaultDbPath(parseRaftUri(uris).directory),
     externalDatabase: boltDatabase,
-    trimming: { trimmableBytes, trimFiles, filesIn: boltFilesIn, trimDirectory },
+    trimming: {
+      trimmableBytes,
+      forecast,
+      describeUsage,
+      trimFiles,
+      filesIn: boltFilesIn,
+      trimDirectory,
+    },
     storedServers: (uris, context) => storedServers(placeOf(uris, context)),
     logRange: (uris, context) => peeking(uris, context, ({ state }) => state),
     peek: (uris, context) =>

@@ -6,7 +6,7 @@ import { allowing, strictTerms, warningTerms } from '../../../core/migration/ove
 import type { Phase } from '../../../core/phases.ts';
 import { batchOf } from '../../../storage/entry-batch.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
-import { leaveFree as leaveFreeOn } from '../../setup/full-disk.ts';
+import { leaveFree as leaveFreeOn, mayFormat, mountImage } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import { raftEntry, scratch } from '../../storage/families/hashicorp/raft-directories.ts';
 import { readSecret, writeSecret } from '../../storage/families/hashicorp/vault-db-file.ts';
@@ -83,12 +83,13 @@ describe.runIf(mayMount())('uneven entries on a nearly full disk', () => {
 });
 
 /** A server with 65 MiB of free pages, on a disk without the agent's state. */
-async function bloatedVault(freeMib: number) {
+async function bloatedVault(freeMib: number, { format = 'tmpfs', later = ['0', '1'] } = {}) {
   const vault = vaultAt(await scratch());
   const data = `${vault.root}/data`;
-  await mountNew(data, ['-t', 'tmpfs', '-o', 'size=200m']);
+  if (format === 'tmpfs') await mountNew(data, ['-t', 'tmpfs', '-o', 'size=200m']);
+  else mountImage(data, format);
   await vault.install(disk);
-  for (const secret of ['x'.repeat(65 * 2 ** 20), '0', '1'])
+  for (const secret of ['x'.repeat(65 * 2 ** 20), ...later])
     await writeSecret(disk, vault.path, secret);
   await leaveFreeOn(data, freeMib);
   const policy = { ...vault.input.policy, allow: ['trim-source' as const] };
@@ -121,6 +122,24 @@ describe.runIf(mayMount())('free pages on a nearly full disk', () => {
     expect(await vault.verdict(mayTrim)).toMatchObject(refused('not even the fences fit'));
     await link(vault.path, `${vault.root}/data/backup`);
     expect(await vault.verdict(mayTrim)).toMatchObject(refused('second hard link'));
+  });
+
+  it('do not count until another commit follows the one that freed them [SPACE-4]', async () => {
+    const vault = await bloatedVault(1, { later: ['1'] });
+    expect(await vault.verdict(mayTrim)).toMatchObject({
+      ok: false,
+      measured: expect.stringContaining('let the server write once more'),
+    });
+    await writeSecret(disk, vault.path, '1');
+    expect(await vault.verdict(mayTrim)).toMatchObject({ ok: true });
+  });
+
+  it.runIf(mayFormat('btrfs'))('are not promised on btrfs [SPACE-4]', async () => {
+    const vault = await bloatedVault(10, { format: 'btrfs' });
+    expect(await vault.verdict(mayTrim)).toMatchObject({
+      ok: false,
+      measured: expect.stringContaining('cannot be predicted'),
+    });
   });
 
   it.each<[number, number[], Partial<Scenario>]>([

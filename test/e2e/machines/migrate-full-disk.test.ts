@@ -132,6 +132,43 @@ test.skipIf(isSkipped)(
 );
 
 test.skipIf(isSkipped)(
+  'servers whose full disk has no room for the agent are trimmed from memory [SPACE-7]',
+  limits,
+  async () => {
+    const cluster = await InstalledCluster.start('vault');
+    onTestFinished(() => cluster.network.close());
+    for (const server of cluster.servers) {
+      await giveDisk(cluster, server, 'mkfs.ext4');
+      await server.run(`mkdir ${data}/agent /srv/agent; mount --bind ${data}/agent /srv/agent`);
+    }
+    await cluster.untilHealthy();
+    await cluster.write();
+    /** Stops the server, and fills its disk. No tree reaches the pages at the end of a file. */
+    const fill = async (server: Machine): Promise<void> => {
+      await server.run(
+        `systemctl stop vault; rm -f ${data}/filler*; fallocate -l 550M ${data}/vault.db`,
+      );
+      await leaveFree(server, 0);
+    };
+    const onOneDisk = `${command} --remote-dir /srv/agent`;
+    for (const full of [cluster.servers, cluster.servers.slice(2)]) {
+      for (const server of full) await fill(server);
+      if (full.length === 1) await eventually('a leader', () => cluster.write());
+      const named = await startMigrate(cluster, `${onOneDisk} --yes`).ended;
+      expect(named.text).toMatch(/from memory.*vault-3: the disk .* down.*--allow trim-source/s);
+      const migrate = onTerminal(cluster, onOneDisk);
+      await migrate.answer('Trim and start', 'yes');
+      await migrate.answer('and soak for', 'no');
+      await migrate.ended;
+      await cluster.untilHealthy();
+    }
+    expect([await cluster.write(), await cluster.lostKeys()]).toEqual([true, []]);
+    for (const server of cluster.servers)
+      expect(await server.run('find /run /srv/agent -maxdepth 1 -name "quorumshift*"')).toBe('');
+  },
+);
+
+test.skipIf(isSkipped)(
   'a disk that fills in the soak holds the rollout until its server is trimmed or finalized [SPACE-6]',
   limits,
   async () => {

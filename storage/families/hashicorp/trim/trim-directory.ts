@@ -5,7 +5,7 @@ import { fail, messageOf } from '../../../../core/errors.ts';
 import { isErrno } from '../../../files/durable-files.ts';
 import { refuseFenced } from '../../../files/fence-text.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
-import type { TrimmableFiles, TrimmedDirectory } from '../../../trimming.ts';
+import type { TrimmableFiles, TrimmedDirectory, TrimmedFile } from '../../../trimming.ts';
 import { trimFiles } from './trim-files.ts';
 
 /**
@@ -23,17 +23,22 @@ export async function trimDirectory(
   }
   // A migration may have fenced the files while they were read.
   const confirm = async (): Promise<void> => void (await boltFilesIn(files, directory));
-  const trimmed = await trimFiles(files, current, { confirm });
+  const copies: TrimmedFile[] = [];
   const warnings: string[] = [];
-  for (const path of old) {
-    try {
-      trimmed.push(...(await trimFiles(files, [path], { confirm })));
-    } catch (error) {
-      if (current.length === 0) throw error;
-      warnings.push(messageOf(error));
+  // The old copies go first, because their blocks may refill root's reserve at no cost.
+  const trimCopies = async (): Promise<void> => {
+    for (const path of old) {
+      try {
+        copies.push(...(await trimFiles(files, [path], { confirm, areOldCopies: true })));
+      } catch (error) {
+        if (current.length === 0) throw error;
+        warnings.push(messageOf(error));
+      }
     }
-  }
-  return { files: trimmed, warnings };
+    await confirm();
+  };
+  const trimmed = await trimFiles(files, current, { confirm: trimCopies });
+  return { files: [...trimmed, ...copies], warnings };
 }
 
 /** @throws `instance.fenced`, because a proof may depend on the files' times then (CUT-17) */
@@ -52,14 +57,14 @@ export async function boltFilesIn(files: FileLayer, directory: string): Promise<
   };
 }
 
-async function raftDirectory(files: FileLayer, directory: string): Promise<string> {
+export async function raftDirectory(files: FileLayer, directory: string): Promise<string> {
   const has = async (name: string): Promise<boolean> =>
     (await files.stat(join(directory, name))) !== null;
   if ((await has('raft')) || (await has('vault.db'))) return join(directory, 'raft');
   return (await has('server/raft')) ? join(directory, 'server/raft') : directory;
 }
 
-async function oldCopies(files: FileLayer, path: string): Promise<string[]> {
+export async function oldCopies(files: FileLayer, path: string): Promise<string[]> {
   if ((await files.stat(path)) === null) return [];
   const isCopy = (name: string): boolean =>
     /^(.*)\.quorumshift-(retired-[\w-]+|[\w-]+-source)$/s.exec(name)?.[1] === basename(path);

@@ -4,39 +4,20 @@
  * A file is synced first, because a power loss could otherwise bring back a meta page that reaches
  * a hole. Any subset of the holes is then a valid state, so an interrupted trim is just repeated.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-
-import { fail } from '../../../../core/errors.ts';
-import { bytesText } from '../../../../core/text/amount-text.ts';
 import type { Pace } from '../../../external-database.ts';
 import { allocatedBytes } from '../../../files/disk-usage.ts';
-import { isErrno } from '../../../files/durable-files.ts';
-import type { ByteRange, FileHandle, FileLayer } from '../../../files/file-layer.ts';
+import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { lockInstance } from '../../../files/instance-lock.ts';
-import { isOutOfSpace } from '../../../files/system-errors.ts';
-import { noHolesText, type TrimmedFile, type TrimOptions } from '../../../trimming.ts';
+import type { TrimmedFile, TrimOptions } from '../../../trimming.ts';
 import { BoltFile, withBoltFile } from '../bbolt/bolt-file.ts';
 import { BucketWalk, digestBolt } from '../bbolt/bucket-walk.ts';
 import { occupiedBytes } from '../bbolt/live-bytes.ts';
 import { maskedFile } from './masked-file.ts';
-import { unreachableRanges } from './unreachable-pages.ts';
+import { punchAndMeasure, refusal, type HeldFile } from './punch-holes.ts';
+import { judgeGain, lastCommitNote } from './trim-forecast.ts';
+import { surveyPages, type PageSurvey } from './unreachable-pages.ts';
 
-interface HeldFile {
-  readonly path: string;
-  readonly handle: FileHandle;
-}
-
-/** Some file systems count freed blocks only after their next commit, which ZFS makes every 5 s. */
-const commitMs = 6_000;
-const pollMs = 250;
-
-/** Other writers hide a smaller gain. */
-const measurableBytes = 4 * 2 ** 20;
-
-/** With this much free, it does not matter whether other writers have hidden the gain. */
-const ampleBytes = 2 ** 30;
-
-/** About what a trim would free. The files may be in use. @throws `data.corrupt` */
+/** Estimates the bytes of the free pages. The files may be in use. @throws `data.corrupt` */
 export async function trimmableBytes(files: FileLayer, paths: readonly string[]): Promise<number> {
   let bytes = 0;
   for (const path of paths) {
@@ -53,21 +34,24 @@ export async function trimmableBytes(files: FileLayer, paths: readonly string[])
 export async function trimFiles(
   files: FileLayer,
   paths: readonly string[],
-  { pace = async () => {}, confirm }: TrimOptions = {},
+  { pace = async () => {}, confirm, areOldCopies = false }: TrimOptions = {},
 ): Promise<TrimmedFile[]> {
   const releases: (() => Promise<void>)[] = [];
   try {
     const held: HeldFile[] = [];
     for (const path of paths) held.push(await hold(files, path, releases));
-    const checked = new Map<HeldFile, ByteRange[]>();
-    for (const file of held) checked.set(file, await provenHoles(file, pace));
+    const checked: (HeldFile & PageSurvey)[] = [];
+    for (const file of held) checked.push({ ...file, ...(await provenHoles(file, pace)) });
     await confirm?.();
+    const { refusal: loss } = await judgeGain(files, checked, areOldCopies ? paths : []);
+    if (loss !== null) throw refusal(loss.path, loss.reason);
     const trimmed: TrimmedFile[] = [];
     const failures: unknown[] = [];
     // Another writer may take what a small file gives up, and the next file may free much more.
-    for (const [file, holes] of checked) {
-      await punchAndMeasure(files, file, holes).then(
-        (one) => trimmed.push(one),
+    for (const file of checked) {
+      const note = areOldCopies ? null : lastCommitNote(file);
+      await punchAndMeasure(files, file, file.holes).then(
+        (one) => trimmed.push({ ...one, ...(note !== null && { note }) }),
         (error: unknown) => failures.push(error),
       );
     }
@@ -96,55 +80,12 @@ async function hold(
 }
 
 /** A mistake would damage the only copy, so the database is first read as it will be afterwards. */
-async function provenHoles({ path, handle }: HeldFile, pace: Pace): Promise<ByteRange[]> {
+async function provenHoles({ path, handle }: HeldFile, pace: Pace): Promise<PageSurvey> {
   await handle.sync();
-  const holes = await unreachableRanges(await BoltFile.of(handle, path), pace);
+  const survey = await surveyPages(await BoltFile.of(handle, path), pace);
   const digestOf = async (view: FileHandle): Promise<string> =>
     (await digestBolt(new BucketWalk(await BoltFile.of(view, path), pace))).digest;
-  if ((await digestOf(handle)) === (await digestOf(maskedFile(handle, holes)))) return holes;
+  if ((await digestOf(handle)) === (await digestOf(maskedFile(handle, survey.holes))))
+    return survey;
   throw refusal(path, 'it would read differently without its free pages');
-}
-
-async function punchAndMeasure(
-  files: FileLayer,
-  file: HeldFile,
-  holes: readonly ByteRange[],
-): Promise<TrimmedFile> {
-  const { path } = file;
-  const unused = async (): Promise<number> =>
-    (await files.diskSpace?.(path))?.unusedBytes ?? Infinity;
-  const [bytesBefore, unusedBefore] = [await allocatedBytes(files, [path]), await unused()];
-  await punch(file, holes);
-  const bytesAfter = await allocatedBytes(files, [path]);
-  const released = bytesBefore - bytesAfter;
-  if (released < measurableBytes) return { path, bytesBefore, bytesAfter };
-  const expected = Math.min(unusedBefore + released / 2, released + ampleBytes);
-  for (let ms = 0; (await unused()) < expected; ms += pollMs) {
-    if (ms >= commitMs) {
-      const reason = `it gave up ${bytesText(released)}, but a snapshot, a reflink or another writer holds that space`;
-      throw refusal(path, reason);
-    }
-    await delay(pollMs);
-  }
-  return { path, bytesBefore, bytesAfter };
-}
-
-/** Splitting an extent can need a block, so the longest holes go first, and make room. */
-async function punch({ path, handle }: HeldFile, holes: readonly ByteRange[]): Promise<void> {
-  if (handle.punchHole === undefined) throw refusal(path, noHolesText);
-  const postponed: ByteRange[] = [];
-  for (const hole of holes.toSorted((a, b) => b.end - b.start - (a.end - a.start))) {
-    await handle.punchHole(hole).catch((error: unknown) => {
-      if (!isOutOfSpace(error))
-        throw isErrno(error, 'ENOTSUP') ? refusal(path, noHolesText) : error;
-      postponed.push(hole);
-    });
-  }
-  await handle.sync();
-  for (const hole of postponed) await handle.punchHole(hole);
-  if (postponed.length > 0) await handle.sync();
-}
-
-function refusal(path: string, reason: string): Error {
-  return fail('trim.failed', { path, reason });
 }

@@ -2,7 +2,7 @@
  * Finds the parts of a bbolt file that neither meta page reaches (SPACE-5). The older transaction
  * is kept too, because bbolt falls back to it if the newer meta page is ever damaged.
  */
-import { hasCode } from '../../../../core/errors.ts';
+import { fail, hasCode } from '../../../../core/errors.ts';
 import type { Pace } from '../../../external-database.ts';
 import type { ByteRange } from '../../../files/file-layer.ts';
 import { readAt } from '../read-at.ts';
@@ -25,15 +25,31 @@ import {
 /** A freelist with this count stores the real one in place of its first id. */
 const longFreelist = 0xffff;
 
-/** In ascending order. @throws `data.corrupt` at any doubt about the newer transaction */
+export interface PageSurvey {
+  /** In ascending order. */
+  readonly holes: ByteRange[];
+  /** The bytes that either transaction reaches, and those that only the older one reaches. */
+  readonly keptBytes: number;
+  readonly olderBytes: number;
+}
+
+/** Returns the holes of {@link surveyPages}. */
 export async function unreachableRanges(file: BoltFile, pace: Pace): Promise<ByteRange[]> {
+  return (await surveyPages(file, pace)).holes;
+}
+
+/** Walks both trees. @throws `data.corrupt`; `trim.failed` for a flaw that bbolt tolerates */
+export async function surveyPages(file: BoltFile, pace: Pace): Promise<PageSurvey> {
   const { meta, pages, handle } = file;
   const older = await otherMeta(file);
   if (pages.pages < meta.pages) throw pages.damaged(pages.pages, 'it ends before its last page');
   // One byte for each page: 1 if it is kept. A failed commit may have written past the last page.
   const kept = Buffer.alloc(Math.floor((await handle.size()) / meta.pageSize)).fill(1, 0, 2);
   await keepNewer(file, kept, pace);
+  const countKept = (): number => kept.reduce((sum, one) => sum + one, 0) * meta.pageSize;
+  const newerBytes = countKept();
   await keepOlder(file, kept, older);
+  const keptBytes = countKept();
   const ranges: ByteRange[] = [];
   for (let page = kept.indexOf(0); page >= 0;) {
     const next = kept.indexOf(1, page);
@@ -41,7 +57,12 @@ export async function unreachableRanges(file: BoltFile, pace: Pace): Promise<Byt
     ranges.push({ start: page * meta.pageSize, end: end * meta.pageSize });
     page = kept.indexOf(0, end);
   }
-  return ranges;
+  return { holes: ranges, keptBytes, olderBytes: keptBytes - newerBytes };
+}
+
+function toleratedFlaw(path: string, flaw: string): Error {
+  const reason = `${flaw}, so its free pages are not known for certain; nothing has changed, and the server may still start on this file`;
+  return fail('trim.failed', { path, reason });
 }
 
 async function otherMeta({ handle, meta, pages, hasInvalidMeta }: BoltFile): Promise<BoltMeta> {
@@ -49,7 +70,7 @@ async function otherMeta({ handle, meta, pages, hasInvalidMeta }: BoltFile): Pro
     const found = decodeMeta(await readAt(handle, Buffer.alloc(metaBytes), position));
     if (found !== null && found.txid !== meta.txid) return found;
   }
-  throw pages.damaged(0, 'one of its meta pages is invalid');
+  throw toleratedFlaw(pages.path, 'one of its meta pages is invalid');
 }
 
 async function keepNewer(file: BoltFile, kept: Buffer, pace: Pace): Promise<void> {
@@ -92,7 +113,7 @@ async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent
   }
   // Damage may have cut such a page off its tree, and a repair would need it.
   const lost = known.indexOf(0);
-  if (lost >= 0) throw file.pages.damaged(lost, `page ${lost} is neither in use nor free`);
+  if (lost >= 0) throw toleratedFlaw(file.pages.path, `page ${lost} is neither in use nor free`);
 }
 
 /** An unfinished commit may have overwritten any page that only this transaction has. */

@@ -88,7 +88,7 @@ describe.skipIf(missing('go'))('a trim [SPACE-5]', { timeout: 240_000 }, () => {
   });
 
   test.each<[string, (path: string, meta: BoltMeta) => Promise<void>]>([
-    ['meta pages is invalid', (path) => breakMeta(path, 'newer')],
+    ['meta pages is invalid.*may still start', (path) => breakMeta(path, 'newer')],
     ['meta pages is invalid', (path) => breakMeta(path, 'older')],
     ['ends before its last page', (path, { pages }) => truncate(path, (pages - 1) * 4096)],
     [
@@ -96,7 +96,7 @@ describe.skipIf(missing('go'))('a trim [SPACE-5]', { timeout: 240_000 }, () => {
       (path, { root }) => overwrite(path, root * 4096, Buffer.alloc(16)),
     ],
     [
-      'neither in use nor free',
+      'neither in use nor free.*may still start',
       (path, { root }) => overwrite(path, root * 4096 + 10, Buffer.alloc(2)),
     ],
     [
@@ -114,7 +114,7 @@ describe.skipIf(missing('go'))('a trim [SPACE-5]', { timeout: 240_000 }, () => {
     const { log, vaultDb } = await dataDirectory(root);
     await damage(vaultDb, await metaOf(vaultDb));
     const before = [await files.stat(log), await files.stat(vaultDb)];
-    await expect(trimDirectory(files, root)).rejects.toThrow(reason);
+    await expect(trimDirectory(files, root)).rejects.toThrow(new RegExp(reason));
     expect([await files.stat(log), await files.stat(vaultDb)]).toEqual(before);
   });
 
