@@ -28,7 +28,14 @@ import {
   newestFirst,
   type StoredSnapshot,
 } from './snapshot-meta.ts';
-import { filesOf, openState, readStored, stateWriter, tagName } from './state-file.ts';
+import {
+  filesOf,
+  openState,
+  readStored,
+  requireState,
+  stateWriter,
+  tagName,
+} from './state-file.ts';
 import { isForeignDirectory, straysAmongSnapshots } from './stray-files.ts';
 
 export interface FileSnapshotsOptions {
@@ -124,6 +131,9 @@ export class FileSnapshots implements SnapshotStorage {
   /** Prepares for writing: removes what is unfinished, except snapshots that have a tag. */
   async recover(): Promise<void> {
     const { files, directory } = this.#options;
+    // No node could start on it, so a storage host must not serve it, and offers its mirror instead.
+    if (this.#newest !== null)
+      await requireState(files, join(directory, this.#newest.id), this.#newest);
     await makeDirectories(files, directory);
     for (const name of (await this.#directories()).filter((one) => one.endsWith('.tmp'))) {
       const path = join(directory, name);

@@ -47,6 +47,19 @@ export function filesOf({ bytes }: StoredSnapshot): SnapshotFile[] {
   return [{ path: stateName, bytes, userMeta: null }];
 }
 
+/** Checks that a snapshot's file exists and has its size, without reading it. @throws `data.corrupt` */
+export async function requireState(
+  files: FileLayer,
+  path: string,
+  stored: StoredSnapshot,
+): Promise<void> {
+  const file = join(path, stateName);
+  const found = await files.stat(file);
+  if (found?.kind === 'other' || found?.bytes === stored.bytes) return;
+  const reason = found === null ? 'it is missing' : `its size is not that in ${metaName}`;
+  throw fail('data.corrupt', { file, offset: 0, reason });
+}
+
 /** The reader holds the file open, so the snapshot may be removed meanwhile. */
 export async function openState(
   files: FileLayer,

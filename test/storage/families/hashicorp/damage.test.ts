@@ -1,5 +1,5 @@
 /** Damaged and forged files are refused, in bounded time and memory. */
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
@@ -132,6 +132,17 @@ describe('raft.db', () => {
     expect(await outcome(`boltdb://${directory}`)).toBe('data.corrupt');
     expect(await outcome(`boltdb://${directory}`, 'read-write')).toBe('data.corrupt');
     expect(before.equals(await readFile(join(directory, 'raft.db')))).toBe(true);
+  });
+
+  test('a snapshot whose file is cut or gone: not opened for writing [FAM-11]', async () => {
+    const { uri, directory } = await nomad();
+    const [id = ''] = await readdir(join(directory, 'snapshots'));
+    for (const damage of [truncate, rm]) {
+      await damage(join(directory, 'snapshots', id, 'state.bin'));
+      await expect(opened(uri, () => {}, { mode: 'read-write' })).rejects.toMatchObject({
+        code: 'data.corrupt',
+      });
+    }
   });
 
   test('a flipped bit in the newest snapshot: refused [FAM-11]', async () => {
