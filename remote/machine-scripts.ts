@@ -92,8 +92,8 @@ export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate
 }
 
 /**
- * Unpacks the upload from standard input into memory, and runs trim-main.ts there. It mounts its own
- * tmpfs, because /run is often small, and mounted with noexec.
+ * Unpacks the upload from standard input into memory, and runs trim-main.ts there. It mounts its
+ * own tmpfs, because /run is often small, and mounted with noexec.
  */
 export function memoryScript({ digest, bytes, needs }: Upload): string {
   return [

@@ -30,7 +30,7 @@ export class Machines {
     return link;
   }
 
-  /** Forgets the machines that have no installation, so that they are inspected and opened again. */
+  /** Forgets the machines that have no installation, so that they are opened again. */
   async closeUninstalled(): Promise<void> {
     for (const [destination, link] of this.#opened) {
       if (link.hasSession && !link.needsMemory) continue;

@@ -1,6 +1,6 @@
 /**
- * Runs as root from memory, on a machine whose disk has no room for the agent (SPACE-7). It can only
- * examine, trim and start the server, so no migration keeps its state in memory.
+ * Runs as root from memory, on a machine whose disk has no room for the agent (SPACE-7). It can
+ * only examine, trim and start the server, so no migration keeps its state in memory.
  */
 import { Peer } from '../peer.ts';
 import { fullDiskCalls } from './full-disk.ts';

@@ -52,7 +52,7 @@ interface Search extends Command {
 }
 
 /**
- * Connects to the first machine. If its disk has no room for the agent, a trim from memory is offered.
+ * Connects to the first machine, and offers a trim from memory if the agent does not fit.
  * @throws `migrate.disk-full`, `migrate.refused`, `migrate.unreachable`
  */
 export async function openDespiteFullDisk(command: Omit<Search, 'first'>): Promise<Search> {

@@ -5,8 +5,8 @@ export const braftFamilies: readonly string[] = ['local', 'rocksdb', 'sqlite'];
 export const hashicorpFamilies: readonly string[] = [...braftFamilies, 'boltdb', 'wal'];
 
 /**
- * Chooses the next target's family. The stride grows after each round, so the tour has every ordered
- * pair as long as the number of families is prime.
+ * Chooses the next target's family. The stride grows after each round, so the tour has every
+ * ordered pair as long as the number of families is prime.
  */
 export function nextFamily(
   families: readonly string[],

@@ -131,7 +131,7 @@ export class FileSnapshots implements SnapshotStorage {
   /** Prepares for writing: removes what is unfinished, except snapshots that have a tag. */
   async recover(): Promise<void> {
     const { files, directory } = this.#options;
-    // No node could start on it, so a storage host must not serve it, and offers its mirror instead.
+    // No node could start on it, so a storage host offers its mirror instead.
     if (this.#newest !== null)
       await requireState(files, join(directory, this.#newest.id), this.#newest);
     await makeDirectories(files, directory);

@@ -47,7 +47,7 @@ export function filesOf({ bytes }: StoredSnapshot): SnapshotFile[] {
   return [{ path: stateName, bytes, userMeta: null }];
 }
 
-/** Checks that a snapshot's file exists and has its size, without reading it. @throws `data.corrupt` */
+/** Checks that a snapshot's file exists and has its size. @throws `data.corrupt` */
 export async function requireState(
   files: FileLayer,
   path: string,

@@ -56,7 +56,7 @@ export async function punchAndMeasure(
     ? 'btrfs keeps a whole extent while a part of it is in use or in a snapshot'
     : 'a snapshot, a reflink or another writer holds that space';
 
-  // Nothing is owed to a default reserve, and yet no block is available, so the reserve may be larger.
+  // A default reserve does not explain why no block is available, so it may be larger.
   const mayOweMore = reserve?.isAssumed === true && reserve.owedBytes === 0;
   const tried = keepsExtents || mayOweMore ? await punchTrial(file, holes, releasedBytes) : 0;
   if (tried >= pieceBytes && keepsExtents)
@@ -100,7 +100,7 @@ async function punch(file: HeldFile, holes: readonly ByteRange[]): Promise<void>
   if (postponed.length > 0) await handle.sync();
 }
 
-/** Sorts the holes so that the first ones make room, because splitting an extent can need a block. */
+/** Sorts the holes to make room early, because splitting an extent can need a block. */
 function longestFirst(holes: readonly ByteRange[]): ByteRange[] {
   return holes.toSorted((a, b) => b.end - b.start - (a.end - a.start));
 }

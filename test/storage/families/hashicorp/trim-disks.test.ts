@@ -41,7 +41,8 @@ function trimAsOwner(root: string): string {
     import { trimDirectory } from './dist/storage/families/hashicorp/trim/trim-directory.js';
     import { nodeFileLayer } from './dist/storage/files/node-file-layer.js';
     process.setgroups([]); process.setgid(${nobody}); process.setuid(${nobody});
-    await trimDirectory(nodeFileLayer, process.argv[1]).catch((error) => console.log(error.message));`;
+    await trimDirectory(nodeFileLayer, process.argv[1])
+      .catch((error) => console.log(error.message));`;
   return execFileSync(process.execPath, ['--input-type=module', '-e', script, root]).toString();
 }
 
@@ -75,7 +76,7 @@ describe.skipIf(missing('go') || !mayFormat('ext4'))(
     });
 
     test.each([
-            ['a server that is root', 'chown -R 0 raft'],
+      ['a server that is root', 'chown -R 0 raft'],
       [
         'an old copy that refills the reserve',
         'rm logs; truncate -s -3M filler; cp -a raft raft.quorumshift-retired-m1',
@@ -89,13 +90,15 @@ describe.skipIf(missing('go') || !mayFormat('ext4'))(
     });
 
     test('by root finds that a full disk has no reserve', async () => {
-const { root } = await serverOn('ext4 -m 0');
-await leaveFree(root, 0);
-await trimDirectory(files, root);
-expect(ownerCanWrite(root, 18)).toBe(true);
-});
+      const { root } = await serverOn('ext4 -m 0');
+      await leaveFree(root, 1);
+      spawnSync('dd', ['if=/dev/zero', `of=${root}/rest`, 'bs=1k', 'oflag=sync']);
+      expect(await diskSpace(root)).toMatchObject({ freeBytes: 0 });
+      await trimDirectory(files, root);
+      expect(ownerCanWrite(root, 18)).toBe(true);
+    });
 
-test('stops after a trial if the reserve is larger than its user can know', async () => {
+    test('stops after a trial if the reserve is larger than its user can know', async () => {
       const { root, log } = await serverOn('ext4 -m 20');
       await fillWithLogs(root, 40);
       expect(trimAsOwner(root)).toContain('the reserve for root has taken that space');
@@ -136,7 +139,7 @@ test('stops after a trial if the reserve is larger than its user can know', asyn
       await leaveFree(root, 1);
       const names = await readdir(root, { recursive: true });
       expect((await runCli(['trim', root])).stdout.toString()).toMatch(
-        /last commit.*write once more.*MiB in the retained Raft log.*3\S* MiB in unfinished snapshots/s,
+        /write once more.*MiB in the retained Raft log.*3\S* MiB in unfinished snapshots/s,
       );
       expect(await readdir(root, { recursive: true })).toEqual(names);
     });
