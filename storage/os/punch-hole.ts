@@ -1,7 +1,7 @@
 /** Returns a part of a file to its file system. The file keeps its length (fallocate(2)). */
 import { fstatSync, statfsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
-import { getSystemErrorMap, promisify } from 'node:util';
+import { getSystemErrorMap } from 'node:util';
 
 import koffi from 'koffi';
 
@@ -38,5 +38,5 @@ export async function punchHole(
 
 /** Commits the file's file system. It ignores errors, which may concern any other file. */
 export async function syncFileSystem(fd: number): Promise<void> {
-  await promisify(syncfs.async)(fd);
+  await new Promise((resolve) => void syncfs.async(fd, resolve));
 }

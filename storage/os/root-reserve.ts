@@ -52,7 +52,11 @@ async function readSuperblock(device: string, dev: bigint): Promise<Superblock |
     if (found?.isBlockDevice() !== true || found.rdev !== dev) continue;
     const handle = await open(path, 'r');
     const bytes = Buffer.alloc(1024);
-    await handle.read(bytes, 0, bytes.length, 1024).finally(() => handle.close());
+    try {
+      await handle.read(bytes, 0, bytes.length, 1024);
+    } finally {
+      await handle.close();
+    }
     const count = (low: number, high: number): number =>
       bytes.readUInt32LE(low) + bytes.readUInt32LE(high) * 2 ** 32;
     return {

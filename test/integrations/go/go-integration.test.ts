@@ -45,11 +45,17 @@ describe.skipIf(missing('go'))('the Go modules', () => {
   );
 
   test.runIf(isExhaustive)(
-    'integrations/go: its tests pass with the oldest libraries, and the guide adds it to a project that keeps them',
+    'integrations/go: its tests pass with the oldest libraries',
     async () => {
       const { code, output } = await go('integrations/go', ['test', '-vet=off', packages]);
       expect(code, output).toBe(0);
+    },
+    2 * firstBuildMs,
+  );
 
+  test.runIf(isExhaustive)(
+    'the guide adds the module to a project, which keeps its versions',
+    async () => {
       const cwd = await mkdtemp(join(tmpdir(), 'quorumshift-go-'));
       onTestFinished(() => rm(cwd, { recursive: true }));
       await writeFile(
