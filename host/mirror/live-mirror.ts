@@ -27,6 +27,7 @@ import { cutOverToMirror } from './mirror-cutover.ts';
 import { MirrorProver, type ProofOnFile } from './mirror-prover.ts';
 import { MirrorRecord } from './mirror-record.ts';
 import { MirrorRemoval, type FinalizeOptions } from './mirror-removal.ts';
+import { withFreshCuts } from './overtaken-cuts.ts';
 import { whileWritersWait } from './pair-barriers.ts';
 import type { Validated, ValidateOptions } from './pair-validation.ts';
 import { nameMirror } from './reserve-mirror.ts';
@@ -153,9 +154,9 @@ export class LiveMirror {
     );
   }
 
-  /** See {@link MirrorProver.prove}. */
+  /** See {@link MirrorProver.prove}. It takes another cut if the node overtakes one. */
   prove(options: ValidateOptions = {}, caller = this.#byHand): Promise<ProofOnFile> {
-    return this.#prover.prove(options, caller);
+    return withFreshCuts(this.sides.primary.uris.log, () => this.#prover.prove(options, caller));
   }
 
   /** See {@link cutOverToMirror}. */

@@ -16,7 +16,6 @@ import type { HostActivity } from '../metrics/host-activity.ts';
 import { guardingAppends, type AppendGuardLimits } from '../mirror/latency-throttle.ts';
 import type { Caller } from '../mirror/mirror-caller.ts';
 import type * as wire from '../proto/gen/storage_host_admin.ts';
-import { withFreshCuts } from '../mirror/overtaken-cuts.ts';
 import { findReplica } from '../replicas/find-replica.ts';
 import type { HostedReplicas } from '../replicas/hosted-replicas.ts';
 import { hostStatus, replicaStatuses } from '../replicas/replica-status.ts';
@@ -80,9 +79,7 @@ export function storageHostAdminCalls({
         void send(call, { progress: progressMessage(progress), proof: undefined }).catch(() => {});
       const { proof, file, bytesRead } = await mirror.inTurn(() =>
         asBulkWork(served, { call, caller, byHand: null, report, appendGuard }, (options) =>
-          withFreshCuts(mirror.sides.primary.uris.log, () =>
-            mirror.prove({ ...options, readWithinSeconds }, caller),
-          ),
+          mirror.prove({ ...options, readWithinSeconds }, caller),
         ),
       );
       const { source, cut, generation, createdAt, readSince = createdAt } = proof;

@@ -210,7 +210,7 @@ describe('a snapshot after the proof', () => {
   });
 });
 
-test('a copy that the node keeps overtaking stops, and blames no disk', async () => {
+test('a copy or a proof that the node keeps overtaking stops, and blames no disk', async () => {
   const { served, rewrite } = await paired();
   await served.mirror.drop();
   await served.mirror.begin(families.expand('local:///mirrors/b'));
@@ -224,6 +224,9 @@ test('a copy that the node keeps overtaking stops, and blames no disk', async ()
     code: 'mirror.overtaken',
   });
   await served.mirror.bootstrap();
+  await expect(served.mirror.prove({ rateLimit, onProgress: overtake })).rejects.toMatchObject({
+    code: 'mirror.overtaken',
+  });
   await served.mirror.prove();
 });
 

@@ -124,7 +124,7 @@ async function untilTaken(writer: Writer, ask: () => Promise<void>): Promise<voi
       writer.isCalm = false;
       return;
     } catch (error) {
-      if (!hasCode(error, 'image.source-changed') && !hasCode(error, 'proof.stale')) throw error;
+      if (!hasCode(error, 'mirror.overtaken') && !hasCode(error, 'proof.stale')) throw error;
     }
   }
 }
