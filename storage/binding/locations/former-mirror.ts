@@ -58,32 +58,43 @@ export async function settleFormer(
   const places = { files: store.files, families };
   if (!lost) await requireRecognised(store, families, former);
   const { paths, missing } = await findFormer(store, families, former);
-  const parked: string[] = [];
-  if (former.wasPrimary) {
-    for (const path of paths) parked.push(...(await putBehindFence(store, former, path)));
-  }
-  // Behind their fences, the directories get no further files (CUT-23).
-  const aside = parkedUris(families, former.ref.uris, retiredTag(former));
-  const { sideFiles, strays } = await otherFilesOf(places, aside);
-  const { guardNames } = families.familyOf(aside);
-  if (guardNames !== undefined && parked.length > 0 && (await isProgramDirectory(store, former))) {
-    for (const path of paths)
-      await store.locked(() => guardPath(store.files, path, { guardNames, sideFiles }));
-  }
-  const fate = strays.length > 0 ? 'retire' : former.next;
-  if (fate === 'delete') {
+  if (former.next === 'delete') {
     await store.locked(() => withdraw(places, former.ref, wasWhole || former.wasPrimary));
-    for (const path of paths) {
-      await (former.wasPrimary
-        ? deleteParked(store, former, path)
-        : discardDirectory(store.files, path));
-    }
   }
-  const lies = fate === 'delete' ? [] : parked;
+  const lies: string[] = [];
+  // One after the other, so that on a full disk each deletion makes room for the next fence.
+  for (const path of paths) {
+    if (former.wasPrimary) lies.push(...(await retirePath(store, families, { former, path })));
+    else await discardDirectory(store.files, path);
+  }
+  const fate = lies.length > 0 ? 'retire' : former.next;
   const event = endings[missing.length > 0 ? 'missing' : fate];
   const details = { former: former.ref, lies, ...(missing.length > 0 && { missing, lost }) };
   await replaceFormer(store, { former, next: null, audit: { event, by, details } });
   return lies;
+}
+
+/**
+ * Fences one path of a previous primary, and deletes its directory if the record says so. A
+ * directory that has got a stray file since the last check is kept (CUT-23).
+ * @returns the parked name, if a directory stays there
+ */
+async function retirePath(
+  store: RecordStore,
+  families: FamilyRegistry,
+  { former, path }: { readonly former: FormerMirror; readonly path: string },
+): Promise<string[]> {
+  const { files } = store;
+  const parked = await putBehindFence(store, former, path);
+  const aside = parkedUris(families, former.ref.uris, retiredTag(former));
+  const { sideFiles, strays } = await otherFilesOf({ files, families }, aside);
+  const { guardNames } = families.familyOf(aside);
+  if (guardNames !== undefined && parked.length > 0 && (await isProgramDirectory(store, former))) {
+    await store.locked(() => guardPath(files, path, { guardNames, sideFiles }));
+  }
+  if (former.next !== 'delete' || strays.length > 0) return parked;
+  await deleteParked(store, former, path);
+  return [];
 }
 
 /**

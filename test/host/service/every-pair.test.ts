@@ -35,7 +35,9 @@ async function copyLongLog(service: SingleVoter, steps: LiveSteps): Promise<numb
     expect(written).not.toContain(false);
   }
   const before = await service.bytesRead();
+  service.writesNonstop = true;
   await steps.runTo('validate');
+  service.writesNonstop = false;
   return ((await service.bytesRead()) - before) / (16 * 1024 * 1024);
 }
 

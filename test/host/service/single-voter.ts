@@ -36,6 +36,7 @@ export class SingleVoter {
   /** The service creates it at each start. At first, it also holds the Raft state. */
   dataDirectory: string;
   takesSnapshots = false;
+  writesNonstop = false;
   readonly #port: number;
   readonly #acknowledged: string[] = [];
   readonly #stopping = new AbortController();
@@ -135,7 +136,7 @@ export class SingleVoter {
       if (await this.#send('PUT', `kv/k${i}`, `value of k${i}`)) this.#acknowledged.push(`k${i}`);
       if (this.takesSnapshots && i % writesPerSnapshot === 0)
         await this.#send('POST', 'snapshot', '');
-      await delay(writeEveryMs);
+      if (!this.writesNonstop) await delay(writeEveryMs);
     }
   }
 
